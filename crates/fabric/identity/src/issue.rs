@@ -170,6 +170,24 @@ pub fn authority(
     )
 }
 
+/// Returns a root CA with the name and extensions of `old`, and another key.
+///
+/// # Errors
+/// The validity or the serial number is invalid.
+pub fn rekeyed_authority(
+    old: &Certificate,
+    key: &PrivateKey,
+    validity: Validity,
+    serial: &Serial,
+) -> Result<Certificate, IssueError> {
+    let issuer = Issuer {
+        name: old.subject().der(),
+        key_id: &key.public().ski(),
+        key,
+    };
+    issuer.rekey(old, key.public(), validity, serial)
+}
+
 /// The issuer of placeholders, `CN=placeholder`, in DER.
 const PLACEHOLDER_ISSUER: &[u8] =
     b"\x30\x16\x31\x14\x30\x12\x06\x03\x55\x04\x03\x13\x0bplaceholder";
@@ -290,7 +308,21 @@ impl<'a> Issuer<'a> {
         validity: Validity,
         serial: &Serial,
     ) -> Result<Certificate, IssueError> {
-        self.renew_with(old, None, validity, serial)
+        self.renew_with(old, None, None, validity, serial)
+    }
+
+    /// Issues a certificate with the names and extensions of `old` for another key. Chaincode identifies a client by these names.
+    ///
+    /// # Errors
+    /// The validity or the serial number is invalid.
+    pub fn rekey(
+        &self,
+        old: &Certificate,
+        key: &PublicKey,
+        validity: Validity,
+        serial: &Serial,
+    ) -> Result<Certificate, IssueError> {
+        self.renew_with(old, None, Some(key), validity, serial)
     }
 
     /// Renews a TLS certificate as [`Self::renew`] does, for other hosts and addresses.
@@ -306,13 +338,14 @@ impl<'a> Issuer<'a> {
     ) -> Result<Certificate, IssueError> {
         let whose = old.subject().common_name().unwrap_or_default();
         let names = alternative_names(whose, names)?;
-        self.renew_with(old, Some(names), validity, serial)
+        self.renew_with(old, Some(names), None, validity, serial)
     }
 
     fn renew_with(
         &self,
         old: &Certificate,
         names: Option<Vec<u8>>,
+        key: Option<&PublicKey>,
         validity: Validity,
         serial: &Serial,
     ) -> Result<Certificate, IssueError> {
@@ -320,6 +353,8 @@ impl<'a> Issuer<'a> {
         for one in old.extensions() {
             extensions.push(if one.kind == oid::AUTHORITY_KEY_IDENTIFIER {
                 write_authority_key_id(self.key_id)?
+            } else if let Some(key) = key.filter(|_| one.kind == oid::SUBJECT_KEY_IDENTIFIER) {
+                subject_key_id(key)?
             } else if one.kind == oid::SUBJECT_ALT_NAME {
                 names.clone().unwrap_or_else(|| one.der.clone())
             } else {
@@ -337,7 +372,10 @@ impl<'a> Issuer<'a> {
             &Body {
                 issuer: self.name,
                 subject: old.subject().der(),
-                key_info: old.subject_public_key_info(),
+                key_info: &key.map_or_else(
+                    || old.subject_public_key_info().to_vec(),
+                    PublicKey::subject_public_key_info,
+                ),
                 validity,
                 serial,
                 extensions: &extensions,

@@ -73,8 +73,20 @@ pub fn identity(
     };
     bind("msp/signcerts/cert.pem", of(subject, item::CERT));
     bind("msp/keystore/key.pem", of(subject, item::KEY));
-    bind("msp/cacerts/ca.pem", of(org, item::CA_CERT));
-    bind("msp/tlscacerts/tlsca.pem", of(org, item::TLS_CA_CERT));
+    if msp.trusted_cas.is_empty() {
+        bind("msp/cacerts/ca.pem", of(org, item::CA_CERT));
+    } else {
+        // An MSP reads only the first certificate of a file. Neither item changes when the new CA is activated, which saves a restart.
+        bind("msp/cacerts/ca.pem", of(org, item::TRUSTED_CAS));
+        bind(
+            "msp/cacerts/next.pem",
+            of(org, &chain_plugin_sdk::rotate::staged(item::CA_CERT)),
+        );
+    }
+    let tls_roots = msp
+        .changing_tls_cas()
+        .map_or(item::TLS_CA_CERT, |_| item::TRUSTED_TLS_CAS);
+    bind("msp/tlscacerts/tlsca.pem", of(org, tls_roots));
     for index in 0..msp.intermediates.len() {
         let name = format!("{}{index}", item::INTERMEDIATES);
         bind(
@@ -91,7 +103,7 @@ pub fn identity(
     }
     bind("tls/server.crt", of(subject, item::TLS_CERT));
     bind("tls/server.key", of(subject, item::TLS_KEY));
-    bind("tls/ca.crt", of(org, item::TLS_CA_CERT));
+    bind("tls/ca.crt", of(org, tls_roots));
     builder
 }
 

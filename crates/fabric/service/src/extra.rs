@@ -266,6 +266,9 @@ pub struct Server {
     /// The command that replaces the image's entrypoint.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
+    /// The TLS CA in its package, PEM. Absent if the organization has always had the same TLS CA certificate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls_root: Option<String>,
     /// A hash of the settings that decide its package id. The host records subjects that have a digest.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,

@@ -33,9 +33,31 @@ pub struct OrgIdentity {
     /// The items, `cert` or `tls-cert`, that an external CA signs: the chain does not have that CA's key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub signed_externally: Vec<String>,
+    /// The imported revocation lists, PEM.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revocation_lists: Vec<String>,
+    /// The old and the new root CA while the CA is being replaced, PEM.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trusted_cas: Vec<String>,
+    /// The same for the TLS CA. Absent if the organization has always had the same TLS CA certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trusted_tls_cas: Option<Vec<String>>,
 }
 
 impl OrgIdentity {
+    /// The old and the new TLS CA, while the TLS CA is being replaced.
+    pub fn changing_tls_cas(&self) -> Option<&[String]> {
+        self.trusted_tls_cas
+            .as_deref()
+            .filter(|both| !both.is_empty())
+    }
+
+    /// The CAs with which a client verifies the organization's nodes, PEM.
+    pub fn tls_roots(&self) -> String {
+        self.changing_tls_cas()
+            .map_or_else(|| self.tls_ca_certificate.clone(), <[String]>::concat)
+    }
+
     /// The certificate of the CA that issues identities, PEM.
     pub fn issuing_ca(&self) -> &str {
         self.intermediates.last().unwrap_or(&self.ca_certificate)
@@ -219,6 +241,9 @@ pub fn schema(of_role: &str, of_kind: &str) -> Value {
                 "nodeOus": boolean("whether certificates carry their role as an OU (NodeOUs)"),
                 "administrators": strings("admin certificates (PEM), used when NodeOUs are disabled"),
                 "intermediates": strings("intermediate CA certificates (PEM), from the root down; also kept as intermediates/0, intermediates/1, ..."),
+                "revocationLists": strings("imported certificate revocation lists (PEM)"),
+                "trustedCas": strings("the old and the new root CA (PEM), while the CA is being replaced"),
+                "trustedTlsCas": strings("the same for the TLS CA; empty after a replacement or renewal"),
                 "signedExternally": strings("the items, cert or tls-cert, for which the chain has no CA key"),
             }),
         ),
@@ -333,6 +358,15 @@ fn package() -> Value {
         },
         "packageId": string("<label>:<hex SHA-256 of the package>"),
     })
+}
+
+/// The stack's facts about the chain.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RevokedAdministrators {
+    /// By organization ID, the revocation list from the last revocation of an administrator, PEM.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub revocation_lists: BTreeMap<String, String>,
 }
 
 /// The stack's facts about the past configurations of a channel.

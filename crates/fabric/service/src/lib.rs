@@ -126,6 +126,10 @@ pub mod item {
     pub const TLS_CA_CERT: &str = "tlsca-cert";
     /// About an organisation: key of its TLS CA, a secret.
     pub const TLS_CA_KEY: &str = "tlsca-key";
+    /// The old and the new CA while the CA is being replaced, and blank afterward. A renewal updates this item.
+    pub const TRUSTED_CAS: &str = "trusted-cas";
+    /// The same for the TLS CA.
+    pub const TRUSTED_TLS_CAS: &str = "trusted-tlscas";
     /// About an orderer, a peer or a user: its certificate, PEM.
     pub const CERT: &str = "cert";
     /// About an orderer, a peer or a user: its key, a secret, PEM.
@@ -148,4 +152,16 @@ pub mod item {
     pub const BLOCK: &str = "channel.block";
     /// About a channel, kept by the stack: exists if another tool created the channel. [`BLOCK`] is then any config block.
     pub const IMPORTED: &str = "imported";
+}
+
+/// The names of the keys that `rotate` replaces.
+pub mod rotated {
+    /// The signing key and the TLS key of a node or user.
+    pub const IDENTITY: &str = "identity";
+    /// An organization's signing CA.
+    pub const CA: &str = "ca";
+    /// An organization's TLS CA.
+    pub const TLS_CA: &str = "tls-ca";
+    /// The certificates of both CAs, which keep their keys.
+    pub const CA_CERTIFICATES: &str = "ca-certificates";
 }

@@ -238,7 +238,9 @@ impl Ccaas {
         }
         let subject = self.network.subject(&at.call.subject)?;
         let org: OrgIdentity = at.fact(&self.network.org(subject)?.id, role::MSP)?;
-        Ok(Some(org.tls_ca_certificate))
+        Ok(Some(
+            server.tls_root.clone().unwrap_or(org.tls_ca_certificate),
+        ))
     }
 
     /// The stack's description of the server of the call. Its name must be a valid label value, since pods carry it as one.

@@ -82,6 +82,10 @@ impl Plugin for CouchDb {
                 &Release::ALL,
             )
         }
+        .with_key(
+            "couchdb",
+            &chain_plugin_sdk::rotate::Key::new(&[PASSWORD, USER]),
+        )
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {

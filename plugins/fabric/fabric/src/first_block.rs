@@ -264,19 +264,28 @@ impl FirstBlockBuilder<'_> {
         let revoked: RevokedIdentities = remembered(self.at.host, &org.id);
         let mut tls_authorities =
             split_certificates(&identity.tls_ca_certificate).map(str::to_owned);
+        let has_one_ca = identity.trusted_cas.is_empty();
+        let tls_root = Vec::from_iter(tls_authorities.next());
         Ok(Msp {
-            root_certs: vec![identity.ca_certificate.clone()],
+            root_certs: if has_one_ca {
+                vec![identity.ca_certificate.clone()]
+            } else {
+                identity.trusted_cas.clone()
+            },
             intermediate_certs: identity.intermediates.clone(),
-            tls_root_certs: Vec::from_iter(tls_authorities.next()),
+            tls_root_certs: identity
+                .changing_tls_cas()
+                .map_or(tls_root, <[String]>::to_vec),
             tls_intermediate_certs: tls_authorities.collect(),
             revocation_list: Some(revoked.list)
                 .filter(|it| !it.is_empty())
                 .into_iter()
+                .chain(identity.revocation_lists.clone())
                 .collect(),
             admins,
             node_ous: identity
                 .node_ous
-                .then(|| NodeOus::usual(Some(identity.issuing_ca()))),
+                .then(|| NodeOus::usual(has_one_ca.then(|| identity.issuing_ca()))),
             ..Msp::default()
         })
     }

@@ -111,6 +111,9 @@ pub struct Org {
     /// Its users beside the administrator.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub users: Option<Several<String>>,
+    /// Its administrators beside `Admin`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub admins: Vec<String>,
     /// Whether roles stand in its certificates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_ous: Option<bool>,

@@ -23,6 +23,7 @@ mod names;
 mod objects;
 mod operations;
 mod options;
+mod policy;
 mod remarks;
 mod removed;
 mod report;
@@ -77,6 +78,15 @@ impl Plugin for Fabric {
                 json!(history.channels.remove(&subject.id).unwrap_or_default()).to_string();
         } else {
             given.notes = remarks::of_orgs(&self.network)?;
+            let lists = self.network.of_kind(kind::ORG).map(|org| {
+                (
+                    org.id.clone(),
+                    remembered::<RevokedIdentities>(at.host, &org.id).local_list,
+                )
+            });
+            let revocation_lists = lists.filter(|(_, list)| !list.is_empty()).collect();
+            given.facts = json!(fabric_service::facts::RevokedAdministrators { revocation_lists })
+                .to_string();
             let exposure = Exposure::of(&self.network.session.expose, &self.options)?;
             given.notes.extend(exposure.unnamed(&self.network));
         }
@@ -105,6 +115,8 @@ impl Plugin for Fabric {
             if self.options.network_policy {
                 let policy = objects::policy(&self.network, subject, exposure.is_open());
                 builder = builder.object(&policy);
+            } else if !self.options.open_internal_ports {
+                builder = builder.object(&policy::internal_ports(&self.network, subject)?);
             }
             if let Some(service) = objects::peer_service(&self.network, subject) {
                 builder = builder.object(&service);

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::names;
 
 /// Label of all pods of a chain; the host's own, which every selector must have.
-const HOST_CHAIN: &str = "chain.dev/chain";
+pub const HOST_CHAIN: &str = "chain.dev/chain";
 
 /// Label of a subject's pod: its name. The replica of a chaincode server has the name of that server.
 pub const NODE: &str = "fabric/node";

@@ -29,6 +29,7 @@ pub mod register;
 pub mod removed_orgs;
 pub mod renew;
 pub mod revoke;
+pub mod rotate;
 pub mod signing;
 pub mod snapshot;
 pub mod spec;
@@ -474,30 +475,41 @@ pub fn secrets_of(secrets: &[&str]) -> String {
 
 /// The operations as the plugin's descriptor lists them.
 pub fn descriptions() -> impl Iterator<Item = Description> {
-    OPERATIONS.iter().map(|it| {
-        Description {
-            name: it.name.to_owned(),
-            summary: it.summary.to_owned(),
-            kind: it.kind.to_owned(),
-            args: (it.args)(),
-            secrets: it.secrets.iter().map(|it| (*it).to_owned()).collect(),
-            secrets_of: secrets_of(it.secrets),
-            exec: match it.name {
-                addresses::NAME => kinds(&[dial::CONTAINER]),
-                BRING_UP => kinds(&[dial::CONTAINER, kind::PEER]),
-                "channel-join" => kinds(&[kind::PEER]),
-                _ => Vec::new(),
-            },
-            ..Description::default()
-        }
-        .changing(it.changes)
-    })
+    OPERATIONS
+        .iter()
+        .map(|it| {
+            Description {
+                name: it.name.to_owned(),
+                summary: it.summary.to_owned(),
+                kind: it.kind.to_owned(),
+                args: (it.args)(),
+                secrets: it.secrets.iter().map(|it| (*it).to_owned()).collect(),
+                secrets_of: secrets_of(it.secrets),
+                exec: match it.name {
+                    addresses::NAME => kinds(&[dial::CONTAINER]),
+                    BRING_UP => kinds(&[dial::CONTAINER, kind::PEER]),
+                    "channel-join" => kinds(&[kind::PEER]),
+                    _ => Vec::new(),
+                },
+                ..Description::default()
+            }
+            .changing(it.changes)
+        })
+        .chain([rotate::description()])
 }
 
 /// Starts an operation.
 pub fn start(all: Topology, what: Request, host: &dyn Host) -> Result<AsyncOperation, Diagnostics> {
     let name = match what.operation.as_str() {
         AFTER_READY => BRING_UP,
+        rotate::NAME => {
+            return rotate::start(Start {
+                network: Network::new(all)?,
+                signs: true,
+                what,
+                host,
+            });
+        }
         name => name,
     };
     let Some(operation) = OPERATIONS.iter().find(|it| it.name == name) else {

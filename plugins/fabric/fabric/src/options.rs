@@ -58,6 +58,7 @@ impl Ingress {
 /// What the user says.
 #[derive(Debug, Clone, PartialEq, Eq, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[allow(clippy::struct_excessive_bools, reason = "each is an option")]
 pub struct Options {
     /// use one namespace per organization (perOrg), or the chain's namespace for all (one)
     #[schemars(extend("x-chain-fixed" = true, "x-chain-name-taken" = NAME_TAKEN_HINT, "type" = null))]
@@ -92,6 +93,10 @@ pub struct Options {
     pub system_channel: String,
     /// allow only the chain's pods to connect to its nodes
     pub network_policy: bool,
+    /// let every pod reach the operations endpoints, chaincode servers and other ports without authentication; on for chains that
+    /// were created without this option
+    #[schemars(extend("x-chain-previous-default" = true))]
+    pub open_internal_ports: bool,
     /// require the name of the organization's shared Service in the peers' TLS certificates, and use it for the `peer` CLI too
     pub peer_service: bool,
     // No default, so that the stored options of chains that do not set it stay the same.

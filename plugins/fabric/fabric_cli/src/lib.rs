@@ -185,7 +185,7 @@ impl FabricCli {
         let mut all = String::new();
         for org in self.network.of_kind(kind::ORG) {
             let identity: OrgIdentity = at.fact(&org.id, role::MSP)?;
-            all.push_str(identity.tls_ca_certificate.trim_end());
+            all.push_str(identity.tls_roots().trim_end());
             all.push('\n');
         }
         Ok(all)

@@ -88,6 +88,7 @@ impl Plugin for Peer {
                 after(role::MSP, kind::PEER, true),
                 after(role::MSP, kind::ORDERER, true),
                 after(role::STACK, kind::CHANNEL, true),
+                after(role::STACK, CHAIN, true),
                 after(role::STATE_DB, kind::PEER, true),
                 after(role::CHAINCODE, CHAIN, true),
             ],
@@ -200,6 +201,7 @@ impl Plugin for Peer {
         }
         builder = overrides.mount(at, builder);
         builder = revocation::list(builder, network, &org.id);
+        builder = revocation::administrators(builder, at, &org.id)?;
         let administrators = if identity.node_ous {
             Vec::new()
         } else {

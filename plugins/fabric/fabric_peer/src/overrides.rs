@@ -112,6 +112,25 @@ impl AddressOverrides {
                 all.add_replaced(at, network, channel, endpoints)?;
             }
         }
+        // Old config blocks lack a TLS CA that was replaced or renewed later. An override has its own roots.
+        for org in extra::of::<extra::Channel>(channel)?.ordering {
+            let identity: Option<OrgIdentity> = facts::optional(at, &org, role::MSP)?;
+            let Some(identity) = identity.filter(|identity| identity.trusted_tls_cas.is_some())
+            else {
+                continue;
+            };
+            all.roots.insert(identity.tls_roots());
+            for orderer in network.children(&org, kind::ORDERER) {
+                for (host, number) in network
+                    .address(orderer, port::ORDERER)
+                    .into_iter()
+                    .chain(Network::outside(orderer, port::ORDERER))
+                {
+                    all.addresses
+                        .insert(format!("{host}:{number}"), format!("{host}:{number}"));
+                }
+            }
+        }
         Ok(all)
     }
 
@@ -140,7 +159,7 @@ impl AddressOverrides {
         targets.sort();
         for (from, (_, to, org)) in endpoints.into_iter().zip(targets.iter().cycle()) {
             self.roots
-                .insert(at.fact::<OrgIdentity>(org, role::MSP)?.tls_ca_certificate);
+                .insert(at.fact::<OrgIdentity>(org, role::MSP)?.tls_roots());
             self.addresses.insert(from, to.clone());
         }
         Ok(())
@@ -181,7 +200,7 @@ impl AddressOverrides {
         }
         for (from, orderer) in old.into_iter().zip(orderers.iter().cycle()) {
             let org: OrgIdentity = at.fact(&network.parent(orderer)?.id, role::MSP)?;
-            self.roots.insert(org.tls_ca_certificate);
+            self.roots.insert(org.tls_roots());
             let (host, number) = network.address(orderer, port::ORDERER)?;
             self.addresses.insert(from, format!("{host}:{number}"));
         }
@@ -207,7 +226,7 @@ impl AddressOverrides {
                 && new.covers(&host)
             {
                 let org: OrgIdentity = at.fact(&network.parent(orderer)?.id, role::MSP)?;
-                self.roots.insert(org.tls_ca_certificate);
+                self.roots.insert(org.tls_roots());
                 let from = format!("{old_host}:{old_port}");
                 self.addresses.insert(from, format!("{host}:{number}"));
             }

@@ -1,8 +1,10 @@
 //! The revocation list of a peer's own organisation. Each channel has it, too, but what a peer is asked outside of channels, such
 //! as to install a chaincode, it judges by its own folder `msp`.
 
+use chain_plugin_sdk::{CallContext, Diagnostics};
 use chain_plugin_sdk::{Change, Delivery, RenderedBuilder, reference};
 use fabric_service::container::IDENTITY;
+use fabric_service::facts::{self, RevokedAdministrators};
 use fabric_service::{Network, item, role};
 use serde_json::Value;
 
@@ -20,6 +22,29 @@ pub fn list(builder: RenderedBuilder, network: &Network, org: &str) -> RenderedB
     let path = format!("{IDENTITY}/msp/crls/{}", item::REVOKED);
     let from = reference(role::STACK, org, item::REVOKED);
     builder.bind(CONTAINER, &path, from, Delivery::Mounted, Change::Wait)
+}
+
+/// Adds the list with the organization's revoked administrators, if it has any. A change of this list restarts the peer.
+pub fn administrators(
+    builder: RenderedBuilder,
+    at: &CallContext<'_>,
+    org: &str,
+) -> Result<RenderedBuilder, Diagnostics> {
+    const FILE: &str = "revoked-administrators.pem";
+    let revoked: Option<RevokedAdministrators> =
+        facts::optional(at, fabric_service::CHAIN, role::STACK)?;
+    Ok(
+        match revoked.unwrap_or_default().revocation_lists.remove(org) {
+            Some(list) => builder.file(FILE, list).bind(
+                CONTAINER,
+                &format!("{IDENTITY}/msp/crls/{FILE}"),
+                at.own(FILE),
+                Delivery::Mounted,
+                Change::Roll,
+            ),
+            None => builder,
+        },
+    )
 }
 
 #[cfg(test)]

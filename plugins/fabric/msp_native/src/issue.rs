@@ -119,7 +119,8 @@ fn not_before(at_ms: u64) -> i64 {
     Validity::cryptogen(seconds).map_or(seconds, |it| it.not_before)
 }
 
-fn validity_from(at_ms: u64, days: i64) -> Result<Validity, Diagnostics> {
+/// Returns a validity that starts at `at_ms`.
+pub fn validity_from(at_ms: u64, days: i64) -> Result<Validity, Diagnostics> {
     Validity::days(not_before(at_ms), days).ok_or_else(|| {
         let message = format!(
             "a validity of {days} days starting at Unix time {} is too long",
@@ -146,11 +147,13 @@ fn place(org: &extra::Org) -> Place {
     }
 }
 
-fn serial(at: &CallContext<'_>) -> Result<Serial, Diagnostics> {
+/// Generates a serial number.
+pub fn serial(at: &CallContext<'_>) -> Result<Serial, Diagnostics> {
     draw_serial(&mut |length| at.host.entropy(length)).map_err(fault_at("entropy", ""))
 }
 
-fn key(at: &CallContext<'_>) -> Result<PrivateKey, Diagnostics> {
+/// Generates a key.
+pub fn key(at: &CallContext<'_>) -> Result<PrivateKey, Diagnostics> {
     PrivateKey::generate(&mut |length| at.host.entropy(length)).map_err(fault_at("entropy", ""))
 }
 
@@ -279,13 +282,20 @@ pub fn new_identity(
     let about: extra::Org = extra::of(org)?;
     let names = certificate_names(subject, &about)?;
     let key = key(at)?;
-    let (validity, serial) = (validity_days.of_identity(subject.born_ms)?, serial(at)?);
+    let old = crate::rotation::predecessor(at, usage.items().0);
+    let issued_ms = if old.is_some() {
+        at.call.now_ms
+    } else {
+        subject.born_ms
+    };
+    let (validity, serial) = (validity_days.of_identity(issued_ms)?, serial(at)?);
     let (issuer, validity) = match authority {
         Some(authority) => (authority.issuer()?, authority.limit(validity)),
         None => (Issuer::placeholder(&key), validity),
     };
-    let made = match usage {
-        CertificateUse::Signing => {
+    let made = match (old, usage) {
+        (Some(old), _) => issuer.rekey(&old, key.public(), validity, &serial),
+        (None, CertificateUse::Signing) => {
             let profile = IdentityProfile {
                 place: place(&about),
                 organizational_units: about.node_ous.then_some(names.role).into_iter().collect(),
@@ -293,7 +303,7 @@ pub fn new_identity(
             };
             issuer.identity(&profile, key.public(), validity, &serial)
         }
-        CertificateUse::Tls => {
+        (None, CertificateUse::Tls) => {
             let profile = TlsProfile {
                 place: place(&about),
                 organizational_unit: None,

@@ -11,6 +11,7 @@ mod import;
 mod issue;
 mod member;
 mod organization;
+mod rotation;
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
@@ -105,7 +106,7 @@ impl Plugin for Msp {
             .collect();
         let mut provision = vec![kind::ORG];
         provision.extend(&with_tls);
-        Descriptor {
+        rotation::with_keys(Descriptor {
             options: schema::of::<Options>(),
             on: [
                 (Phase::Provision, kinds(&provision)),
@@ -116,9 +117,12 @@ impl Plugin for Msp {
             ]
             .into(),
             kept: vec![
-                kept(item::CA_CERT, &[kind::ORG], false),
+                renewable(item::CA_CERT, &[kind::ORG]),
                 shared(item::CA_KEY, &[kind::ORG], &[role::CA, role::STACK]),
-                kept(item::TLS_CA_CERT, &[kind::ORG], false),
+                renewable(item::TLS_CA_CERT, &[kind::ORG]),
+                renewable(item::TRUSTED_CAS, &[kind::ORG]),
+                renewable(item::TRUSTED_TLS_CAS, &[kind::ORG]),
+                kept(organization::REVOCATION_LISTS, &[kind::ORG], false),
                 shared(item::TLS_CA_KEY, &[kind::ORG], &[role::CA]),
                 kept(item::INTERMEDIATES, &[kind::ORG], false),
                 kept(organization::EXTERNAL, &[kind::ORG], false),
@@ -134,7 +138,7 @@ impl Plugin for Msp {
                 "MSP: generates or imports the CAs and certificates of organizations",
                 &Release::ALL,
             )
-        }
+        })
     }
 
     fn warm() {
@@ -156,6 +160,7 @@ impl Plugin for Msp {
         let folder = options
             .import
             .as_deref()
+            .filter(|_| at.call.renew.is_empty())
             .map(KeyFolder::parse)
             .transpose()?;
         if subject.kind == kind::ORG {

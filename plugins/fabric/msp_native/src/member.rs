@@ -45,6 +45,9 @@ impl Member<'_> {
                 &issue::hosts(self.subject, self.org, usage)?,
             )?,
         };
+        if stored.is_some() {
+            self.check_existing(usage, &pem)?;
+        }
         let is_changed = stored.as_ref() != Some(&pem);
         if is_changed {
             self.keep.push(text_item(name, &pem, false));
@@ -67,6 +70,48 @@ impl Member<'_> {
                 .extend(missing_names_warning(self.subject, self.org, &pem)?);
         }
         Ok(pem)
+    }
+
+    /// Warns if the import folder has another key than an existing member. Refuses another role than its certificate has.
+    fn check_existing(&mut self, usage: CertificateUse, pem: &str) -> Result<(), Diagnostics> {
+        let name = &self.subject.name;
+        if let Ok(Some(Imported { file, key, .. })) = self.find(usage)
+            && !parse(pem)?.is_of(key.public())
+        {
+            let hint = format!("to replace the key, run: kubectl chain rotate {name}");
+            self.notes.push(
+                warning(
+                    "import",
+                    "/import",
+                    format!("{file} is not imported: {name} already has a different key"),
+                )
+                .hint(hint),
+            );
+        }
+        if usage == CertificateUse::Signing && self.subject.kind == kind::USER && self.msp.node_ous
+        {
+            let is_admin =
+                fabric_identity::check::role(&parse(pem)?).is_ok_and(|role| role.unit() == "admin");
+            // An imported user may have any role.
+            let is_imported = || {
+                self.at
+                    .host
+                    .kept(&self.at.own_of(&self.org.id, organization::EXTERNAL))
+                    .is_some()
+            };
+            if is_admin != (extra::of::<extra::User>(self.subject)?.role == "admin")
+                && !is_imported()
+            {
+                return Err(refuse(
+                    "role",
+                    "",
+                    format!(
+                        "the role of {name} is in its certificate, and cannot change; add a user with another name"
+                    ),
+                ));
+            }
+        }
+        Ok(())
     }
 
     fn renew(

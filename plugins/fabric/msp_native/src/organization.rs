@@ -3,6 +3,7 @@
 use chain_plugin_sdk::{CallContext, Diagnostics, Item, Provisioned, Subject, warning};
 use fabric_identity::Certificate;
 use fabric_identity::pem::split_certificates;
+use fabric_identity::revocation::RevocationList;
 use fabric_service::descriptor::text_item;
 use fabric_service::facts::{self, OrgIdentity};
 use fabric_service::fault::{refuse, refuse_with};
@@ -14,6 +15,9 @@ use crate::issue::{self, CertificateUse, ValidityDays};
 
 /// The item that only an imported organization has: a JSON list of the items that an external CA signs.
 pub const EXTERNAL: &str = "external";
+
+/// The item with a JSON list of the imported revocation lists.
+pub const REVOCATION_LISTS: &str = "revocation-lists";
 
 /// Returns the facts of an organization that was provisioned before this call.
 pub fn stored(at: &CallContext<'_>, org: &Subject) -> Result<OrgIdentity, Diagnostics> {
@@ -34,7 +38,21 @@ fn identity(
         String::from_utf8(new.or_else(|| at.host.kept(&at.own_of(&org.id, name)))?).ok()
     };
     let required = |name: &str| text(name).ok_or_else(|| issue::missing_item(&org.id, name));
+    let trusted = |name: &str| {
+        text(name).map(|both| {
+            Certificate::parse_pem_all(&both)
+                .unwrap_or_default()
+                .iter()
+                .map(Certificate::to_pem)
+                .collect()
+        })
+    };
     Ok(OrgIdentity {
+        trusted_cas: trusted(item::TRUSTED_CAS).unwrap_or_default(),
+        trusted_tls_cas: trusted(item::TRUSTED_TLS_CAS),
+        revocation_lists: text(REVOCATION_LISTS)
+            .and_then(|json| serde_json::from_str(&json).ok())
+            .unwrap_or_default(),
         msp_id: about.msp_id,
         ca_certificate: required(item::CA_CERT)?,
         tls_ca_certificate: required(item::TLS_CA_CERT)?,
@@ -67,7 +85,9 @@ pub fn provision(
     let about: extra::Org = extra::of(org)?;
     let source = folder.and_then(|folder| Some((folder, folder.org(&about)?)));
     let mut notes = Vec::new();
-    let keep = if at.kept(item::CA_CERT).is_some() {
+    let keep = if !at.call.renew.is_empty() {
+        crate::rotation::authorities(at, validity)?
+    } else if at.kept(item::CA_CERT).is_some() {
         if let Some((folder, path)) = &source
             && !has_same_ca(folder, path, &stored(at, org)?)?
         {
@@ -155,16 +175,25 @@ fn import(
         }
     }
     keep.push(text_item(EXTERNAL, &facts::text(&external), false));
-    for (subfolder, expected, content) in [
-        ("crls", 0, "revocation lists"),
-        ("admincerts", 1, "administrators other than Admin"),
-    ] {
-        if folder.files(&format!("{path}/msp/{subfolder}/")).len() > expected {
-            let message = format!(
-                "{path}/msp/{subfolder}: {content} are not imported; existing channels keep them, but new channels do not get them"
-            );
-            notes.push(warning("import", "/import", message));
+    let mut lists = Vec::new();
+    for (file, text) in folder.files(&format!("{path}/msp/crls/")) {
+        match RevocationList::parse_pem(text) {
+            Ok(_) => lists.push(text),
+            Err(error) => notes.push(warning(
+                "import",
+                "/import",
+                format!("{file} is not imported: {error}"),
+            )),
         }
+    }
+    if !lists.is_empty() {
+        keep.push(text_item(REVOCATION_LISTS, &facts::text(&lists), false));
+    }
+    if folder.files(&format!("{path}/msp/admincerts/")).len() > 1 {
+        let message = format!(
+            "{path}/msp/admincerts: administrators other than Admin are not imported; existing channels keep them, but new channels do not get them"
+        );
+        notes.push(warning("import", "/import", message));
     }
     notes.dedup();
     Ok(keep)

@@ -13,6 +13,7 @@ mod members;
 mod profile;
 mod renewal;
 mod repair;
+mod rotation;
 mod spec_changes;
 mod test_transaction;
 mod upgrades;

@@ -80,6 +80,7 @@ pub fn move_bft_consenter(
         let moved = bft_mapping(new);
         slot.host = moved.host;
         slot.port = moved.port;
+        slot.identity = moved.identity;
         slot.client_tls_cert = moved.client_tls_cert;
         slot.server_tls_cert = moved.server_tls_cert;
         Ok(())

@@ -402,6 +402,27 @@ impl OperationContext {
     }
 }
 
+/// Returns the identity of the first user whose key is readable.
+pub fn first_signer(
+    host: &dyn Host,
+    msp_id: &str,
+    users: &[&str],
+) -> Result<Option<Identity>, Diagnostics> {
+    let Some((user, key)) = users
+        .iter()
+        .find_map(|user| Some((user, host.kept(&reference(role::MSP, user, item::KEY))?)))
+    else {
+        return Ok(None);
+    };
+    let facts: NodeIdentity = required_fact(host, user, role::MSP)?;
+    let key = String::from_utf8(key)
+        .map_err(|_| refuse("key", "", format!("invalid key of {user}: expected PEM")))?;
+    let key = PrivateKey::parse_pem(&key).map_err(fault_at("key", ""))?;
+    Identity::new(msp_id, &facts.certificate, key)
+        .map(Some)
+        .map_err(fault_at("key", ""))
+}
+
 fn read_org(
     network: &Network,
     org: &Subject,
@@ -409,22 +430,16 @@ fn read_org(
     signs: bool,
 ) -> Result<Org, Diagnostics> {
     let identity: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
-    let tls_ca = identity.tls_ca_certificate.clone().into_bytes();
-    let mut admin = None;
-    if signs && !org.foreign {
-        for user in extra::administrators(network, &org.id)? {
-            let Some(key) = host.kept(&reference(role::MSP, user, item::KEY)) else {
-                continue;
-            };
-            let facts: NodeIdentity = required_fact(host, user, role::MSP)?;
-            let key = String::from_utf8(key)
-                .map_err(|_| refuse("key", "", format!("invalid key of {user}: expected PEM")))?;
-            let key = PrivateKey::parse_pem(&key).map_err(fault_at("key", ""))?;
-            let signer = Identity::new(&identity.msp_id, &facts.certificate, key);
-            admin = Some(signer.map_err(fault_at("key", ""))?);
-            break;
-        }
-    }
+    let tls_ca = identity.tls_roots().into_bytes();
+    let admin = if signs && !org.foreign {
+        first_signer(
+            host,
+            &identity.msp_id,
+            &crate::config::revoked::administrators(network, host, &org.id)?,
+        )?
+    } else {
+        None
+    };
     let nodes = |of_kind: &str, port: &str| -> Result<Vec<Node>, Diagnostics> {
         let own = network.children(&org.id, of_kind).filter(|it| !it.foreign);
         own.map(|node| {

@@ -25,7 +25,14 @@ pub fn revoke(
     let mut there = Vec::new();
     each_definition(root, msp_id, &mut |msp| {
         let own = lists(&msp.revocation_list);
-        there.push(own.into_iter().find(|it| is_of_same(it, wanted)));
+        there.push(
+            own.into_iter()
+                .filter(|list| is_of_same(list, wanted))
+                .reduce(|mut merged, list| {
+                    merged.merge(&list);
+                    merged
+                }),
+        );
     });
     let mut total = wanted.clone();
     for list in there.iter().flatten() {
@@ -53,7 +60,7 @@ fn is_of_same(one: &RevocationList, other: &RevocationList) -> bool {
 }
 
 /// Calls `change` with each definition of an organisation, and writes back what it changed.
-fn each_definition(
+pub fn each_definition(
     group: &mut ConfigGroup,
     msp_id: &str,
     change: &mut dyn FnMut(&mut FabricMspConfig),

@@ -7,6 +7,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Act, Diagnostics, Host, Step};
+use fabric_identity::certificate::Certificate;
+use fabric_identity::revocation::RevocationList;
+use fabric_service::facts::OrgIdentity;
 use fabric_service::fault::refuse_with;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -22,6 +25,44 @@ pub struct RevokedIdentities {
     /// Who was revoked, by the serial number of the certificate.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, String>,
+    /// The list from the last revocation of an administrator. Peers restart with it, because they do not use a channel's list for
+    /// requests such as the installation of chaincode.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub local_list: String,
+    /// The host passes this field to `expand`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub for_expand: Option<PackageRoots>,
+}
+
+/// The TLS CA in an organization's chaincode packages. It is part of the package ID, so a new CA needs new servers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PackageRoots {
+    /// The original CA, PEM.
+    pub first: Option<String>,
+    /// The CA that has replaced it in the packages, PEM.
+    pub current: Option<String>,
+}
+
+/// Returns whether an imported revocation list has a certificate.
+pub fn is_revoked_by_import(org: &OrgIdentity, pem: &str) -> bool {
+    let mut lists = org
+        .revocation_lists
+        .iter()
+        .flat_map(|list| RevocationList::parse_pem(list));
+    lists
+        .any(|list| Certificate::parse_pem(pem).is_ok_and(|certificate| list.revokes(&certificate)))
+}
+
+/// Returns the IDs of an organization's administrators that are not revoked.
+pub fn administrators<'a>(
+    network: &'a fabric_service::Network,
+    host: &dyn Host,
+    org: &str,
+) -> Result<Vec<&'a str>, Diagnostics> {
+    let revoked: RevokedIdentities = remembered(host, org);
+    let mut users = fabric_service::extra::administrators(network, org)?;
+    users.retain(|id| !revoked.who().contains(id.trim_start_matches("user/")));
+    Ok(users)
 }
 
 impl RevokedIdentities {

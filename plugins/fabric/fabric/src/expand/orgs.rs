@@ -317,6 +317,23 @@ pub fn subjects(
     }
     let mut users = vec![("Admin", "admin")];
     users.extend(org.users.iter().map(|user| (user.as_str(), "client")));
+    for admin in &org.entry.admins {
+        if !about.node_ous {
+            return Err(refuse(
+                "admins",
+                "/orgs",
+                format!("organization {name} needs node OUs for a second administrator"),
+            ));
+        }
+        if users.iter().any(|(user, _)| user == admin) {
+            return Err(refuse(
+                "admins",
+                "/orgs",
+                format!("{admin} of {name} is listed twice"),
+            ));
+        }
+        users.push((admin, "admin"));
+    }
     for (user, as_role) in users {
         let id = format!("{}/{user}@{name}", kind::USER);
         if let Some(why) = names::not_a_user(user).filter(|_| new_subjects.is_new(&id)) {

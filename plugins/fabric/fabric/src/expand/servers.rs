@@ -13,6 +13,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::new_subjects::{NewSubjects, with_extra};
 use super::orgs::Org;
+use crate::config::revoked::PackageRoots;
 use crate::names;
 
 /// The servers that a chaincode needs.
@@ -78,6 +79,14 @@ impl Servers<'_> {
         let indexes = chaincode.packaged_indexes();
         let mut package = vec![json!(label), json!(indexes), json!(chaincode.tls)];
         package.extend(chaincode.port.map(Value::from));
+        let roots: PackageRoots = new_subjects.recorded(&org.id()).unwrap_or_default();
+        package.extend(
+            roots
+                .current
+                .clone()
+                .filter(|_| chaincode.tls)
+                .map(Value::from),
+        );
         let digest = digest(&json!(package));
         let id_of = |slot: &str| format!("{}/{}", kind::SERVER, subject_name(slot, org));
         let (mut current, mut earlier, mut free) = (None, Vec::new(), None);
@@ -109,6 +118,10 @@ impl Servers<'_> {
             address: format!("{service}:{}", chaincode.port.unwrap_or(self.port)),
             indexes,
             tls: chaincode.tls,
+            tls_root: roots
+                .current
+                .or(roots.first.clone())
+                .filter(|_| chaincode.tls),
             env: chaincode.env.clone(),
             port: chaincode.port,
             command: chaincode.command.clone(),
@@ -118,6 +131,10 @@ impl Servers<'_> {
         let mut subjects = self.subjects(new_subjects, org, &slot, server)?;
         for (slot, mut server) in earlier.into_iter().filter(|_| self.keeps_earlier) {
             server.draining = true;
+            server.tls_root = server
+                .tls_root
+                .or(roots.first.clone())
+                .filter(|_| server.tls);
             subjects.extend(self.subjects(new_subjects, org, &slot, server)?);
         }
         Ok(subjects)

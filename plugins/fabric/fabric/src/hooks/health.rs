@@ -19,7 +19,7 @@ use chain_plugin_sdk::{
 };
 use fabric_service::facts::NodeIdentity;
 use fabric_service::fault::at as fault_at;
-use fabric_service::{Network, extra, kind, role};
+use fabric_service::{Network, kind, role};
 use serde_json::json;
 
 use crate::client::context::{OperationContext, fact};
@@ -65,6 +65,7 @@ pub fn start(
                 return Ok(summary(vec![warning(NAME, "", message)]));
             }
             let mut notes = drift.check(&context, &survey).await;
+            notes.extend(crate::policy::open_ports_warning(&context.network));
             notes.extend(notes::of_survey(&context, &survey).await);
             Ok(summary(notes))
         },
@@ -112,7 +113,8 @@ pub fn expired_certificates(
         let nodes = orderers.chain(network.children(&org.id, kind::PEER));
         let mut subjects: Vec<_> = nodes.filter(|node| is_running(&node.id)).collect();
         // Operations sign as the first administrator.
-        if let Some(admin) = extra::administrators(network, &org.id)?.first() {
+        if let Some(admin) = crate::config::revoked::administrators(network, host, &org.id)?.first()
+        {
             subjects.push(network.subject(admin)?);
         }
         for subject in subjects {

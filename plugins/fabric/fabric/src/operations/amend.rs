@@ -112,6 +112,7 @@ pub fn identity_args() -> Value {
                 "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]*$", "maxLength": 64,
                 "description": "name of the user or application",
             },
+            "role": {"enum": ["client", "admin"], "default": "client", "description": "role of the identity"},
         },
     })
 }
@@ -136,18 +137,24 @@ pub async fn identity_issue(
     );
     let table = json!({"org": org, "name": name, "subject": id});
     let mut users = spec::user_names(entry.users.as_ref());
-    if name == "Admin" || users.iter().any(|it| it == name) {
+    if name == "Admin" || users.iter().chain(&entry.admins).any(|it| it == name) {
         return Ok(report(
             format!("{id} already exists; {where_it_is}"),
             &table,
         ));
     }
-    users.push(name.to_owned());
-    entry.users = Some(Several::List(users));
+    let role = if said("role") == "admin" {
+        entry.admins.push(name.to_owned());
+        "admin"
+    } else {
+        users.push(name.to_owned());
+        entry.users = Some(Several::List(users));
+        "client"
+    };
     let says = format!("issuing an identity to {name} of {org}");
     amend(context, &says, &spec::orgs_patch(&orgs)).await?;
     Ok(report(
-        format!("issued {id} with the client role; {where_it_is}{IN_FILE}"),
+        format!("issued {id} with the {role} role; {where_it_is}{IN_FILE}"),
         &table,
     ))
 }

@@ -220,7 +220,7 @@ impl Directory<'_> {
         };
         for org in self.network.of_kind(kind::ORG) {
             let identity: OrgIdentity = required_fact(self.host, &org.id, role::MSP)?;
-            let tls_ca = identity.tls_ca_certificate.as_str();
+            let tls_ca = &identity.tls_roots();
             let peers = self.nodes(org, (kind::PEER, port::PEER), tls_ca)?;
             let orderers = self.nodes(org, (kind::ORDERER, port::ORDERER), tls_ca)?;
             // CA servers of other organisations register nobody of this one.

@@ -13,7 +13,7 @@ use chain_plugin_sdk::{
 };
 use fabric_identity::certificate::Certificate;
 use fabric_service::facts::{NodeIdentity, OrgIdentity};
-use fabric_service::fault::{refuse, refuse_with};
+use fabric_service::fault::refuse_with;
 use fabric_service::{CHAIN, Network, extra, item, kind, port, role};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -21,12 +21,16 @@ use serde_json::{Value, json};
 use crate::client::context::{OperationContext, fact, required_fact};
 use crate::client::hint;
 use crate::client::version::fetch_version;
+use crate::config::revoked::is_revoked_by_import;
 use crate::config::revoked::{IdentityState, RevokedIdentities, remember, remembered, serial_text};
 use crate::operations::spec;
 use crate::report::report;
 
 /// The first version whose BFT orderers accept a renewed certificate without a channel update.
 const BFT_RENEWS_SINCE: [u32; 3] = [3, 1, 2];
+
+/// Without `withinDays`, the operation warns about a CA that expires within this time.
+const CA_WARNING_DAYS: u32 = 30;
 
 /// Arguments of `cert-renew`.
 pub fn args() -> Value {
@@ -52,6 +56,12 @@ struct Arguments {
 #[derive(Debug, Default)]
 pub struct Renewal {
     subjects: Vec<Subject>,
+    /// The item of the subjects that stays as it is.
+    except: Option<&'static str>,
+    /// Further items for the same rollout, as `SUBJECT:ITEM`.
+    pub authorities: Vec<String>,
+    /// The names of the selected organizations whose CA expires soon.
+    expiring: Vec<String>,
     /// The names of the selected organizations that have an external CA.
     external: BTreeSet<String>,
     /// Ids of subjects whose certificates cannot be renewed, each with the reason.
@@ -62,6 +72,31 @@ pub struct Renewal {
 }
 
 impl Renewal {
+    /// Selects everyone in an organization who is not revoked, for a change of its CAs.
+    pub fn of_org(
+        network: &Network,
+        org: &Subject,
+        host: &dyn Host,
+        except: Option<&'static str>,
+    ) -> Result<Self, Diagnostics> {
+        let identity: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
+        let revoked: RevokedIdentities = remembered(host, &org.id);
+        let (mut renewal, revoked) = (
+            Self {
+                except,
+                ..Self::default()
+            },
+            revoked.who(),
+        );
+        // Chaincode servers are replaced instead.
+        for subject in certificate_holders(network, org).filter(|subject| {
+            subject.kind != kind::SERVER && !is_revoked(subject, &revoked, &identity, host)
+        }) {
+            renewal.add(subject, &identity, host)?;
+        }
+        Ok(renewal)
+    }
+
     /// Selects the subjects that the request names.
     ///
     /// # Errors
@@ -79,6 +114,17 @@ impl Renewal {
             let identity: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
             let revoked: RevokedIdentities = remembered(host, &org.id);
             let revoked = revoked.who();
+            if [item::CA_CERT, item::TLS_CA_CERT].iter().any(|name| {
+                is_due(
+                    org,
+                    name,
+                    arguments.within_days.unwrap_or(CA_WARNING_DAYS),
+                    request,
+                    host,
+                )
+            }) {
+                renewal.expiring.push(org.name.clone());
+            }
             for subject in certificate_holders(network, org) {
                 let short = short_name(subject, org);
                 known.push(short);
@@ -86,7 +132,7 @@ impl Renewal {
                     |name: &String| [short, &subject.name, &subject.id].contains(&&**name);
                 unmatched.retain(|name| !is_named(name));
                 // A new certificate would not be on the revocation list.
-                let is_revoked = revoked.contains(subject.name.as_str());
+                let is_revoked = is_revoked(subject, &revoked, &identity, host);
                 if arguments
                     .only
                     .as_ref()
@@ -111,7 +157,15 @@ impl Renewal {
                         renewal.skipped.push((subject.id.clone(), why));
                         continue;
                     }
-                    check_authorities(org, &identity, request.now_ms)?;
+                    if is_being_rotated(subject, &identity, host) {
+                        renewal.skipped.push((
+                            subject.id.clone(),
+                            "`kubectl chain rotate` has not finished replacing its key or CA"
+                                .to_owned(),
+                        ));
+                        continue;
+                    }
+                    check_authorities(network, org, &identity, request.now_ms)?;
                     if !identity.signed_externally.is_empty() {
                         renewal.external.insert(org.name.clone());
                     }
@@ -163,18 +217,23 @@ impl Renewal {
     pub async fn run(mut self, context: &OperationContext) -> Result<Report, Diagnostics> {
         self.skip_old_bft_orderers(context).await?;
         let runner = context.runner()?;
-        let mut items = Vec::new();
+        let mut items = self.authorities.clone();
         for subject in &self.subjects {
             if let Some(serials) = self.serials.get(&subject.id) {
                 remember(runner, &subject.id, serials).await?;
             }
-            if has_signing_identity(subject) {
-                items.push(format!("{}:{}", subject.id, item::CERT));
-            }
-            items.push(format!("{}:{}", subject.id, item::TLS_CERT));
+            let names = has_signing_identity(subject)
+                .then_some(item::CERT)
+                .into_iter()
+                .chain([item::TLS_CERT]);
+            items.extend(
+                names
+                    .filter(|name| Some(*name) != self.except)
+                    .map(|name| format!("{}:{name}", subject.id)),
+            );
         }
         let renewed: Vec<&str> = self.subjects.iter().map(|it| it.id.as_str()).collect();
-        let text = if renewed.is_empty() {
+        let text = if items.is_empty() {
             "no certificates to renew".to_owned()
         } else {
             let step = Step {
@@ -201,8 +260,16 @@ impl Renewal {
                 format!("the certificates from the external CA of {org} were not renewed");
             warning("renew", "", message).hint(format!("to write CSRs, run: {command}"))
         });
+        let expiring = self.expiring.iter().map(|org| {
+            warning(
+                "renew",
+                "",
+                format!("a CA of {org} expires soon, and cert-renew cannot renew a CA"),
+            )
+            .hint(ca_hint(&context.network, org))
+        });
         Ok(Report {
-            notes: notes.chain(external).collect(),
+            notes: notes.chain(external).chain(expiring).collect(),
             ..report(text, &json!({"renewed": renewed}))
         })
     }
@@ -282,6 +349,45 @@ fn is_due(subject: &Subject, name: &str, days: u32, request: &Request, host: &dy
         .is_some_and(|certificate| certificate.validity().left(now) < i64::from(days) * 86_400)
 }
 
+fn ca_hint(network: &Network, org: &str) -> String {
+    format!(
+        "to renew the CAs, run: {}",
+        hint::command(
+            network,
+            &format!(
+                "rotate {org} --key {}",
+                fabric_service::rotated::CA_CERTIFICATES
+            )
+        )
+    )
+}
+
+fn is_revoked(
+    subject: &Subject,
+    revoked: &BTreeSet<&str>,
+    org: &OrgIdentity,
+    host: &dyn Host,
+) -> bool {
+    revoked.contains(subject.name.as_str())
+        || super::rotate::pem(host, &subject.id, item::CERT)
+            .is_ok_and(|pem| is_revoked_by_import(org, &pem))
+}
+
+/// A rotation would not revoke a new certificate for the old key. A chaincode server must stay with the CA in its package.
+fn is_being_rotated(subject: &Subject, org: &OrgIdentity, host: &dyn Host) -> bool {
+    let key = |name: &str| {
+        Some(
+            Certificate::parse_pem(&super::rotate::pem(host, &subject.id, name).ok()?)
+                .ok()?
+                .subject_public_key_info()
+                .to_vec(),
+        )
+    };
+    key(&chain_plugin_sdk::rotate::staged(item::CERT))
+        .is_some_and(|staged| Some(staged) != key(item::CERT))
+        || (subject.kind == kind::SERVER && org.changing_tls_cas().is_some())
+}
+
 /// Chaincode servers and CA servers have only a TLS certificate.
 fn has_signing_identity(subject: &Subject) -> bool {
     ![kind::SERVER, kind::CA].contains(&subject.kind.as_str())
@@ -296,6 +402,7 @@ fn short_name<'a>(subject: &'a Subject, org: &Subject) -> &'a str {
 
 /// Fails if a CA of the organization has expired: nodes would reject every certificate that it issues.
 fn check_authorities(
+    network: &Network,
     org: &Subject,
     identity: &OrgIdentity,
     now_ms: u64,
@@ -318,7 +425,7 @@ fn check_authorities(
                 "the {what} of organization {} has expired, and cert-renew cannot renew a CA; nothing was changed",
                 org.name
             );
-            return Err(refuse("ca", "", message));
+            return Err(refuse_with("ca", "", message, ca_hint(network, &org.name)));
         }
     }
     Ok(())

@@ -16,9 +16,11 @@ use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use fabric_service::{Network, extra, item, kind, role};
 use serde_json::{Value, json};
 
+use crate::client::context::first_signer;
 use crate::client::context::{OperationContext, fact, required_fact};
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::revocation::revoke;
+use crate::config::revoked::administrators;
 use crate::config::revoked::{
     IdentityState, RevokedIdentities, remember, remembered, serial_bytes, serial_text,
 };
@@ -58,7 +60,11 @@ struct Target {
 
 /// What is to be revoked, and the authority that does it.
 #[derive(Debug)]
-struct Revocation {
+pub struct Revocation {
+    /// Whether the identity continues with a new key.
+    is_replaced: bool,
+    /// Whether an administrator is revoked.
+    is_admin: bool,
     org: String,
     msp_id: String,
     authority: Certificate,
@@ -71,12 +77,58 @@ struct Revocation {
 
 /// Starts the operation.
 pub fn start(it: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
-    let revocation = Revocation::gather(&it.network, &it.what, it.host)?;
-    it.run(|run| async move { revocation.run(&run.context).await })
+    let (revocation, remaining) = Revocation::gather(&it.network, &it.what, it.host)?;
+    let signer = first_signer(it.host, &revocation.msp_id, &remaining)?;
+    it.run(|mut run| async move {
+        if let Some(org) = run
+            .context
+            .orgs
+            .iter_mut()
+            .find(|org| org.id == revocation.org)
+        {
+            org.admin = signer;
+        }
+        revocation.run(&run.context).await
+    })
 }
 
 impl Revocation {
-    fn gather(network: &Network, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+    /// Revokes the certificates of a key that `rotate` has replaced. `serial` belongs to the last of them.
+    pub fn of_replaced(
+        start: &Start<'_>,
+        subject: &Subject,
+        serial: &[u8],
+    ) -> Result<Self, Diagnostics> {
+        let (network, host) = (&start.network, start.host);
+        let org = network.org(subject)?;
+        let facts: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
+        let mut targets = own_certificates(host, subject)?;
+        let current = targets.first().map(|target| target.serial.clone());
+        targets.push(Target {
+            name: subject.name.clone(),
+            serial: serial.to_vec(),
+        });
+        targets.retain(|target| Some(&target.serial) != current.as_ref());
+        Ok(Self {
+            is_replaced: true,
+            is_admin: extra::administrators(network, &org.id)?.contains(&subject.id.as_str()),
+            key: authority_key(host, org)?,
+            known: remembered(host, &org.id),
+            org: org.id.clone(),
+            authority: Certificate::parse_pem(facts.issuing_ca()).map_err(fault_at("ca", ""))?,
+            msp_id: facts.msp_id,
+            targets,
+            notes: Vec::new(),
+            now: i64::try_from(start.what.now_ms / 1000).unwrap_or(i64::MAX),
+        })
+    }
+
+    /// Also returns the administrators that remain.
+    fn gather<'a>(
+        network: &'a Network,
+        what: &Request,
+        host: &dyn Host,
+    ) -> Result<(Self, Vec<&'a str>), Diagnostics> {
         let args: Value = serde_json::from_str(&what.args).unwrap_or_default();
         let name = args.get("name").and_then(Value::as_str).unwrap_or_default();
         let removed = Removed::user(network, name);
@@ -110,8 +162,10 @@ impl Revocation {
             notes.extend(can_enrol_again(network, org));
             certificates_of_files(&what.files, &authority, &org.name)?
         };
-        check_needed(network, host, org, &targets)?;
-        Ok(Self {
+        let (is_admin, remaining) = check_needed(network, host, org, &targets)?;
+        let revocation = Self {
+            is_replaced: false,
+            is_admin,
             key: authority_key(host, org)?,
             known: remembered(host, &org.id),
             org: org.id.clone(),
@@ -120,7 +174,8 @@ impl Revocation {
             targets,
             notes,
             now: i64::try_from(what.now_ms / 1000).unwrap_or(i64::MAX),
-        })
+        };
+        Ok((revocation, remaining))
     }
 
     fn sign(&self, list: &RevocationList) -> Result<String, Diagnostics> {
@@ -140,15 +195,26 @@ impl Revocation {
         Ok(list)
     }
 
-    async fn run(self, context: &OperationContext) -> Result<Report, Diagnostics> {
+    /// Updates the stored list, the channels and the peers.
+    pub async fn run(self, context: &OperationContext) -> Result<Report, Diagnostics> {
         let wanted = self.wanted()?;
         let mut known = self.known.clone();
         for target in &self.targets {
-            let serial = serial_text(&target.serial);
-            known.names.insert(serial, target.name.clone());
+            if self.is_replaced {
+                known.names.retain(|_, name| *name != target.name);
+            } else {
+                known
+                    .names
+                    .insert(serial_text(&target.serial), target.name.clone());
+            }
         }
-        if known.names != self.known.names {
+        if RevocationList::parse_pem(&known.list).as_ref() != Ok(&wanted) {
             known.list = self.sign(&wanted)?;
+        }
+        if self.is_admin {
+            known.local_list.clone_from(&known.list);
+        }
+        if known != self.known {
             remember(context.runner()?, &self.org, &known).await?;
         }
         let (mut done, mut pending) = (Vec::new(), Vec::new());
@@ -183,7 +249,14 @@ impl Revocation {
         for open in pending {
             text = format!("{text}\n{open}");
         }
-        if let Some(left) = own_folders::write(context, &self.org).await? {
+        if self.is_admin {
+            super::amend::amend(
+                context,
+                "restarting the peers with the revocation list",
+                &json!({}),
+            )
+            .await?;
+        } else if let Some(left) = own_folders::write(context, &self.org).await? {
             text = format!("{text}\n{left}");
         }
         if context.network.release.system_channel() {
@@ -301,13 +374,13 @@ fn certificates_of_files(
 }
 
 /// Refuses certificates without which the organisation or its channels would stand still: of its last administrator, and of
-/// orderers, whose signatures are under every block.
-fn check_needed(
-    network: &Network,
+/// orderers, whose signatures are under every block. Returns whether an administrator is a target, and the administrators that remain.
+fn check_needed<'a>(
+    network: &'a Network,
     host: &dyn Host,
     org: &Subject,
     targets: &[Target],
-) -> Result<(), Diagnostics> {
+) -> Result<(bool, Vec<&'a str>), Diagnostics> {
     let is_target = |subject: &str| -> Result<bool, Diagnostics> {
         let Some(facts) = fact::<NodeIdentity>(host, subject, role::MSP)? else {
             return Ok(false);
@@ -316,23 +389,21 @@ fn check_needed(
             Certificate::parse_pem(&facts.certificate).map_err(fault_at("certificate", ""))?;
         Ok(targets.iter().any(|it| it.serial == certificate.serial()))
     };
-    let mut left = 0_usize;
+    let mut left = administrators(network, host, &org.id)?;
     let mut last = None;
     for admin in extra::administrators(network, &org.id)? {
         if is_target(admin)? {
             last = Some(admin);
-        } else {
-            left += 1;
+            left.retain(|other| *other != admin);
         }
     }
-    if let (Some(admin), 0) = (last, left) {
+    if let (Some(admin), 0) = (last, left.len()) {
         let name = admin.trim_start_matches("user/");
         let message = format!(
             "{name} is the last administrator of {}; without it, the organization could no longer be updated",
             org.name
         );
-        let hint = "renewal keeps the same key; if the key is lost, replace the organization with a new one, then remove it with \
-         the `channel-remove-org` operation";
+        let hint = replace_hint(network, name);
         return Err(refuse_with("name", "/name", message, hint));
     }
     for orderer in network.children(&org.id, kind::ORDERER) {
@@ -341,14 +412,22 @@ fn check_needed(
                 "{} is an orderer, and peers would reject the blocks that it has signed",
                 orderer.name
             );
-            let hint = format!(
-                "save its certificate, run `kubectl chain run orderer-remove {}`, then run `kubectl chain run {NAME} {} --file CERTIFICATE`",
-                orderer.name, org.name
-            );
-            return Err(refuse_with("name", "/name", message, hint));
+            return Err(refuse_with(
+                "name",
+                "/name",
+                message,
+                replace_hint(network, &orderer.name),
+            ));
         }
     }
-    Ok(())
+    Ok((last.is_some(), left))
+}
+
+fn replace_hint(network: &Network, name: &str) -> String {
+    format!(
+        "to replace its key, run: {}",
+        crate::client::hint::command(network, &format!("rotate {name}"))
+    )
 }
 
 fn authority_key(host: &dyn Host, org: &Subject) -> Result<PrivateKey, Diagnostics> {

@@ -41,6 +41,7 @@ pub fn orgs(network: &Network) -> Result<Vec<Org>, Diagnostics> {
             },
             peers: Some(nodes(network, org, kind::PEER)?),
             users: Some(users(network, org)),
+            admins: names_with_role(network, org, "admin"),
             node_ous: (!about.node_ous).then_some(false),
             country: unlike(&about.country, ""),
             province: unlike(&about.province, ""),
@@ -112,16 +113,25 @@ fn own_sans(
     own.filter(|it| !shared.contains(it)).cloned().collect()
 }
 
-fn users(network: &Network, org: &Subject) -> Several<String> {
+/// The names of an organization's users with a role, except `Admin`.
+fn names_with_role(network: &Network, org: &Subject, role: &str) -> Vec<String> {
     let suffix = format!("@{}", org.name);
-    let all: Vec<String> = network
+    let users = network
         .children(&org.id, kind::USER)
-        .map(|it| {
-            let name = it.name.strip_suffix(&suffix).unwrap_or(&it.name);
-            name.to_owned()
+        .filter(|user| extra::of::<extra::User>(user).is_ok_and(|user| user.role == role));
+    users
+        .map(|user| {
+            user.name
+                .strip_suffix(&suffix)
+                .unwrap_or(&user.name)
+                .to_owned()
         })
         .filter(|name| name != "Admin")
-        .collect();
+        .collect()
+}
+
+fn users(network: &Network, org: &Subject) -> Several<String> {
+    let all = names_with_role(network, org, "client");
     let usual = (1..).zip(&all).all(|(n, name)| *name == format!("User{n}"));
     if usual {
         Several::Count(u32::try_from(all.len()).unwrap_or(u32::MAX))

@@ -58,7 +58,7 @@ impl Files {
         );
         self.add(
             format!("{path}/tlsca/tlsca.{domain}-cert.pem"),
-            &identity.tls_ca_certificate,
+            identity.tls_roots(),
         )
     }
 
@@ -67,7 +67,7 @@ impl Files {
         let name = peer.name.split('.').next().unwrap_or_default();
         self.add(
             format!("{}/peers/{name}.{}/tls/ca.crt", org.path, org.domain),
-            &org.identity.tls_ca_certificate,
+            org.identity.tls_roots(),
         )
     }
 
@@ -88,8 +88,16 @@ impl Files {
         );
         self.add(
             format!("{msp}/tlscacerts/tlsca.pem"),
-            &org.identity.tls_ca_certificate,
+            org.identity.tls_roots(),
         );
+        for pem in org
+            .identity
+            .trusted_cas
+            .iter()
+            .filter(|pem| **pem != org.identity.ca_certificate)
+        {
+            self.add(format!("{msp}/cacerts/other.pem"), pem);
+        }
         for (index, pem) in org.identity.intermediates.iter().enumerate() {
             self.add(format!("{msp}/intermediatecerts/ca{index}.pem"), pem);
         }

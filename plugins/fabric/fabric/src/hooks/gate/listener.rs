@@ -35,7 +35,7 @@ impl Listener {
             node: node.id.clone(),
             port,
             server_name: network.address(node, port).unwrap_or_default().0,
-            roots: org.unwrap_or_default().tls_ca_certificate.into_bytes(),
+            roots: org.unwrap_or_default().tls_roots().into_bytes(),
         })
     }
 

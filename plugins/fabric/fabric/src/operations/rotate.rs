@@ -1,0 +1,273 @@
+//! The hook `rotate`: the steps that replace the keys of a node, a user or a CA.
+
+mod channels;
+mod plan;
+
+use chain_plugin_sdk::async_operation::AsyncOperation;
+use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::rotate::{self, Arguments, staged};
+use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Subject, reference};
+use fabric_service::descriptor::kinds;
+use fabric_service::facts::{NodeIdentity, OrgIdentity};
+use fabric_service::fault::refuse;
+use fabric_service::{item, kind, role, rotated};
+use plugin_pods::operation::{perform, step};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::renew::Renewal;
+use super::revoke::{self, Revocation};
+use super::{Start, amend, secrets_of};
+use crate::client::context::required_fact;
+use crate::config::revoked::{RevokedIdentities, remember, remembered};
+
+/// The name of the operation.
+pub const NAME: &str = "rotate-key";
+
+/// A step for a node or user.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum MemberStep {
+    /// Gives a stopped consenter its staged certificates.
+    Consenter,
+    /// Adds the staged certificate to the administrators of an organization without node OUs.
+    AddAdmin,
+    /// Removes this certificate from these administrators.
+    RemoveAdmin(String),
+    /// Revokes the certificate with this serial number, and all earlier certificates.
+    Revoke(Vec<u8>),
+}
+
+/// A step for an organization.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum CaStep {
+    /// Makes the nodes trust the current and the staged CA, which are the same after the activation.
+    Nodes,
+    /// Adds the staged CA to the channels.
+    Trust,
+    /// Issues all certificates again.
+    Reissue,
+    /// Gives all consenters their current certificates.
+    Consenters,
+    /// Moves the chaincode to packages and servers with the current TLS CA.
+    Chaincode,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Step {
+    Member(MemberStep),
+    Ca(CaStep),
+    /// Replaces these CA certificates with the current ones in the channels.
+    Distrust {
+        ca: Option<String>,
+        tls_ca: Option<String>,
+    },
+}
+
+/// The entry for the descriptor.
+pub fn description() -> Operation {
+    Operation {
+        secrets: kinds(revoke::SECRETS),
+        secrets_of: secrets_of(revoke::SECRETS),
+        ..rotate::operation(NAME)
+    }
+}
+
+/// Returns a public item of the MSP plugin.
+pub fn pem(host: &dyn Host, subject: &str, name: &str) -> Result<String, Diagnostics> {
+    let text = host
+        .kept(&reference(role::MSP, subject, name))
+        .and_then(|bytes| String::from_utf8(bytes).ok());
+    text.ok_or_else(|| refuse(NAME, "", format!("{subject} has no item {name}")))
+}
+
+/// Starts the hook.
+pub fn start(start: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
+    let Arguments { subject, key, step } = Arguments::<Step>::of(&start.what)?;
+    let subject = start.network.subject(&subject)?.clone();
+    let Some(step) = step else {
+        return plan::make(&start, &subject, &key).map(AsyncOperation::ready);
+    };
+    match step {
+        Step::Member(step) => member_step(start, &subject, step),
+        Step::Ca(step) => ca_step(start, &subject, &key, step),
+        Step::Distrust { ca, tls_ca } => {
+            let current: OrgIdentity = required_fact(start.host, &subject.id, role::MSP)?;
+            channels::edit_msp(start, &subject, move |msp| {
+                if ca.is_some() {
+                    channels::change_ca(msp, ca.as_deref(), &current.ca_certificate);
+                }
+                if tls_ca.is_some() {
+                    channels::replace(
+                        &mut msp.tls_root_certs,
+                        tls_ca.as_deref(),
+                        &current.tls_ca_certificate,
+                    );
+                }
+            })
+        }
+    }
+}
+
+fn member_step(
+    start: Start<'_>,
+    subject: &Subject,
+    step: MemberStep,
+) -> Result<AsyncOperation, Diagnostics> {
+    let org = start.network.org(subject)?.clone();
+    let certificate = pem(start.host, &subject.id, &staged(item::CERT))?;
+    match step {
+        MemberStep::Consenter => {
+            let tls_certificate = pem(start.host, &subject.id, &staged(item::TLS_CERT))?;
+            let id = subject.id.clone();
+            start.run(|mut run| async move {
+                run.context.remove_orderer(&id);
+                channels::update_consenter(
+                    &run,
+                    &org.id,
+                    &id,
+                    &NodeIdentity {
+                        certificate,
+                        tls_certificate,
+                    },
+                )
+                .await
+                .map(channels::report)
+            })
+        }
+        MemberStep::AddAdmin => channels::edit_msp(start, &org, move |msp| {
+            channels::replace(&mut msp.admins, None, &certificate);
+        }),
+        MemberStep::RemoveAdmin(old) => channels::edit_msp(start, &org, move |msp| {
+            channels::replace(&mut msp.admins, Some(&old), &certificate);
+        }),
+        MemberStep::Revoke(serial) => {
+            let revocation = Revocation::of_replaced(&start, subject, &serial)?;
+            start.run(|run| async move { revocation.run(&run.context).await.map(channels::report) })
+        }
+    }
+}
+
+fn ca_step(
+    start: Start<'_>,
+    org: &Subject,
+    key: &str,
+    action: CaStep,
+) -> Result<AsyncOperation, Diagnostics> {
+    let (host, id, is_signing) = (start.host, org.id.clone(), key == rotated::CA);
+    let identity: OrgIdentity = required_fact(host, &id, role::MSP)?;
+    let mut state: RevokedIdentities = remembered(host, &id);
+    match action {
+        CaStep::Nodes => {
+            if !is_signing {
+                state
+                    .for_expand
+                    .get_or_insert_default()
+                    .first
+                    .get_or_insert(identity.tls_ca_certificate);
+            } else if identity.trusted_cas.last() == Some(&identity.ca_certificate) {
+                // The lists of the removed CA are obsolete.
+                for list in [&mut state.list, &mut state.local_list] {
+                    if !channels::is_list_of(list.as_bytes(), &identity.ca_certificate) {
+                        list.clear();
+                    }
+                }
+            }
+            let renew = Act::Renew(vec![
+                if is_signing {
+                    item::TRUSTED_CAS
+                } else {
+                    item::TRUSTED_TLS_CAS
+                }
+                .to_owned(),
+            ]);
+            Ok(AsyncOperation::new(
+                start.what.now_ms,
+                |runner| async move {
+                    remember(&runner, &id, &state).await?;
+                    perform(
+                        &runner,
+                        step(&id, "updating the trusted CAs", u32::MAX, renew),
+                    )
+                    .await?;
+                    Ok(Report::from_text(""))
+                },
+            ))
+        }
+        CaStep::Trust if is_signing => {
+            let new = pem(host, &id, &staged(item::CA_CERT))?;
+            channels::edit_msp(start, org, move |msp| channels::change_ca(msp, None, &new))
+        }
+        CaStep::Trust => {
+            let new = pem(host, &id, &staged(item::TLS_CA_CERT))?;
+            channels::edit_msp(start, org, move |msp| {
+                channels::replace(&mut msp.tls_root_certs, None, &new);
+            })
+        }
+        CaStep::Reissue => {
+            let except = (key != rotated::CA_CERTIFICATES).then_some(if is_signing {
+                item::TLS_CERT
+            } else {
+                item::CERT
+            });
+            let mut renewal = Renewal::of_org(&start.network, org, host, except)?;
+            if except.is_none() {
+                renewal.authorities = [item::CA_CERT, item::TLS_CA_CERT, item::TRUSTED_TLS_CAS]
+                    .map(|name| format!("{id}:{name}"))
+                    .into();
+            }
+            start.run(|run| async move {
+                let report = renewal.run(&run.context).await?;
+                // A skipped node would stop working when the old CA is removed.
+                match report.notes.first() {
+                    Some(skipped) if except.is_some() => {
+                        Err(refuse(NAME, "", skipped.message.clone()))
+                    }
+                    _ => Ok(report),
+                }
+            })
+        }
+        CaStep::Consenters => {
+            let orderers = start.network.children(&id, kind::ORDERER).map(|orderer| {
+                Ok((
+                    orderer.id.clone(),
+                    required_fact(host, &orderer.id, role::MSP)?,
+                ))
+            });
+            let orderers: Vec<(String, NodeIdentity)> =
+                orderers.collect::<Result<_, Diagnostics>>()?;
+            start.run(|run| async move {
+                for (orderer, identity) in &orderers {
+                    // A channel accepts the change of only one consenter at a time.
+                    let report = channels::update_consenter(&run, &id, orderer, identity).await?;
+                    if !report.files.is_empty() {
+                        return Ok(rotate::pending(report));
+                    }
+                }
+                Ok(Report::from_text(""))
+            })
+        }
+        CaStep::Chaincode => {
+            let roots = state.for_expand.get_or_insert_default();
+            if *roots
+                .first
+                .get_or_insert_with(|| identity.tls_ca_certificate.clone())
+                != identity.tls_ca_certificate
+            {
+                roots.current = Some(identity.tls_ca_certificate);
+            }
+            start.run(|run| async move {
+                remember(run.context.runner()?, &id, &state).await?;
+                amend::amend(
+                    &run.context,
+                    "updating the chaincode servers that use TLS",
+                    &json!({}),
+                )
+                .await?;
+                Ok(Report::from_text(""))
+            })
+        }
+    }
+}

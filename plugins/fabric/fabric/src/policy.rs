@@ -1,0 +1,75 @@
+//! The default `NetworkPolicy`, which closes the ports that have no authentication. The option `networkPolicy` closes all ports.
+
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
+use fabric_service::{Network, port};
+use plugin_pods::istio;
+use serde_json::{Value, json};
+
+use crate::client::hint;
+use crate::objects::{HOST_CHAIN, NODE};
+use crate::options::Options;
+
+/// Returns the policy for the namespace of an organization.
+pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnostics> {
+    let chain = &network.topology.chain;
+    let declared = || {
+        network
+            .session
+            .services
+            .iter()
+            .flat_map(|service| &service.ports)
+    };
+    // The operations endpoint serves metrics, but also lets a caller change the log level.
+    let public = declared().filter(|port| {
+        port.reach == "clients" || (port.reach == "peers" && port.purpose != "metrics")
+    });
+    let rule = |number: u16| json!({"protocol": "TCP", "port": number});
+    let public: BTreeSet<u16> = public.map(|port| port.number).collect();
+    // Any pod can give itself the chain's label, so its namespace must match too. Orderers share their Kafka brokers.
+    let mut namespaces = BTreeSet::from([&network.chain()?.namespace, &org.namespace]);
+    namespaces.extend(
+        network
+            .of_kind(fabric_service::kind::ORDERER)
+            .filter(|node| !node.foreign && network.release.system_channel())
+            .map(|node| &node.namespace),
+    );
+    let mut ingress = vec![json!({"from": [{
+        "podSelector": {"matchLabels": {HOST_CHAIN: chain}},
+        "namespaceSelector": {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "In", "values": namespaces}]},
+    }]})];
+    if !public.is_empty() {
+        ingress.push(json!({"ports": public.into_iter().map(rule).collect::<Vec<_>>()}));
+    }
+    // Chaincode pods that a peer starts have no label of the chain.
+    let callback = declared().find(|declared| declared.name == port::PEER_CHAINCODE);
+    ingress.extend(
+        callback.map(|port| json!({"from": [{"podSelector": {}}], "ports": [rule(port.number)]})),
+    );
+    ingress.push(istio::probe_ingress());
+    Ok(json!({
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "NetworkPolicy",
+        "metadata": {"name": format!("{chain}-{}", org.name)},
+        "spec": {
+            // A Docker daemon has a stricter policy, which this policy would widen.
+            "podSelector": {"matchLabels": {HOST_CHAIN: chain}, "matchExpressions": [
+                {"key": NODE, "operator": "Exists"},
+                {"key": "chain.dev/kind", "operator": "NotIn", "values": [fabric_service::kind::DOCKER]},
+            ]},
+            "policyTypes": ["Ingress"],
+            "ingress": ingress,
+        },
+    }))
+}
+
+/// Returns a warning if the chain has no policy.
+pub fn open_ports_warning(network: &Network) -> Option<Diagnostic> {
+    let options = Options::of(&network.session.options).ok()?;
+    (options.open_internal_ports && !options.network_policy).then(|| {
+        let message = "any pod in the cluster can call the chaincode servers, and change the log level of orderers and peers";
+        let hint = format!("to close these ports, run: {} --open-internal-ports=false", hint::command(network, "apply"));
+        warning("open-ports", "/options/openInternalPorts", message).hint(hint)
+    })
+}
