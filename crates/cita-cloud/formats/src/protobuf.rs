@@ -77,6 +77,9 @@ pub struct SystemConfig {
     /// Whether the chain accepts only the super admin's changes.
     #[prost(bool, tag = "6")]
     pub emergency_brake: bool,
+    /// The hash of the last transaction that changed the super admin.
+    #[prost(bytes = "vec", tag = "9")]
+    pub admin_pre_hash: Vec<u8>,
     /// The hash of the last transaction that changed the block interval.
     #[prost(bytes = "vec", tag = "10")]
     pub block_interval_pre_hash: Vec<u8>,
@@ -264,6 +267,7 @@ mod tests {
             block_interval: 300,
             validators: vec![b"v".to_vec(), b"w".to_vec()],
             emergency_brake: true,
+            admin_pre_hash: Vec::new(),
             block_interval_pre_hash: b"x".to_vec(),
             validators_pre_hash: b"y".to_vec(),
             emergency_brake_pre_hash: b"z".to_vec(),

@@ -13,6 +13,8 @@ use crate::v6::Family;
 /// What is to change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
+    /// The address of the super admin.
+    Admin(Vec<u8>),
     /// Seconds between blocks.
     BlockInterval(u32),
     /// All who vote from then on.
@@ -27,6 +29,7 @@ impl Change {
     pub fn is_made(&self, config: &SystemConfig) -> bool {
         match self {
             Self::BlockInterval(seconds) => config.block_interval == u64::from(*seconds),
+            Self::Admin(address) => config.admin == *address,
             Self::Validators(all) => config.validators == *all,
             Self::EmergencyBrake(on) => config.emergency_brake == *on,
         }
@@ -35,6 +38,7 @@ impl Change {
     /// Returns the lock ID of the setting, and the hash of its last change.
     fn lock<'a>(&self, config: &'a SystemConfig) -> (u64, &'a [u8]) {
         match self {
+            Self::Admin(_) => (1002, &config.admin_pre_hash),
             Self::BlockInterval(_) => (1003, &config.block_interval_pre_hash),
             Self::Validators(_) => (1004, &config.validators_pre_hash),
             Self::EmergencyBrake(_) => (1005, &config.emergency_brake_pre_hash),
@@ -46,6 +50,7 @@ impl Change {
         match self {
             Self::BlockInterval(seconds) => seconds.to_be_bytes().to_vec(),
             Self::Validators(all) => all.concat(),
+            Self::Admin(address) => address.clone(),
             // Any byte is on, and none is off.
             Self::EmergencyBrake(on) => vec![0; usize::from(*on)],
         }

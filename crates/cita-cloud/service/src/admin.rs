@@ -5,6 +5,7 @@
 //! that (`--file`). An operation looks first, so one that was interrupted may be typed again.
 
 mod quorum;
+pub mod rotation;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;

@@ -18,6 +18,7 @@ use cita_cloud_formats::service::Service;
 use cita_cloud_formats::v6::Family;
 use serde_json::json;
 
+use crate::admin::rotation;
 use crate::admin::{self, AdminOperation, Signer};
 use crate::container::{self, ServiceContainer};
 use crate::release::Images;
@@ -119,7 +120,11 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
     {
         *level = json!("warn");
     }
-    descriptor
+    let reason = "before release 6.7, the key is part of a database on the node's volume; in v5.0.0, add a new validator and remove this one";
+    descriptor.with_key(
+        rotation::KEY,
+        &chain_plugin_sdk::rotate::Key::refused(NODE_ADDRESS, reason),
+    )
 }
 
 impl Kms {
@@ -217,5 +222,8 @@ pub fn operation(
         return test_transaction::start(all, what, host, family).map(AdminOperation);
     }
     let signer = || Signer::of(what, host, family, ADMIN_KEY);
+    if what.operation == rotation::NAME {
+        return rotation::start(all, what, host, signer().ok()).map(AdminOperation);
+    }
     AdminOperation::start(all, what, host, signer)
 }

@@ -8,6 +8,7 @@ mod base_point;
 use bls12_381::Scalar;
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, SecretRequest};
+use chain_plugin_sdk::rotate::Key;
 use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned, Rendered, Request,
@@ -73,7 +74,7 @@ impl Plugin for Consensus {
                 "consensus: Byzantine fault tolerant; requires more than two thirds of the validators",
                 "consensus_overlord",
             )
-        }
+        }.with_key(cita_cloud_service::admin::rotation::KEY, &Key::coordinated(&[file::VALIDATOR_ADDRESS]))
     }
 
     fn warm() {

@@ -10,6 +10,7 @@ mod tls;
 use std::cell::OnceCell;
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Need, Phase, Port};
+use chain_plugin_sdk::rotate::Key;
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Item, Plugin, Provisioned, Rendered, RenderedBuilder, Subject,
@@ -102,7 +103,7 @@ impl Plugin for Network {
                 "network: peer-to-peer over QUIC, with a certificate for each node",
                 "network_zenoh",
             )
-        }
+        }.with_key("tls", &Key::refused(tls::TLS, "network_zenoh checks no revocation list, so it accepts every certificate from the chain's CA"))
     }
 
     fn warm() {

@@ -3,6 +3,7 @@
 //! The role has no container: the services of this generation have their cryptography inside.
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase};
+use chain_plugin_sdk::rotate::Key;
 use chain_plugin_sdk::{CallContext, Diagnostic, Diagnostics, Provisioned, error, schema, warning};
 use cita_cloud_formats::v6::Family;
 use cita_cloud_formats::v6::account::{Account, AccountOfScalar};
@@ -65,6 +66,7 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
         operations: admin::operations(ADMIN_KEY)
             .into_iter()
             .chain([
+                admin::rotation::operation(ADMIN_KEY),
                 new_account::operation(),
                 app_account::operation(),
                 test_transaction::operation(),
@@ -72,6 +74,10 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
             .collect(),
         ..Descriptor::default()
     }
+    .with_key(
+        admin::rotation::KEY,
+        &Key::coordinated(&[file::PRIVATE_KEY, file::NODE_ADDRESS, ADMIN_KEY]),
+    )
 }
 
 /// Makes the account of a subject once, and tells its address.
