@@ -71,6 +71,12 @@ jobs:
             images: ''
           - network: fabric-private
             images: ''
+          - network: fabric-keys
+            images: ''
+          - network: production-evm
+            images: ''
+          - network: production-fabric
+            images: ''
           - network: besu-pool
             images: ''
           - network: goquorum-pool

@@ -376,3 +376,36 @@ fn a_peer_that_waits_for_a_snapshot_does_not_join_from_block_0() {
         .message
         .assert_contains("run snapshot-join trade peer=peer1.org1");
 }
+
+#[test]
+fn revocation_lists_are_imported_and_a_changed_key_causes_a_warning() {
+    use fabric_identity::{certificate::Certificate, key::PrivateKey, revocation::RevocationList};
+
+    let place = Place::new();
+    let (org, ca) = existing_org(&place, "crypto-config");
+    write(org.join("ca/priv_sk"), &ca.key);
+    let issuer = Certificate::parse_pem(&ca.certificate).unwrap();
+    let mut list = RevocationList::new(&issuer).unwrap();
+    list.revoke(&[7], 1_700_000_000);
+    let list = list
+        .sign(
+            &issuer,
+            &PrivateKey::parse_pem(&ca.key).unwrap(),
+            1_700_000_000,
+        )
+        .unwrap();
+    write(org.join("msp/crls/crl.pem"), &list);
+    let create = format!("{CREATE} --channel trade --output-dir out");
+    place.run(&create);
+    let written = super::files(&place.path().join("out/fabric"));
+    assert!(
+        written
+            .values()
+            .any(|block| String::from_utf8_lossy(block).contains(&list))
+    );
+
+    ca.enroll(&org.join(PEER), "peer");
+    let output = place.command(&create).assert().success();
+    String::from_utf8_lossy(&output.get_output().stderr)
+        .assert_contains("peer0.mill already has a different key");
+}

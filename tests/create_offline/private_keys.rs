@@ -121,3 +121,33 @@ fn a_chaincode_folder_with_a_wallet_is_refused() {
     place.write("code/.chainignore", "");
     messages(&place, CREATE).assert_contains("`clerk.id` are exposed");
 }
+
+#[test]
+fn another_node_key_for_an_existing_node_causes_a_warning() {
+    for stack in ["evm", "quorum"] {
+        let (place, apply) = (
+            with_genesis(stack, "comment"),
+            "apply demo -f chain.yaml --output-dir out",
+        );
+        place.run(CREATE);
+        messages(&place, apply).assert_lacks("nodeKey");
+        place.write("node.key", KEY);
+        messages(&place, apply)
+            .assert_contains("`nodeKey` is ignored: first already has a different key");
+    }
+}
+
+#[test]
+fn a_node_that_is_added_again_causes_a_warning_about_its_key() {
+    let place = Place::new();
+    place.run("create demo --stack evm --nodes 1 --output-dir out");
+    let scale = |count| {
+        messages(
+            &place,
+            &format!("apply demo --nodes {count} --output-dir out"),
+        )
+    };
+    scale(2).assert_lacks("old keys");
+    scale(1);
+    scale(2).assert_contains("node1 was removed earlier, and gets its old keys back");
+}

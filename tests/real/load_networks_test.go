@@ -30,7 +30,8 @@ func defaultQBFT(stack, protocol, clientImage string) network {
 		name: "load-" + stack, protocol: protocol, voters: 4, voterFormat: "node%d", defaultResources: true,
 		spec: func(s settings) object {
 			services := object{"client": object{"image": s.image(clientImage)}, "consensus": object{"plugin": "qbft"}}
-			return object{"stack": stack, "nodes": 4, "services": services}
+			// The option gives the benchmark a path to a node without the proxy.
+			return object{"stack": stack, "nodes": 4, "services": services, "options": object{"rpcAdmin": true}}
 		},
 	}
 }

@@ -47,7 +47,10 @@ impl Command {
             ]
             | ["run", "status" | "channel-list", ..] => Scope::Query,
             ["apply" | "rollback" | "restore" | "delete", ..] => Scope::Rollout,
-            ["create" | "scale" | "set" | "join" | "connect", ..]
+            [
+                "create" | "scale" | "set" | "join" | "connect" | "rotate",
+                ..,
+            ]
             | ["run", "identity-issue" | "cert-renew", ..]
             | ["run-schedule", "renew", ..] => Scope::Amendment,
             _ => Scope::Pods,
@@ -86,6 +89,7 @@ impl Command {
             ["set", ..] => node.starts_with("node"),
             ["scale" | "join", ..] => !node.starts_with("orderer"),
             ["run", "cert-renew", ..] => true,
+            ["rotate", name, ..] => node.ends_with(name.trim_start_matches("Admin@")),
             _ => false,
         }
     }

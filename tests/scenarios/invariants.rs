@@ -59,7 +59,8 @@ impl Transition<'_> {
 
     /// Key Secrets never change, and only a renewal adds one to a subject.
     fn keys(&self) -> Checked {
-        let may_add = self.any_unfinished(|command| command.has("cert-renew"));
+        let may_add =
+            self.any_unfinished(|command| command.has("cert-renew") || command.has("rotate"));
         let subjects = entries(&self.before.head["subjects"]);
         for (id, subject) in subjects.filter(|(_, subject)| subject["pending"] != true) {
             let [old, new] = [subject, &self.after.head["subjects"][id]]

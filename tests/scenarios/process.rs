@@ -61,7 +61,8 @@ fn implied_flags(world: &World, command: &Command, timeout: &str) -> String {
         ["plugin", ..] | [_, "-f", ..] => String::new(),
         _ => format!("--chain {name}"),
     };
-    let waiting = "create apply scale set rollback stop start restart backup restore repair test";
+    let waiting =
+        "create apply scale set rollback stop start restart backup restore repair rotate test";
     if waiting.split(' ').any(|verb| verb == command.verb()) && !command.has("--timeout") {
         flags += &format!(" --timeout {timeout}");
     }

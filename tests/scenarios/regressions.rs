@@ -397,3 +397,45 @@ fn plans_say_when_they_interrupt_commits() {
         );
     }
 }
+
+#[test]
+fn a_rotation_resumes_after_a_kill_and_blocks_only_related_keys() {
+    let mut world = start("fabric");
+    world
+        .expect("rotate org1", &[1])
+        .assert_contains("ca, ca-certificates, tls-ca");
+    // The first kill leaves a key Secret that the state does not list. The second interrupts the activation.
+    for step in [
+        "kill 1,after,POST,secret/ rotate User1@org1",
+        "kill 2,after,POST,secret/ rotate User1@org1",
+    ] {
+        world.step(step).unwrap();
+    }
+    world
+        .expect("doctor", &[1])
+        .assert_contains("rotate User1@org1 --key identity");
+    world
+        .expect("rotate org1 --key ca", &[1])
+        .assert_contains("a related rotation is unfinished");
+    world.expect("rotate peer0.org1 --dry-run", &[0]);
+    world
+        .expect("rotate User1@org1", &[0])
+        .assert_contains("generate and store a new key (done)");
+    world.expect("doctor", &[0]).assert_lacks("revoked");
+}
+
+#[test]
+fn the_key_of_an_addon_is_replaced_without_a_hook() {
+    let mut world = start("goquorum");
+    let old = world.now.template("gateway").clone();
+    world
+        .expect("rotate gateway", &[0])
+        .assert_contains("rotated key `api-key`");
+    assert_ne!(world.now.template("gateway").clone(), old);
+    world
+        .expect("rotate node0 --key account", &[1])
+        .assert_contains("cannot be revoked");
+    world
+        .expect("rotate node0 --dry-run", &[0])
+        .assert_contains("vote the old key out, which leaves 3 of 4 validators");
+}

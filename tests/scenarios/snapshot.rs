@@ -249,6 +249,10 @@ impl Snapshot {
             !self.journal().is_null(),
             format!("the journal has {}", self.journal()),
         );
+        note(
+            self.head.to_string().contains("chain.dev/rotation"),
+            "a rotation is unfinished".to_owned(),
+        );
         for pod in self.temporary_pods.keys() {
             note(true, format!("pod {pod} is left over"));
         }

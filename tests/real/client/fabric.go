@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -29,8 +30,13 @@ const FabricElection = 8 * time.Second
 
 // Fabric is the client for Hyperledger Fabric. It drives the Gateway SDK in gateway/client.mjs, relative to the working directory.
 type Fabric struct {
-	cluster *Cluster
-	sdk     string
+	// user and msp are the subject ID and the MSP ID of the identity.
+	user, msp string
+	// reloading protects loaded, the time of the last reload.
+	reloading sync.Mutex
+	loaded    time.Time
+	cluster   *Cluster
+	sdk       string
 	// settings has the identity and the TLS roots that LoadIdentity read.
 	settings map[string]string
 	// Expiry is when the user's certificate expires.
@@ -38,6 +44,11 @@ type Fabric struct {
 }
 
 func openFabric(cluster *Cluster) (*Fabric, error) {
+	return OpenFabricAs(cluster, fabricUser, fabricMSP)
+}
+
+// OpenFabricAs starts a client with the current key of any user or node.
+func OpenFabricAs(cluster *Cluster, subject, msp string) (*Fabric, error) {
 	command := exec.CommandContext(cluster.ctx, "node", "gateway/client.mjs")
 	command.Stderr = os.Stderr
 	if _, err := command.StdinPipe(); err != nil {
@@ -55,7 +66,7 @@ func openFabric(cluster *Cluster) (*Fabric, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway/client.mjs did not start: %w", err)
 	}
-	fabric := &Fabric{cluster: cluster, sdk: strings.TrimSpace(address)}
+	fabric := &Fabric{cluster: cluster, sdk: strings.TrimSpace(address), user: subject, msp: msp}
 	return fabric, fabric.LoadIdentity(cluster.ctx)
 }
 
@@ -79,18 +90,18 @@ func (f *Fabric) LoadIdentity(ctx context.Context) error {
 		return number
 	}
 	slices.SortFunc(list.Items, func(a, b secret) int { return version(a) - version(b) })
-	settings := map[string]string{"channel": FabricChannel, "chaincode": FabricChaincode, "mspId": fabricMSP}
+	settings := map[string]string{"channel": FabricChannel, "chaincode": FabricChaincode, "mspId": f.msp}
 	for _, secret := range list.Items {
 		settings["tlsRoots"] += string(secret.Data["msp.tlsca-cert"])
 		for name, item := range map[string]string{"certificate": "msp.cert", "key": "msp.key"} {
-			if value, ok := secret.Data[item]; ok && secret.Metadata.Annotations["chain.dev/subject"] == fabricUser {
+			if value, ok := secret.Data[item]; ok && secret.Metadata.Annotations["chain.dev/subject"] == f.user {
 				settings[name] = string(value)
 			}
 		}
 	}
 	block, _ := pem.Decode([]byte(settings["certificate"]))
 	if block == nil {
-		return fmt.Errorf("no key Secret has the certificate of %s", fabricUser)
+		return fmt.Errorf("no key Secret has the certificate of %s", f.user)
 	}
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
@@ -139,4 +150,27 @@ func (f *Fabric) checkState(ctx context.Context, pod Pod, labels []string) error
 	}
 	_, err := f.Query(ctx, pod, append([]string{"require"}, labels...)...)
 	return err
+}
+
+// Reload loads the identity again, unless another transaction has done that since the call.
+func (f *Fabric) Reload(ctx context.Context) error {
+	called := time.Now()
+	f.reloading.Lock()
+	defer f.reloading.Unlock()
+	if f.loaded.After(called) {
+		return nil
+	}
+	f.loaded = time.Now()
+	return f.LoadIdentity(ctx)
+}
+
+// ListInstalled sends a request that only an administrator in the peer's local MSP may send.
+func (f *Fabric) ListInstalled(ctx context.Context, pod Pod) error {
+	_, err := callSDK[string](ctx, f, pod, "installed")
+	return err
+}
+
+// Trusts returns whether the channel's current configuration has a certificate.
+func (f *Fabric) Trusts(ctx context.Context, pod Pod, certificate string) (bool, error) {
+	return callSDK[bool](ctx, f, pod, "trusts", certificate)
 }

@@ -32,6 +32,8 @@ func (t transaction) acknowledged() bool { return !t.finished.IsZero() && t.err 
 
 // Traffic sends numbered transactions and records which of them were acknowledged as committed.
 type Traffic struct {
+	// Reloads makes a Fabric client reload its credentials before a retry.
+	Reloads atomic.Bool
 	Cluster *Cluster
 	Ledger  Ledger
 
@@ -73,6 +75,9 @@ func (t *Traffic) send(number int, record transaction) {
 		// Without a leader, every peer rejects the transaction in the same way, so an immediate retry cannot succeed.
 		if rejection, ok := errors.AsType[*rpcError](err); ok && rejection.NoLeader {
 			_ = Sleep(t.Cluster.ctx, FabricElection)
+		}
+		if fabric, ok := t.Ledger.(*Fabric); ok && t.Reloads.Load() {
+			first = errors.Join(first, fabric.Reload(t.Cluster.ctx))
 		}
 		if _, id, err = t.attempt(number, record.label, node); err != nil {
 			err = fmt.Errorf("%w; retry: %w", first, err)

@@ -20,8 +20,9 @@ const hex = (bytes) => Buffer.from(bytes).toString('hex');
 // Returns the gRPC channel to a node. A node has a new address after each restart of its port-forward.
 function channelTo({ address, serverName }) {
   const known = connections.get(serverName);
-  if (known?.address === address) return known.client;
-  known?.client.close();
+  if (known?.address === address && known.roots === settings.tlsRoots) return known.client;
+  // A connection with older roots may still have transactions in flight.
+  if (known?.address !== address) known?.client.close();
   const client = new grpc.Client(address, grpc.credentials.createSsl(Buffer.from(settings.tlsRoots)), {
     'grpc.ssl_target_name_override': serverName,
     'grpc.max_reconnect_backoff_ms': 1000,
@@ -31,7 +32,7 @@ function channelTo({ address, serverName }) {
     'grpc.keepalive_permit_without_calls': 1,
     'grpc.enable_http_proxy': 0,
   });
-  connections.set(serverName, { address, client });
+  connections.set(serverName, { address, client, roots: settings.tlsRoots });
   return client;
 }
 
@@ -40,7 +41,7 @@ function stub(Service, target) {
 }
 
 function contractAt(target) {
-  const { identity, signer, channel, chaincode } = settings;
+  const { identity, signer, channel, chaincode } = { ...settings, ...target };
   return connect({ client: channelTo(target), identity, signer }).getNetwork(channel).getContract(chaincode);
 }
 
@@ -74,6 +75,18 @@ const payloadsOf = (block) =>
     .getData()
     .getDataList_asU8()
     .map((envelope) => common.Payload.deserializeBinary(common.Envelope.deserializeBinary(envelope).getPayload_asU8()));
+
+async function configAt(target) {
+  let index, config;
+  for await (const block of deliver(target)) {
+    const metadata = common.Metadata.deserializeBinary(block.getMetadata().getMetadataList_asU8()[0]);
+    index = common.OrdererBlockMetadata.deserializeBinary(metadata.getValue_asU8()).getLastConfig().getIndex();
+  }
+  for await (const block of deliver(target, index, index)) {
+    config = common.ConfigEnvelope.deserializeBinary(payloadsOf(block)[0].getData_asU8()).getConfig();
+  }
+  return config;
+}
 
 const methods = {
   configure({ mspId, certificate, key, ...rest }) {
@@ -119,20 +132,14 @@ const methods = {
 
   // Counts the Raft consenters in the newest config block.
   async consenters(target) {
-    let index;
-    for await (const block of deliver(target)) {
-      const metadata = common.Metadata.deserializeBinary(block.getMetadata().getMetadataList_asU8()[0]);
-      index = common.OrdererBlockMetadata.deserializeBinary(metadata.getValue_asU8()).getLastConfig().getIndex();
-    }
-    let count;
-    for await (const block of deliver(target, index, index)) {
-      const config = common.ConfigEnvelope.deserializeBinary(payloadsOf(block)[0].getData_asU8()).getConfig();
-      const value = config.getChannelGroup().getGroupsMap().get('Orderer').getValuesMap().get('ConsensusType');
-      const metadata = orderer.ConsensusType.deserializeBinary(value.getValue_asU8()).getMetadata_asU8();
-      count = orderer.etcdraft.ConfigMetadata.deserializeBinary(metadata).getConsentersList().length;
-    }
-    return count;
+    const value = (await configAt(target)).getChannelGroup().getGroupsMap().get('Orderer').getValuesMap().get('ConsensusType');
+    const metadata = orderer.ConsensusType.deserializeBinary(value.getValue_asU8()).getMetadata_asU8();
+    return orderer.etcdraft.ConfigMetadata.deserializeBinary(metadata).getConsentersList().length;
   },
+
+  trusts: async (target, [certificate]) => Buffer.from((await configAt(target)).serializeBinary()).includes(certificate),
+
+  installed: (target) => methods.query({ ...target, channel: '', chaincode: '_lifecycle' }, ['QueryInstalledChaincodes', '']),
 };
 
 const server = createServer(async (request, response) => {

@@ -1,0 +1,110 @@
+package real
+
+import (
+	"encoding/json"
+	"fmt"
+	"log"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"chain.dev/real/client"
+)
+
+func init() {
+	evm := map[string][]int{"node": {8545, 8546, 8555}}
+	fabric := map[string][]int{"orderer": {7050}, "peer": {7051}}
+	// Besides its APIs, CITA-Cloud publishes the read-only metrics of each service.
+	cita := map[string][]int{"node": {50002, 50004, 60000, 60001, 60002, 60003, 60004}}
+	register(scenario{name: "ports", steps: scanPorts(evm)}, "besu", "goquorum-qbft", "goquorum-raft")
+	register(scenario{name: "ports", steps: scanPorts(fabric)}, "fabric-2.5", "fabric-3.1", "fabric-couchdb")
+	register(scenario{name: "ports", steps: scanPorts(cita)}, "cita-6.7")
+}
+
+var listeningSocket = regexp.MustCompile(`:([0-9A-F]{4}) 0+:0000 0A`)
+
+// scanPorts connects from another namespace to every TCP port on which a pod of the chain listens. It expects the given open ports
+// for each kind of pod.
+func scanPorts(expected map[string][]int) func(*run) {
+	return func(r *run) {
+		foreign := r.foreignPod()
+		var pods struct {
+			Items []struct {
+				Metadata struct {
+					Name   string
+					Labels map[string]string
+				}
+				Spec struct {
+					Containers []struct{ Ports []struct{ ContainerPort int } }
+				}
+				Status struct{ PodIP string }
+			}
+		}
+		r.decode(&pods, "kubectl", "get", "pods", "-l", "chain.dev/kind", "--field-selector=status.phase=Running")
+		for _, pod := range pods.Items {
+			ports := map[int]bool{}
+			// A chaincode image has no shell, so only its declared ports are known.
+			sockets, _ := r.cluster.Command(interrupted, "kubectl", "exec", pod.Metadata.Name, "--", "cat", "/proc/net/tcp", "/proc/net/tcp6").Output()
+			for _, match := range listeningSocket.FindAllStringSubmatch(string(sockets), -1) {
+				port, _ := strconv.ParseInt(match[1], 16, 32)
+				ports[int(port)] = true
+			}
+			for _, container := range pod.Spec.Containers {
+				for _, port := range container.Ports {
+					ports[port.ContainerPort] = true
+				}
+			}
+			tried, script := slices.Sorted(maps.Keys(ports)), ""
+			for _, port := range tried {
+				script += fmt.Sprintf("nc -w 3 %s %d -e echo && echo '<%[2]d>' & ", pod.Status.PodIP, port)
+			}
+			answer := foreign(script + "wait")
+			open := slices.DeleteFunc(slices.Clone(tried), func(port int) bool { return !strings.Contains(answer, fmt.Sprintf("<%d>", port)) })
+			log.Printf("%s: tried %v, open %v", pod.Metadata.Name, tried, open)
+			if wanted := expected[pod.Metadata.Labels["chain.dev/kind"]]; !slices.Equal(open, wanted) {
+				r.errorf("%s has the open ports %v, expected %v", pod.Metadata.Name, open, wanted)
+			}
+		}
+		if vote, ok := map[string]string{"besu": "qbft_discardValidatorVote", "goquorum-qbft": "istanbul_discard"}[r.protocol]; ok {
+			r.expectAdminRefused(foreign, vote)
+		}
+	}
+}
+
+func (r *run) expectAdminRefused(foreign func(string) string, vote string) {
+	expect := func(works bool, method string, params ...any) {
+		body, err := json.Marshal(object{"jsonrpc": "2.0", "id": 1, "method": method, "params": append([]any{}, params...)})
+		r.check(err)
+		url := fmt.Sprintf("http://%s-node0.%s:8545", chainName, r.cluster.Namespace)
+		answer := foreign(fmt.Sprintf("wget -qO- --header 'Content-Type: application/json' --post-data '%s' %s", body, url))
+		if !strings.Contains(answer, map[bool]string{true: `"result"`, false: "-32601"}[works]) {
+			r.errorf("%s from another namespace: %s", method, answer)
+		}
+	}
+	address := "0x" + strings.Repeat("1", 40)
+	expect(true, "eth_blockNumber")
+	expect(true, "admin_peers")
+	expect(false, vote, address)
+	r.must("apply", chainName, "--rpc-admin", "--wait", timeoutFlag())
+	expect(true, vote, address)
+	r.awaitFinding("warning", "plugin/open-admin-apis", "")
+}
+
+// foreignPod starts a pod with the chain's label in a new namespace, and returns a function that runs a script there.
+func (r *run) foreignPod() func(script string) string {
+	namespace := r.cluster.Namespace + "-foreign"
+	r.kubectl("create", "namespace", namespace)
+	r.t.Cleanup(func() { r.kubectl("delete", "namespace", namespace, "--wait=false") })
+	cluster := &client.Cluster{Kubeconfig: kubeconfig, Namespace: namespace}
+	r.await(func() error {
+		return cluster.Command(interrupted, "kubectl", "run", "scanner", "--labels=chain.dev/chain="+chainName,
+			"--image", image("nginx:1.30.6-alpine"), "--command", "--", "sleep", "1200").Run()
+	})
+	r.succeed(execute(cluster.Command(interrupted, "kubectl", "wait", "pod/scanner", "--for=condition=Ready", timeoutFlag())))
+	return func(script string) string {
+		output, _ := cluster.Command(interrupted, "kubectl", "exec", "scanner", "--", "sh", "-c", script).CombinedOutput()
+		return string(output)
+	}
+}

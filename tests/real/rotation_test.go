@@ -1,0 +1,196 @@
+package real
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"chain.dev/real/client"
+)
+
+func init() {
+	register(scenario{name: "rotate-validator", steps: rotateValidator, seamless: true}, "besu", "goquorum-qbft", "goquorum-raft", "cita-6.7")
+	register(scenario{name: "rotate-member", steps: rotateMember}, "besu", "goquorum-qbft")
+	register(scenario{name: "rotate-admin", steps: rotateSuperAdmin, seamless: true}, "cita-6.7")
+
+	orderer := scenario{name: "rotate-orderer", steps: rotateIdentity("orderer/orderer1.orderer", "OrdererMSP", "orderer1.orderer"), seamless: true}
+	ordererCA := scenario{name: "rotate-orderer-ca", steps: rotateIdentity("user/Admin@orderer", "OrdererMSP", "orderer", "--key=ca"), seamless: true}
+	register(orderer, "fabric-bft")
+	register(ordererCA, "fabric-bft")
+	n := fabric("2.5", "2.5.16")
+	n.name = "fabric-keys"
+	n.spec = func(s settings) object {
+		spec := fabricSpec("2.5", "2.5.16", s)
+		spec["chaincodes"].([]object)[0]["tls"] = true
+		return spec
+	}
+	n.scenarios = []scenario{
+		{name: "rotate-user", steps: rotateIdentity("user/User1@org1", "Org1MSP", "User1@org1"), seamless: true},
+		{name: "rotate-admin", steps: rotateIdentity("user/Admin@org1", "Org1MSP", "Admin@org1"), seamless: true},
+		{name: "rotate-peer", steps: rotateIdentity("peer/peer1.org1", "Org1MSP", "peer1.org1"), seamless: true},
+		orderer,
+		{name: "second-admin", steps: revokeFirstAdmin, seamless: true},
+		{name: "rotate-ca", steps: rotateIdentity("user/Admin@org1", "Org1MSP", "org1", "--key=ca"), seamless: true},
+		{name: "rotate-tls-ca", steps: rotateTLSCA("org1", "tls-ca"), seamless: true},
+		{name: "renew-ca", steps: rotateTLSCA("org2", "ca-certificates"), seamless: true},
+		ordererCA,
+		{name: "rotate-orderer-tls-ca", steps: rotateTLSCA("orderer", "tls-ca"), seamless: true},
+		// The peer starts from block 0, which has none of the current keys.
+		{name: "repair-peer", steps: loseVolume("peer1.org1", "", needsRepair)},
+	}
+	registerNetwork(n)
+}
+
+// rotate kills the command in its second step, and runs it again.
+func (r *run) rotate(args ...string) {
+	r.traffic.Reloads.Store(true)
+	args = append([]string{"rotate", timeoutFlag()}, args...)
+	command := r.cluster.Command(r.t.Context(), binary, args...)
+	output, err := command.StderrPipe()
+	r.check(err)
+	r.check(command.Start())
+	for lines := bufio.NewScanner(output); lines.Scan(); {
+		if log.Print(lines.Text()); strings.Contains(lines.Text(), "step 2 of") {
+			r.check(command.Process.Kill())
+		}
+	}
+	_ = command.Wait()
+	r.expectFailure(r.try("doctor", chainName, "--no-probe"), "a rotation is unfinished", "rotate")
+	r.must(args...)
+}
+
+// item returns the current value of an item in a subject's key Secrets.
+func (r *run) item(subject, name string) (value string) {
+	var secrets struct {
+		Items []struct {
+			Metadata struct{ Annotations map[string]string }
+			Data     map[string][]byte
+		}
+	}
+	r.decode(&secrets, "kubectl", "get", "secrets", "-l", "chain.dev/record=vault")
+	newest := 0
+	for _, secret := range secrets.Items {
+		version, _ := strconv.Atoi(secret.Metadata.Annotations["chain.dev/version"])
+		if data, ok := secret.Data[name]; ok && version > newest && secret.Metadata.Annotations["chain.dev/subject"] == subject {
+			newest, value = version, string(data)
+		}
+	}
+	if value == "" {
+		r.check(fmt.Errorf("%s has no item %s", subject, name))
+	}
+	return value
+}
+
+// rotateValidator relies on the final `doctor`, which fails if a voter has no node with its key.
+func rotateValidator(r *run) {
+	name := "client.node-id"
+	if r.protocol == "cita" {
+		name = "crypto.node_address"
+	}
+	old := r.item("node/node1", name)
+	r.rotate("node1")
+	if r.item("node/node1", name) == old {
+		r.errorf("node1 still has its old key")
+	}
+	r.awaitVoters(r.voters)
+	for _, found := range r.findings() {
+		if found.Severity == "error" {
+			r.errorf("%+v", found)
+		}
+	}
+}
+
+// rotateMember also starts the node with its old key, which GoQuorum must refuse as a peer. Besu has no list of permitted peers.
+func rotateMember(r *run) {
+	r.must("run", "remove-validator", "node3")
+	r.rotate("node3")
+	r.awaitVoters(r.voters - 1)
+	if r.protocol != "besu" {
+		pod := r.pod("node3")
+		r.kubectl("rollout", "undo", "statefulset/"+pod.Workload)
+		r.awaitNewPod(pod)
+		r.sleep(20 * time.Second)
+		r.ask("node3", func(ctx context.Context, pod client.Pod) error {
+			peers, err := client.CallEVM[string](ctx, r.cluster, pod, "net_peerCount")
+			if err == nil && peers != "0x0" {
+				r.errorf("the old key has %s peers", peers)
+			}
+			return err
+		})
+		r.must("apply", chainName, "--force-conflicts", "--wait", timeoutFlag())
+	}
+	r.must("run", "add-validator", "node3")
+}
+
+func rotateSuperAdmin(r *run) {
+	old := filepath.Join(r.t.TempDir(), "private_key")
+	r.check(os.WriteFile(old, []byte(r.item("account/super-admin", "crypto.private_key")), 0o600))
+	r.rotate("super-admin")
+	r.expectFailure(r.try("run", "set-block-interval", "seconds=2", "--file", old), "the key was replaced", "the super admin of this chain is")
+	r.must("run", "set-block-interval", "seconds=2")
+	r.must("run", "set-block-interval", "seconds=3")
+}
+
+// expectRevoked checks that nodes accept the key of a subject before a change, and refuse it afterward.
+func (r *run) expectRevoked(subject, msp string, change func()) {
+	old, err := client.OpenFabricAs(r.cluster, subject, msp)
+	r.check(err)
+	requests := map[string]func(context.Context, client.Pod) error{
+		"orderer0.orderer": func(ctx context.Context, pod client.Pod) error {
+			_, err := old.Blocks(ctx, pod)
+			return err
+		},
+	}
+	if org, isAdmin := strings.CutPrefix(subject, "user/Admin@"); isAdmin && org != "orderer" {
+		requests["peer0."+org] = old.ListInstalled
+	}
+	for node, request := range requests {
+		r.ask(node, request)
+	}
+	change()
+	for node, request := range requests {
+		r.ask(node, func(ctx context.Context, pod client.Pod) error {
+			err := request(ctx, pod)
+			if err == nil {
+				r.errorf("%s accepts the old key of %s", node, subject)
+			} else if strings.Contains(err.Error(), "status 403") || strings.Contains(err.Error(), "access denied") {
+				return nil
+			}
+			return err
+		})
+	}
+}
+
+func rotateIdentity(subject, msp string, args ...string) func(*run) {
+	return func(r *run) { r.expectRevoked(subject, msp, func() { r.rotate(args...) }) }
+}
+
+func revokeFirstAdmin(r *run) {
+	r.must("run", "identity-issue", "org=org2", "name=Ops", "role=admin")
+	r.expectRevoked("user/Admin@org2", "Org2MSP", func() { r.must("run", "identity-revoke", "Admin@org2") })
+	r.expectFailure(r.try("run", "identity-revoke", "Ops@org2"), "Ops is the last administrator", "rotate")
+}
+
+func rotateTLSCA(org, key string) func(*run) {
+	return func(r *run) {
+		old := r.item("org/"+org, "msp.tlsca-cert")
+		r.rotate(org, "--key", key)
+		r.check(r.fabric().Reload(interrupted))
+		current := r.item("org/"+org, "msp.tlsca-cert")
+		r.ask("peer0.org1", func(ctx context.Context, pod client.Pod) error {
+			hasOld, first := r.fabric().Trusts(ctx, pod, old)
+			hasCurrent, second := r.fabric().Trusts(ctx, pod, current)
+			if err := errors.Join(first, second); err != nil || hasOld || !hasCurrent {
+				return fmt.Errorf("the channel has the old TLS CA: %t, and the new TLS CA: %t: %w", hasOld, hasCurrent, err)
+			}
+			return nil
+		})
+	}
+}
