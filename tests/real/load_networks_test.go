@@ -67,12 +67,15 @@ func (n loadNetwork) referenceNetwork() network {
 	return reference
 }
 
+// wholePod gives a client without a proxy the CPU request of both containers.
+var wholePod = object{"requests": object{"cpu": "250m"}}
+
 // useBesuTutorial follows https://besu.hyperledger.org/private-networks/tutorials/qbft, with static peers.
 func useBesuTutorial(spec object) object {
 	spec["options"] = object{"rpcProxy": false}
 	setOptions(spec, "client", object{"fork": "berlin", "gasLimit": 0x47b760})
 	setOptions(spec, "consensus", object{"blockPeriod": 2, "requestTimeout": 4})
-	return object{"name": "besu", "args": strings.Fields(`--profile=ENTERPRISE
+	return object{"name": "besu", "resources": wholePod, "args": strings.Fields(`--profile=ENTERPRISE
 		--data-path=/var/lib/besu --genesis-file=/etc/besu/genesis.json --node-private-key-file=/etc/besu/keys/nodekey
 		--static-nodes-file=/var/lib/besu/static-nodes.json --discovery-enabled=false --nat-method=NONE
 		--rpc-http-enabled --rpc-http-host=0.0.0.0 --rpc-http-api=ETH,NET,QBFT,ADMIN,TXPOOL,WEB3 --host-allowlist=*`)}
@@ -83,7 +86,7 @@ func useGoQuorumTutorial(spec object) object {
 	spec["options"] = object{"rpcProxy": false}
 	setOptions(spec, "client", object{"gasLimit": 0xffffff})
 	setOptions(spec, "consensus", object{"blockPeriod": 5, "requestTimeout": 10})
-	return object{"name": "quorum", "args": strings.Fields(`--syncmode full
+	return object{"name": "quorum", "resources": wholePod, "args": strings.Fields(`--syncmode full
 		--datadir /etc/quorum/qdata/dd --nodekey /etc/quorum/keys/nodekey --networkid 1337 --nodiscover --nat=none
 		--mine --miner.threads 1 --miner.gasprice 0 --emitcheckpoints
 		--keystore /etc/quorum/keys/keystore --unlock 0 --allow-insecure-unlock --password /etc/quorum/keys/password

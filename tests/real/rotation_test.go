@@ -40,8 +40,9 @@ func init() {
 		{name: "rotate-ca", steps: rotateIdentity("user/Admin@org1", "Org1MSP", "org1", "--key=ca"), seamless: true},
 		{name: "rotate-tls-ca", steps: rotateTLSCA("org1", "tls-ca"), seamless: true},
 		{name: "renew-ca", steps: rotateTLSCA("org2", "ca-certificates"), seamless: true},
-		ordererCA,
 		{name: "rotate-orderer-tls-ca", steps: rotateTLSCA("orderer", "tls-ca"), seamless: true},
+		ordererCA,
+		{name: "renew-orderer-ca", steps: rotateTLSCA("orderer", "ca-certificates"), seamless: true},
 		// The peer starts from block 0, which has none of the current keys.
 		{name: "repair-peer", steps: loseVolume("peer1.org1", "", needsRepair)},
 	}

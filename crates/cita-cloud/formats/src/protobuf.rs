@@ -267,7 +267,7 @@ mod tests {
             block_interval: 300,
             validators: vec![b"v".to_vec(), b"w".to_vec()],
             emergency_brake: true,
-            admin_pre_hash: Vec::new(),
+            admin_pre_hash: b"-".to_vec(),
             block_interval_pre_hash: b"x".to_vec(),
             validators_pre_hash: b"y".to_vec(),
             emergency_brake_pre_hash: b"z".to_vec(),

@@ -17,6 +17,10 @@ pub const NAME: &str = "rpc-proxy";
 /// The default of the stack option `rpcApis`.
 pub const APPLICATION_APIS: [&str; 4] = ["eth", "net", "web3", "txpool"];
 
+/// The default CPU request of the proxy and of the client. With a smaller share than the client, the proxy delays each request on a
+/// busy Kubernetes node. Four nodes fit into a cluster with two CPUs.
+pub const CPU_REQUEST: &str = "125m";
+
 /// The folder of [`FILES`] in the container.
 const FOLDER: &str = "/etc/rpc-proxy";
 
@@ -57,13 +61,10 @@ pub fn guards_node(extra: &Extra) -> bool {
     is_enabled(extra) && extra.options.get("rpcAdmin") == Some(&Value::Bool(false))
 }
 
-/// The address at which the client serves JSON-RPC over HTTP. Port-forwards reach the loopback address, and other pods do not.
-pub fn client_address(extra: &Extra) -> &'static str {
-    if guards_node(extra) {
-        "127.0.0.1"
-    } else {
-        "0.0.0.0"
-    }
+/// The address and port at which the client serves JSON-RPC over HTTP, if the proxy takes its usual port. They cannot share that
+/// port number, because Besu checks at its start that the port is free on all addresses.
+pub fn client_address(extra: &Extra) -> Option<(&'static str, &'static str)> {
+    guards_node(extra).then_some(("127.0.0.1", "8544"))
 }
 
 /// The namespaces that applications may call, separated by commas. `None` if the proxy is disabled.
@@ -111,11 +112,9 @@ pub fn add_containers(
         json!({"name": "RPC_APIS", "value": apis}),
         json!({"name": "MIN_PEERS", "value": peers.to_string()}),
     ];
-    if guards_node(&nodes.extra) {
-        environment.push(
-            json!({"name": "POD_IPS", "valueFrom": {"fieldRef": {"fieldPath": "status.podIPs"}}}),
-        );
-    }
+    environment.extend(
+        client_address(&nodes.extra).map(|(_, port)| json!({"name": "CLIENT_PORT", "value": port})),
+    );
     let proxy = json!({
         "name": NAME,
         "image": at.image(NAME),
@@ -123,7 +122,7 @@ pub fn add_containers(
         "command": ["sh", format!("{FOLDER}/start.sh")],
         "env": environment,
         "resources": {
-            "requests": {"cpu": "50m", "memory": "64Mi"},
+            "requests": {"cpu": CPU_REQUEST, "memory": "64Mi"},
             "limits": {"cpu": "500m", "memory": "256Mi"},
         },
         "readinessProbe": {

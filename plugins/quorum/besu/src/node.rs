@@ -80,7 +80,7 @@ pub fn ports() -> Vec<Port> {
 /// What the container asks for: the start script gives half of the memory to the heap.
 pub fn resources() -> Value {
     json!({
-        "requests": {"cpu": "200m", "memory": "1536Mi"},
+        "requests": {"cpu": rpc_proxy::CPU_REQUEST, "memory": "1536Mi"},
         "limits": {"memory": "1536Mi"},
     })
 }
@@ -276,7 +276,7 @@ fn arguments(
     set("logging", &options.logging.to_ascii_uppercase());
     set("host-allowlist", "*");
     set("rpc-http-enabled", "true");
-    set("rpc-http-host", rpc_proxy::client_address(&nodes.extra));
+    set("rpc-http-host", "0.0.0.0");
     set("rpc-http-api", &apis);
     // More than the proxy can open. At the limit, Besu also refuses the kubelet's probes.
     set("rpc-http-max-active-connections", "2560");
@@ -314,6 +314,16 @@ fn arguments(
     };
     all.retain(|own| !is_replaced(own));
     all.extend(options.extra_args.iter().cloned());
+    if let Some((address, port)) = rpc_proxy::client_address(&nodes.extra) {
+        for (name, value) in [("--rpc-http-host", address), ("--rpc-http-port", port)] {
+            // A value follows `=`, or is the next argument.
+            let mut is_value = false;
+            all.retain(|argument| {
+                !std::mem::replace(&mut is_value, argument == name) && name_of(argument) != name
+            });
+            all.push(format!("{name}={value}"));
+        }
+    }
     all
 }
 

@@ -99,7 +99,7 @@ impl Plugin for GoQuorum {
                 default: "quorumengineering/quorum:24.4.1".to_owned(),
             }, quorum_service::rpc_proxy::image()],
             ports: [node::ports(), vec![quorum_service::rpc_proxy::port()]].concat(),
-            resources: requests("200m", "1Gi"),
+            resources: requests(quorum_service::rpc_proxy::CPU_REQUEST, "1Gi"),
             operations: operations::operations(),
             // This also covers the standard parameters of scrypt, which take 256 MiB at once.
             budget: genesis_settings::budget().into(),

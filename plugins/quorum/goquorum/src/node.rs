@@ -139,18 +139,25 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     };
     let (further, changes) = replace_dropped_flags(&options.extra_args, &version);
     let mut arguments = flags.arguments(&version);
-    let mut address = arguments
-        .iter_mut()
-        .skip_while(|flag| !["--http.addr", "--rpcaddr"].contains(&flag.as_str()));
-    if let Some(address) = address.nth(1) {
-        rpc_proxy::client_address(&nodes.extra).clone_into(address);
-    }
+
     let later_rules = transitions::of_node(at, &consensus, &version)?;
     let rules = later_rules.as_deref().unwrap_or_default();
     arguments.extend(transitions::arguments(rules, own.gas_limit));
     let timing = BlockTiming::of(&consensus, ClientPace::of(at)?);
     arguments.extend(recommit::argument(&options, &consensus, rules, timing));
     arguments.extend(further);
+    if let Some((address, port)) = rpc_proxy::client_address(&nodes.extra) {
+        // The last flag wins, also over a user's flag that repeats the usual address.
+        let prefix = if arguments.iter().any(|flag| flag == "--http") {
+            "--http."
+        } else {
+            "--rpc"
+        };
+        arguments.extend([
+            format!("{prefix}addr={address}"),
+            format!("{prefix}port={port}"),
+        ]);
+    }
     // A node that is added to Raft later cannot start before the members have given it a Raft ID.
     let pending = consensus.kind == "raft" && !member.founder && member.member_number.is_none();
     let socket = privacy.map(|privacy| format!("{SOCKETS}/{}", privacy.socket));

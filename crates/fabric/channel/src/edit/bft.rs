@@ -80,7 +80,6 @@ pub fn move_bft_consenter(
         let moved = bft_mapping(new);
         slot.host = moved.host;
         slot.port = moved.port;
-        slot.identity = moved.identity;
         slot.client_tls_cert = moved.client_tls_cert;
         slot.server_tls_cert = moved.server_tls_cert;
         Ok(())
@@ -165,4 +164,13 @@ pub fn remove_bft_consenter(
         Ok(())
     })?;
     endpoint.map_or(Ok(()), |endpoint| remove_endpoint(root, endpoint))
+}
+
+/// Replaces the certificate with which a BFT consenter signs blocks. Fails if the channel has no consenter at that address.
+pub fn set_bft_identity(root: &mut ConfigGroup, host: &str, port: u16, certificate: &str) -> Result<(), EditError> {
+change_bft(root, |consenters| {
+let consenter = consenters.iter_mut().find(|consenter| is_at(consenter, host, port));
+consenter.ok_or_else(|| EditError::Absent { path: format!("consenter {host}:{port}") })?.identity = certificate.into();
+Ok(())
+})
 }

@@ -29,6 +29,9 @@ pub struct RevokedIdentities {
     /// requests such as the installation of chaincode.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub local_list: String,
+    /// The new TLS CA for which `rotate` has asked other parties to restart their nodes, PEM.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub announced_tls_ca: String,
     /// The host passes this field to `expand`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub for_expand: Option<PackageRoots>,

@@ -3,7 +3,7 @@
 mod channels;
 mod plan;
 
-use chain_plugin_sdk::async_operation::AsyncOperation;
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::rotate::{self, Arguments, staged};
 use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Subject, reference};
@@ -42,10 +42,12 @@ enum MemberStep {
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum CaStep {
-    /// Makes the nodes trust the current and the staged CA, which are the same after the activation.
-    Nodes,
-    /// Adds the staged CA to the channels.
+    /// Adds the staged CA to the channels, and then to the nodes.
     Trust,
+    /// Waits for one run, in which other parties restart their nodes.
+    Parties,
+    /// Renews the certificates of both CAs, and of all nodes and users.
+    Renew,
     /// Issues all certificates again.
     Reissue,
     /// Gives all consenters their current certificates.
@@ -59,7 +61,7 @@ enum CaStep {
 enum Step {
     Member(MemberStep),
     Ca(CaStep),
-    /// Replaces these CA certificates with the current ones in the channels.
+    /// Replaces these CA certificates with the current ones, in the channels and then on the nodes.
     Distrust {
         ca: Option<String>,
         tls_ca: Option<String>,
@@ -95,7 +97,8 @@ pub fn start(start: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
         Step::Ca(step) => ca_step(start, &subject, &key, step),
         Step::Distrust { ca, tls_ca } => {
             let current: OrgIdentity = required_fact(start.host, &subject.id, role::MSP)?;
-            channels::edit_msp(start, &subject, move |msp| {
+            let refresh = Refresh::new(start.host, &subject.id, &current, &key);
+            channels::edit_msp(start, &subject, refresh, move |msp| {
                 if ca.is_some() {
                     channels::change_ca(msp, ca.as_deref(), &current.ca_certificate);
                 }
@@ -108,6 +111,57 @@ pub fn start(start: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
                 }
             })
         }
+    }
+}
+
+/// Makes an organization's nodes trust its current and its staged CA, which are the same after the activation. This restart must follow
+/// the channel update, because an orderer reconnects with the CAs that the channel had at the first connection.
+struct Refresh {
+    org: String,
+    state: RevokedIdentities,
+    item: &'static str,
+}
+
+impl Refresh {
+    fn new(host: &dyn Host, org: &str, identity: &OrgIdentity, key: &str) -> Option<Self> {
+        let mut state: RevokedIdentities = remembered(host, org);
+        let item = match key {
+            rotated::CA => item::TRUSTED_CAS,
+            rotated::TLS_CA => {
+                state
+                    .for_expand
+                    .get_or_insert_default()
+                    .first
+                    .get_or_insert_with(|| identity.tls_ca_certificate.clone());
+                item::TRUSTED_TLS_CAS
+            }
+            _ => return None,
+        };
+        // The lists of a removed CA are obsolete.
+        for list in [&mut state.list, &mut state.local_list] {
+            if !channels::is_list_of(list.as_bytes(), &identity.ca_certificate) {
+                list.clear();
+            }
+        }
+        Some(Self {
+            org: org.to_owned(),
+            state,
+            item,
+        })
+    }
+
+    async fn run(self, runner: &StepRunner) -> Result<(), Diagnostics> {
+        remember(runner, &self.org, &self.state).await?;
+        perform(
+            runner,
+            step(
+                &self.org,
+                "updating the trusted CAs",
+                u32::MAX,
+                Act::Renew(vec![self.item.to_owned()]),
+            ),
+        )
+        .await
     }
 }
 
@@ -137,10 +191,10 @@ fn member_step(
                 .map(channels::report)
             })
         }
-        MemberStep::AddAdmin => channels::edit_msp(start, &org, move |msp| {
+        MemberStep::AddAdmin => channels::edit_msp(start, &org, None, move |msp| {
             channels::replace(&mut msp.admins, None, &certificate);
         }),
-        MemberStep::RemoveAdmin(old) => channels::edit_msp(start, &org, move |msp| {
+        MemberStep::RemoveAdmin(old) => channels::edit_msp(start, &org, None, move |msp| {
             channels::replace(&mut msp.admins, Some(&old), &certificate);
         }),
         MemberStep::Revoke(serial) => {
@@ -160,54 +214,48 @@ fn ca_step(
     let identity: OrgIdentity = required_fact(host, &id, role::MSP)?;
     let mut state: RevokedIdentities = remembered(host, &id);
     match action {
-        CaStep::Nodes => {
-            if !is_signing {
-                state
-                    .for_expand
-                    .get_or_insert_default()
-                    .first
-                    .get_or_insert(identity.tls_ca_certificate);
-            } else if identity.trusted_cas.last() == Some(&identity.ca_certificate) {
-                // The lists of the removed CA are obsolete.
-                for list in [&mut state.list, &mut state.local_list] {
-                    if !channels::is_list_of(list.as_bytes(), &identity.ca_certificate) {
-                        list.clear();
-                    }
-                }
-            }
-            let renew = Act::Renew(vec![
-                if is_signing {
-                    item::TRUSTED_CAS
-                } else {
-                    item::TRUSTED_TLS_CAS
-                }
-                .to_owned(),
-            ]);
+        CaStep::Parties => {
+            let ca = pem(host, &id, &staged(item::TLS_CA_CERT))?;
+            let is_announced =
+                std::mem::replace(&mut state.announced_tls_ca, ca) == state.announced_tls_ca;
+            let report = Report::from_text(format!(
+                "send the other parties a new bundle from `{}`; they must join it, and restart their orderers and peers",
+                crate::client::hint::command(&start.network, "export")
+            ));
             Ok(AsyncOperation::new(
                 start.what.now_ms,
                 |runner| async move {
                     remember(&runner, &id, &state).await?;
-                    perform(
-                        &runner,
-                        step(&id, "updating the trusted CAs", u32::MAX, renew),
-                    )
-                    .await?;
-                    Ok(Report::from_text(""))
+                    Ok(if is_announced {
+                        report
+                    } else {
+                        rotate::pending(report)
+                    })
                 },
             ))
         }
         CaStep::Trust if is_signing => {
             let new = pem(host, &id, &staged(item::CA_CERT))?;
-            channels::edit_msp(start, org, move |msp| channels::change_ca(msp, None, &new))
+            channels::edit_msp(
+                start,
+                org,
+                Refresh::new(host, &id, &identity, key),
+                move |msp| channels::change_ca(msp, None, &new),
+            )
         }
         CaStep::Trust => {
             let new = pem(host, &id, &staged(item::TLS_CA_CERT))?;
-            channels::edit_msp(start, org, move |msp| {
-                channels::replace(&mut msp.tls_root_certs, None, &new);
-            })
+            channels::edit_msp(
+                start,
+                org,
+                Refresh::new(host, &id, &identity, key),
+                move |msp| {
+                    channels::replace(&mut msp.tls_root_certs, None, &new);
+                },
+            )
         }
-        CaStep::Reissue => {
-            let except = (key != rotated::CA_CERTIFICATES).then_some(if is_signing {
+        CaStep::Reissue | CaStep::Renew => {
+            let except = matches!(action, CaStep::Reissue).then_some(if is_signing {
                 item::TLS_CERT
             } else {
                 item::CERT

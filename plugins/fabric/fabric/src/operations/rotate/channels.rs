@@ -53,10 +53,11 @@ async fn edit_all(
     })
 }
 
-/// Changes an organization's MSP in all of its channels.
-pub fn edit_msp(
+/// Changes an organization's MSP in all of its channels, and then runs `refresh`.
+pub(super) fn edit_msp(
     start: Start<'_>,
     org: &Subject,
+    refresh: Option<super::Refresh>,
     edit: impl Fn(&mut FabricMspConfig) + 'static,
 ) -> Result<AsyncOperation, Diagnostics> {
     let (id, msp_id) = (org.id.clone(), extra::of::<extra::Org>(org)?.msp_id);
@@ -65,7 +66,11 @@ pub fn edit_msp(
             each_definition(group, &msp_id, &mut |msp| edit(msp));
             Ok(())
         };
-        edit_all(&run.context, &id, edit).await.map(report)
+        let result = edit_all(&run.context, &id, edit).await?;
+        if let Some(refresh) = refresh.filter(|_| result.files.is_empty()) {
+            refresh.run(run.context.runner()?).await?;
+        }
+        Ok(report(result))
     })
 }
 
@@ -90,8 +95,7 @@ pub async fn update_consenter(
             let mut new = consenter.bft.clone();
             (new.host, new.port, new.client_tls_cert, new.server_tls_cert) =
                 (host.clone(), port, tls.clone(), tls.clone());
-            new.identity.clone_from(&identity.certificate);
-            edit::move_bft_consenter(group, host, port, &new)
+            edit::move_bft_consenter(group, host, port, &new).and_then(|()| edit::set_bft_identity(group, host, port, &identity.certificate))
         } else {
             let mut new = consenter.raft.clone();
             (new.host, new.port, new.client_tls_cert, new.server_tls_cert) =

@@ -52,12 +52,21 @@ pub fn make(start: &Start<'_>, subject: &Subject, key: &str) -> Result<Report, D
             ),
         ));
     }
+    let has_parties = network.of_kind(kind::ORG).any(|other| other.foreign);
     let mut notes = Vec::new();
     let plan = if is_org {
         if key != rotated::CA_CERTIFICATES {
             notes.push(warning(NAME, "", "certificates that the chain does not store, such as enrollments at a CA server, stop working"));
         }
-        of_ca(key, identity, changes_consenters)
+        let is_imported =
+            |channel| extra::of::<extra::Channel>(channel).is_ok_and(|about| about.block.is_some());
+        of_ca(
+            key,
+            identity,
+            changes_consenters,
+            has_orderers,
+            has_parties || network.of_kind(kind::CHANNEL).any(is_imported),
+        )
     } else {
         if subject.kind != kind::USER {
             let command = hint::command(
@@ -82,7 +91,7 @@ pub fn make(start: &Start<'_>, subject: &Subject, key: &str) -> Result<Report, D
             changes_consenters,
         )?
     };
-    if subject.kind != kind::USER && network.of_kind(kind::ORG).any(|other| other.foreign) {
+    if subject.kind != kind::USER && has_parties {
         notes.push(
             warning(NAME, "", "other parties need the new certificates").hint(format!(
                 "afterward, send them a new bundle from `{}`",
@@ -180,7 +189,13 @@ fn of_member(
     Ok(plan)
 }
 
-fn of_ca(key: &str, old: OrgIdentity, changes_consenters: bool) -> Plan {
+fn of_ca(
+    key: &str,
+    old: OrgIdentity,
+    changes_consenters: bool,
+    has_orderers: bool,
+    is_shared: bool,
+) -> Plan {
     let distrust = Step::Distrust {
         ca: (key != rotated::TLS_CA).then_some(old.ca_certificate),
         tls_ca: (key != rotated::CA).then_some(old.tls_ca_certificate),
@@ -197,18 +212,26 @@ fn of_ca(key: &str, old: OrgIdentity, changes_consenters: bool) -> Plan {
         );
         plan.call(
             "renew both CAs and all certificates with the same keys, and restart the nodes",
-            &Step::Ca(CaStep::Reissue),
+            &Step::Ca(CaStep::Renew),
         );
         plan.call("replace the CA certificates in all channels", &distrust);
+        if has_orderers {
+            plan.call("restart the nodes with new TLS certificates, so that their connections use the renewed CA", &Step::Ca(CaStep::Reissue));
+        }
         plan.call(redeploy, &chaincode);
         return plan;
     }
     let mut plan = Plan::generate();
     plan.call(
-        "restart the nodes, so that they trust both CAs",
-        &Step::Ca(CaStep::Nodes),
+        "add the new CA to all channels, and restart the nodes with both CAs",
+        &Step::Ca(CaStep::Trust),
     );
-    plan.call("add the new CA to all channels", &Step::Ca(CaStep::Trust));
+    if key == rotated::TLS_CA && has_orderers && is_shared {
+        plan.call(
+            "wait for the other parties to restart their nodes",
+            &Step::Ca(CaStep::Parties),
+        );
+    }
     plan.add("make the new CA the issuer", Action::Activate);
     plan.call(
         "reissue all certificates, and restart the nodes",
@@ -224,9 +247,8 @@ fn of_ca(key: &str, old: OrgIdentity, changes_consenters: bool) -> Plan {
         plan.call(redeploy, &chaincode);
     }
     plan.call(
-        "restart the nodes without the old CA",
-        &Step::Ca(CaStep::Nodes),
+        "remove the old CA from all channels, and restart the nodes without it",
+        &distrust,
     );
-    plan.call("remove the old CA from all channels", &distrust);
     plan
 }
