@@ -1,4 +1,4 @@
-//! Private keys in genesis files and chaincode folders stay out of ConfigMaps, records and messages.
+//! Private keys in genesis files and chaincode folders stay out of `ConfigMap` objects, records and messages.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};

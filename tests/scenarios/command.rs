@@ -118,6 +118,7 @@ impl Command {
         self.0.contains(BAD_IMAGE)
             || self.has("--timeout")
             || self.has("--remove")
+            || (self.verb() == "rotate" && (self.has("org1") || self.has("account")))
             || self.verb() == "rollback"
             || self.sets(chain).iter().any(removes_voter)
             || (self.has("node4") && !chain.has_replica("node4"))

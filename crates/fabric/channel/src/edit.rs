@@ -23,7 +23,10 @@ mod bft;
 mod migration;
 mod raft;
 
-pub use bft::{add_bft_consenter, change_bft_options, move_bft_consenter, set_bft_identity, remove_bft_consenter};
+pub use bft::{
+    add_bft_consenter, change_bft_options, move_bft_consenter, remove_bft_consenter,
+    set_bft_identity,
+};
 pub use migration::{migrate_to_bft, migrate_to_raft};
 pub use raft::{add_raft_consenter, remove_raft_consenter, replace_raft_consenter};
 

@@ -167,10 +167,21 @@ pub fn remove_bft_consenter(
 }
 
 /// Replaces the certificate with which a BFT consenter signs blocks. Fails if the channel has no consenter at that address.
-pub fn set_bft_identity(root: &mut ConfigGroup, host: &str, port: u16, certificate: &str) -> Result<(), EditError> {
-change_bft(root, |consenters| {
-let consenter = consenters.iter_mut().find(|consenter| is_at(consenter, host, port));
-consenter.ok_or_else(|| EditError::Absent { path: format!("consenter {host}:{port}") })?.identity = certificate.into();
-Ok(())
-})
+pub fn set_bft_identity(
+    root: &mut ConfigGroup,
+    host: &str,
+    port: u16,
+    certificate: &str,
+) -> Result<(), EditError> {
+    change_bft(root, |consenters| {
+        let consenter = consenters
+            .iter_mut()
+            .find(|consenter| is_at(consenter, host, port));
+        consenter
+            .ok_or_else(|| EditError::Absent {
+                path: format!("consenter {host}:{port}"),
+            })?
+            .identity = certificate.into();
+        Ok(())
+    })
 }

@@ -10,7 +10,7 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 18] = [
+const KEYS: [&str; 19] = [
     chain_render::options::ALIASES,
     "x-chain-allow-empty",
     "x-chain-bulk",
@@ -25,6 +25,7 @@ const KEYS: [&str; 18] = [
     PREVIOUS_DEFAULT,
     chain_render::profile::KEYWORD,
     chain_render::resolve::SELECTS,
+    "x-chain-compared",
     "x-chain-read",
     "x-chain-ignore",
     chain_render::options::KEY_FILES,

@@ -95,7 +95,8 @@ pub async fn update_consenter(
             let mut new = consenter.bft.clone();
             (new.host, new.port, new.client_tls_cert, new.server_tls_cert) =
                 (host.clone(), port, tls.clone(), tls.clone());
-            edit::move_bft_consenter(group, host, port, &new).and_then(|()| edit::set_bft_identity(group, host, port, &identity.certificate))
+            edit::move_bft_consenter(group, host, port, &new)
+                .and_then(|()| edit::set_bft_identity(group, host, port, &identity.certificate))
         } else {
             let mut new = consenter.raft.clone();
             (new.host, new.port, new.client_tls_cert, new.server_tls_cert) =
