@@ -350,10 +350,19 @@ fn generated_scenarios_keep_the_invariants() {
         "{steps} steps in {} scenarios: {counts:?}",
         reports.len()
     ));
-    let failed = reports
+    let failed: Vec<_> = reports
         .iter()
         .filter(|report| report.violation.is_some())
-        .count();
+        .collect();
+    for report in &failed {
+        let last_step = report.log.rsplit("\n== ").next().unwrap();
+        eprintln!("{:?} in the step {last_step}", report.violation);
+    }
+    assert!(
+        steps > 0 && failed.is_empty(),
+        "{} scenarios failed; their seeds and steps are printed above",
+        failed.len()
+    );
     assert!(
         steps > 0 && failed == 0,
         "{failed} scenarios failed; their seeds and steps are printed above"

@@ -142,8 +142,15 @@ impl Snapshot {
             let Some(pod) = self.pods.get(node) else {
                 return set["spec"]["replicas"] == 0;
             };
-            let is_current = pod["metadata"]["labels"]["controller-revision-hash"]
-                == set["status"]["updateRevision"];
+            let labels = &pod["metadata"]["labels"];
+            let is_current = match labels["pod-template-hash"].as_str() {
+                // A Deployment names its current ReplicaSet only in the message of a condition.
+                Some(hash) => {
+                    set["status"]["updatedReplicas"] == 1
+                        && set["status"]["conditions"].to_string().contains(hash)
+                }
+                None => labels["controller-revision-hash"] == set["status"]["updateRevision"],
+            };
             let is_stuck = has_image(pod, BAD_IMAGE) || self.lacks_claim(pod);
             set["status"]["observedGeneration"] == set["metadata"]["generation"]
                 && set["spec"]["replicas"] == 1
