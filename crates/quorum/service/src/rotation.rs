@@ -18,7 +18,7 @@ use crate::fault::{refuse, refuse_with};
 use crate::operation::step;
 use crate::probe::ChainProbe;
 use crate::vote::{self, Vote};
-use crate::voting::voting_address;
+use crate::voting::{StoredChain, voting_address};
 use crate::{CLIENT, Nodes, funded_account};
 
 /// The name of the operation.
@@ -58,6 +58,11 @@ pub fn goquorum_operation(name: &str) -> Operation {
 /// Returns the public key that `rotate` has most recently generated for a node.
 pub fn staged_node_id(host: &dyn Host, node: &str) -> Option<String> {
     String::from_utf8(host.kept(&reference(CLIENT, node, &rotate::staged(NODE_ID)))?).ok()
+}
+
+/// Returns the replaced node IDs that a client without a list of permitted nodes must refuse.
+pub fn banned_node_ids(host: &dyn Host) -> Vec<String> {
+    Vec::from_iter(StoredChain::read(host).banned_nodes)
 }
 
 /// Returns a warning if the option `nodeKey` names another key than an existing node has.
@@ -155,6 +160,8 @@ enum Step {
         join: bool,
     },
     PeerList(PeerList),
+    /// Adds a node ID to the banned nodes.
+    Ban(String),
 }
 
 /// Starts the hook. `has_node_list` is whether the client accepts only listed peers.
@@ -190,6 +197,13 @@ pub fn start(
                 list.run(&runner, &probe, &staged).await
             }))
         }
+        Some(Step::Ban(id)) => {
+            let mut stored = StoredChain::read(host);
+            stored.banned_nodes.insert(id);
+            Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+                stored.store(&runner).await.map(|()| Report::from_text(""))
+            }))
+        }
         None if key == ACCOUNT && probe.consensus.identity != Identity::Account => {
             Err(refuse(NAME, "", ACCOUNTS_STAY_VALID))
         }
@@ -197,21 +211,30 @@ pub fn start(
             Ok(AsyncOperation::ready(Report::from_table(&Plan::default())))
         }
         None => {
-            let old = known(host, &subject, CLIENT).filter(|_| has_node_list && key == NODE);
+            let old = known(host, &subject, CLIENT).filter(|_| key == NODE);
             let may_vote = vote::check_no_contract(request);
             Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-                plan(&runner, &probe, (&subject, &key), old, may_vote).await
+                plan(
+                    &runner,
+                    &probe,
+                    (&subject, &key),
+                    old,
+                    has_node_list,
+                    may_vote,
+                )
+                .await
             }))
         }
     }
 }
 
-/// `listed` is the node's entry in the lists of permitted nodes, if that entry changes.
+/// `old` is the node's identity as a peer, if that identity changes.
 async fn plan(
     runner: &StepRunner,
     probe: &ChainProbe,
     (id, key): (&str, &str),
-    listed: Option<ClientFacts>,
+    old: Option<ClientFacts>,
+    has_node_list: bool,
     may_vote: Result<(), Diagnostics>,
 ) -> Result<Report, Diagnostics> {
     let (nodes, name) = (&probe.nodes, probe.nodes.name(id));
@@ -253,7 +276,7 @@ async fn plan(
             &Step::Vote { join: false },
         );
     }
-    if listed.is_some() {
+    if has_node_list && old.is_some() {
         PeerList::Permit.add_to(&mut plan);
     }
     plan.add(
@@ -263,8 +286,17 @@ async fn plan(
     if votes {
         plan.call("vote the new key in", &Step::Vote { join: true });
     }
-    if let Some(old) = listed {
-        PeerList::Refuse(old).add_to(&mut plan);
+    match old {
+        Some(old) if has_node_list => PeerList::Refuse(old).add_to(&mut plan),
+        Some(old) => {
+            plan.call("ban the old key", &Step::Ban(old.node_id));
+            // A repeated activation only applies the changed pods.
+            plan.add(
+                "restart all nodes one at a time, so that they refuse the old key",
+                Action::Activate,
+            );
+        }
+        None => {}
     }
     let funds = (key == ACCOUNT).then(|| {
         warning(

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::Needed;
-use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Request, Topology, warning};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_formats::address::Address;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -20,10 +20,10 @@ use serde_json::{Value, json};
 use crate::bootnodes::joins_network;
 use crate::facts::{ConsensusFacts, VoteMethods, known};
 use crate::fault::{at as fault_at, refuse, refuse_with};
-use crate::operation::{report, step};
+use crate::operation::report;
 use crate::quorum::needed;
 use crate::rpc::{Client, RpcResult};
-use crate::voting::{StoredValidators, addresses, methods, voting_address};
+use crate::voting::{StoredChain, addresses, methods, voting_address};
 use crate::{CHAIN, CONSENSUS, Nodes, rpc, timeout, transitions};
 
 /// Milliseconds between two rounds.
@@ -57,6 +57,7 @@ pub(crate) struct Vote {
     joins_network: bool,
     deadline_ms: u64,
     last_error: String,
+    stored: StoredChain,
 }
 
 #[derive(Deserialize)]
@@ -137,6 +138,7 @@ impl Vote {
             joins_network,
             deadline_ms: timeout::deadline_ms(request, args.timeout),
             last_error: "the chain has not counted the votes".to_owned(),
+            stored: StoredChain::read(host),
         })
     }
 
@@ -235,12 +237,12 @@ impl Vote {
             notes.push(warning("vote", "", message).hint(hint));
         }
         let validators = members.iter().map(ToString::to_string).collect();
-        let store = Act::Remember(json!(StoredValidators { validators }).to_string());
-        if let Err(failure) = client.runner.act(step(CHAIN, "", 0, store)).await.answer {
-            let message = format!("cannot store the new validator list: {}", failure.message);
-            let hint = "run the same command again";
-            return Err(refuse_with("remember", "", message, hint));
+        StoredChain {
+            validators,
+            ..self.stored.clone()
         }
+        .store(&client.runner)
+        .await?;
         let text = format!("{} is {}", self.target, self.target_state());
         let table = json!({"validator": self.target.to_string(), "in": self.join});
         Ok(report(text, &table, notes))

@@ -1,12 +1,17 @@
 //! What operations about votes share: the methods of the client, who votes by which address, and the validators that are stored.
 
-use chain_plugin_sdk::Host;
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::{Act, Diagnostics, Host};
 use quorum_formats::address::Address;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::facts::{ClientFacts, ClientVotes, Identity, VoteMethods, known};
+use crate::fault::refuse_with;
+use crate::operation::step;
 use crate::quorum::hook;
 use crate::{CHAIN, CLIENT, timeout};
 use chain_plugin_sdk::descriptor::Changes;
@@ -95,18 +100,36 @@ pub(crate) fn voting_address(host: &dyn Host, node: &str, identity: Identity) ->
     text.parse().ok()
 }
 
-/// The stored state of the chain: the validators after the last vote that was decided while a run waited for it.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct StoredValidators {
-    /// Their addresses.
+/// The stored state of the chain.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct StoredChain {
+    /// The addresses of the validators after the last vote that was decided while a run waited for it.
     pub validators: Vec<String>,
+    /// The replaced node IDs, if the client has no list of permitted nodes.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub banned_nodes: BTreeSet<String>,
+}
+
+impl StoredChain {
+    pub fn read(host: &dyn Host) -> Self {
+        host.state(CHAIN)
+            .and_then(|text| serde_json::from_str(&text).ok())
+            .unwrap_or_default()
+    }
+
+    pub async fn store(&self, runner: &StepRunner) -> Result<(), Diagnostics> {
+        let store = step(CHAIN, "", 0, Act::Remember(json!(self).to_string()));
+        runner.act(store).await.answer.map(drop).map_err(|failure| {
+            let message = format!("cannot store the state of the chain: {}", failure.message);
+            refuse_with("remember", "", message, "run the same command again")
+        })
+    }
 }
 
 /// The stored validators; none before the first vote.
 pub(crate) fn stored_validators(host: &dyn Host) -> Option<Vec<Address>> {
-    let state: StoredValidators = serde_json::from_str(&host.state(CHAIN)?).ok()?;
-    let all: Vec<Address> = state
+    let all: Vec<Address> = StoredChain::read(host)
         .validators
         .iter()
         .filter_map(|it| it.parse().ok())

@@ -36,7 +36,8 @@ const IMPORT: &str = "import.sh";
 const PERMISSIONS: &str = "permissions.toml";
 
 /// Arguments with a list, to which the client adds that of another one of the same name. Of any other it takes only one.
-const LISTS: [&str; 6] = [
+const LISTS: [&str; 7] = [
+    "--banned-node-ids",
     "--bootnodes",
     "--graphql-http-cors-origins",
     "--host-allowlist",
@@ -162,7 +163,11 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
     }));
     let discovery = Discovery::of(&options);
-    let peering = discovery.arguments(bootnodes::advertised_host(nodes, node));
+    let mut peering = discovery.arguments(bootnodes::advertised_host(nodes, node));
+    let banned = quorum_service::rotation::banned_node_ids(at.host);
+    if !banned.is_empty() {
+        peering.push(("banned-node-ids", banned.join(",")));
+    }
     let pool = pool::arguments(&options, consensus.block_period_ms, version.as_ref());
     let mut client = json!({
         "name": CONTAINER,

@@ -274,6 +274,22 @@ fn nodes_that_reach_each_other_from_outside_do_not_wait_for_each_other() {
 }
 
 #[test]
+fn replaced_node_keys_are_banned() {
+    let host = host(&consensus("qbft"), 4).state(CHAIN, &json!({"bannedNodes": ["aa", "bb"]}));
+    let call = TestHost::call("node/node0", CLIENT, &json!({}), &[IMAGE]);
+    let rendered = Besu::open(fixture::topology(4, 0))
+        .unwrap()
+        .render(&host.at(&call))
+        .unwrap();
+    assert!(
+        rendered
+            .fragments
+            .iter()
+            .any(|fragment| fragment.body.contains("--banned-node-ids=aa,bb"))
+    );
+}
+
+#[test]
 fn options_become_arguments() {
     let (rendered, container) = pod(4, 0, 4, "node/node0", &json!({}));
     let args = container["args"].to_string();
