@@ -11,6 +11,7 @@ use std::cell::RefCell;
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::before_apply::{Answer, Arguments};
 use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::rotate::staged;
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use fabric_service::descriptor::kinds;
 use fabric_service::facts::OrgIdentity;
@@ -23,6 +24,7 @@ use crate::client::context::{Channel, OperationContext, required_fact};
 use crate::client::hint;
 use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::config::{history, votes};
+use crate::operations::rotate::pem;
 use crate::operations::{ADMIN_KEYS, secrets_of};
 use crate::report::report;
 
@@ -210,10 +212,19 @@ impl SpecChange {
                     .changed
                     .contains_key(&format!("{}/{name}", kind::USER))
             }) {
-                self.warn(
-                    format!("{name} stays revoked, because a revocation is permanent"),
-                    "add a user with another name",
-                );
+                let message = format!("{name} stays revoked, because a revocation is permanent");
+                let hint = "add a user with another name";
+                // After a CA rotation, a user who returns would get a certificate that no revocation list has.
+                let is_rotated = |ca: &&str| pem(host, &org.id, &staged(ca)).is_ok();
+                let returns = context
+                    .network
+                    .children(&org.id, kind::USER)
+                    .all(|user| user.name != *name);
+                if returns && [item::CA_CERT, item::TLS_CA_CERT].iter().any(is_rotated) {
+                    refusals.extend(refuse_with(NAME, "", message, hint));
+                } else {
+                    self.warn(message, hint);
+                }
             }
             let is_member = context.channels.iter().any(|channel| {
                 channel.about.orgs.contains(&org.id) || channel.about.ordering.contains(&org.id)

@@ -296,6 +296,15 @@ fn a_user_is_revoked_before_the_removal() {
     }
     chain.apply(&patch);
     chain.assert_healthy();
+    let mut rotated = chain.clone();
+    rotated
+        .network
+        .renew(&["org/org1:@generate/tls-ca".to_owned()])
+        .unwrap();
+    rotated
+        .plan(&json!({"users": 1}), false)
+        .unwrap_err()
+        .assert_contains("User1@org1 stays revoked");
     chain
         .apply(&json!({"users": 1}))
         .assert_contains("User1@org1 stays revoked");
