@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use super::{Check, CheckedPlugin};
+use chain_plugin_sdk::descriptor::Descriptor;
+use chain_plugin_sdk::rotate;
 use chain_render::exclusive;
 use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties, validator};
 use chain_runtime::flags;
@@ -47,6 +49,7 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
             None,
         );
     }
+    check_keys(&mut check, subject.descriptor());
     let known: BTreeMap<&str, &Value> = properties(schema)
         .map(|(name, property)| (name.as_str(), property))
         .collect();
@@ -87,6 +90,22 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         count => count.to_string(),
     };
     check
+}
+
+/// Checks the replaceable keys, because `rotate` ignores an invalid declaration.
+fn check_keys(check: &mut Check, descriptor: &Descriptor) {
+    let Some(declared) = descriptor.options.get(rotate::KEYWORD) else {
+        return;
+    };
+    let path = format!("/options/{}", rotate::KEYWORD);
+    match serde_json::from_value::<BTreeMap<String, rotate::Key>>(declared.clone()) {
+        Err(error) => check.fault(&path, format!("invalid keys: {error}"), None),
+        Ok(keys) => {
+            for (name, _) in keys.iter().filter(|(_, key)| key.items.is_empty()) {
+                check.fault(&path, format!("key `{name}` has no `items`"), None);
+            }
+        }
+    }
 }
 
 /// Checks that a schema compiles, with linear regular expressions and without references to other documents.
@@ -262,6 +281,28 @@ mod tests {
             .into_iter()
             .map(|it| format!("{} {}", it.path, it.message))
             .collect()
+    }
+
+    #[test]
+    fn a_replaceable_key_needs_a_list_of_items() {
+        for (key, is_valid) in [
+            (json!({"items": ["a"]}), true),
+            (json!({"item": ["a"]}), false),
+            (json!("a"), false),
+        ] {
+            let (mut check, options) = (
+                Check::new("options"),
+                json!({rotate::KEYWORD: {"key": key}}),
+            );
+            check_keys(
+                &mut check,
+                &Descriptor {
+                    options,
+                    ..Descriptor::default()
+                },
+            );
+            assert_eq!(check.passed(), is_valid, "{key}");
+        }
     }
 
     #[test]

@@ -97,11 +97,17 @@ pub(super) fn unused_secret_options<'a>(
             let owner = node
                 .map(|node| format!(" of {}", node.name))
                 .unwrap_or_default();
-            notes.push((service.plugin.name().to_owned(), Diagnostic {
-severity: Severity::Warning, code: "unread".to_owned(), path: format!("/{option}"),
-message: format!("`{option}`{owner} has no effect: it applies only to new keys, and this run generates none; existing keys keep their original value"),
-hint: Some("remove the option".to_owned()),
-}));
+            let message = format!(
+                "`{option}`{owner} has no effect: it applies only to new keys, and this run generates none; existing keys keep their original value"
+            );
+            let note = Diagnostic {
+                severity: Severity::Warning,
+                code: "unread".to_owned(),
+                path: format!("/{option}"),
+                message,
+                hint: Some("remove the option".to_owned()),
+            };
+            notes.push((service.plugin.name().to_owned(), note));
         }
     }
     notes

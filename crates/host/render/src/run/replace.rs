@@ -66,13 +66,8 @@ impl Run<'_> {
     ) -> Vec<ItemAddress> {
         let entries = self.run_inputs.renew.get(&subject.id).into_iter().flatten();
         entries
-            .filter_map(|entry| {
-                service
-                    .plugin
-                    .descriptor
-                    .keys()
-                    .remove(entry.strip_prefix(prefix)?)
-            })
+            .filter_map(|entry| entry.strip_prefix(prefix))
+            .filter_map(|name| service.plugin.descriptor.keys().remove(name))
             .flat_map(|key| key.items)
             .map(|name| ItemAddress::new(&subject.id, &service.role, &service.instance, &name))
             .filter(|item| self.run_state.has_item(item))
