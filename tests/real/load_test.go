@@ -112,9 +112,9 @@ func (n loadNetwork) compare(r *run) {
 		targets = append(targets, burstTarget{r, direct})
 	}
 	burst := client.Burst{Senders: manySenders, Pending: n.pending, Duration: burstDuration}
-	// Warm up caches and the JVM.
-	for _, target := range targets {
-		target.send(client.Burst{Senders: manySenders, Pending: 500, Duration: burstDuration / 2})
+		// Warm up the caches and JVMs of both chains. A JVM needs thousands of transactions to compile its hot methods.
+	for _, target := range targets[:2] {
+		target.send(client.Burst{Senders: manySenders, Pending: n.pending / 2, Duration: 2 * burstDuration})
 	}
 	many := alternate(burst, targets)
 	burst.Senders = 1

@@ -3,14 +3,14 @@ package real
 import (
 	"bufio"
 	"context"
-	"errors"
+		"encoding/json"
+"errors"
 	"fmt"
 	"log"
-	"os"
-	"path/filepath"
-	"strconv"
+		"strconv"
 	"strings"
-	"time"
+		"syscall"
+"time"
 
 	"chain.dev/real/client"
 )
@@ -20,7 +20,9 @@ func init() {
 	register(scenario{name: "rotate-member", steps: rotateMember}, "besu", "goquorum-qbft")
 	register(scenario{name: "rotate-admin", steps: rotateSuperAdmin, seamless: true}, "cita-6.7")
 
-	orderer := scenario{name: "rotate-orderer", steps: rotateIdentity("orderer/orderer1.orderer", "OrdererMSP", "orderer1.orderer"), seamless: true}
+		register(scenario{name: "rotate-password", steps: rotateCouchDBPassword, seamless: true}, "fabric-couchdb")
+
+orderer := scenario{name: "rotate-orderer", steps: rotateIdentity("orderer/orderer1.orderer", "OrdererMSP", "orderer1.orderer"), seamless: true}
 	ordererCA := scenario{name: "rotate-orderer-ca", steps: rotateIdentity("user/Admin@orderer", "OrdererMSP", "orderer", "--key=ca"), seamless: true}
 	register(orderer, "fabric-bft")
 	register(ordererCA, "fabric-bft")
@@ -49,7 +51,7 @@ func init() {
 	registerNetwork(n)
 }
 
-// rotate kills the command in its second step, and runs it again.
+// rotate tries another command during the second step, and then kills the rotation. A second user resumes it.
 func (r *run) rotate(args ...string) {
 	r.traffic.Reloads.Store(true)
 	args = append([]string{"rotate", timeoutFlag()}, args...)
@@ -59,10 +61,13 @@ func (r *run) rotate(args ...string) {
 	r.check(command.Start())
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		if log.Print(lines.Text()); strings.Contains(lines.Text(), "step 2 of") {
-			r.check(command.Process.Kill())
+						r.check(command.Process.Signal(syscall.SIGSTOP))
+			r.expectFailure(r.try("restart", r.voter(0)), "a rotation is running", "is being changed by")
+r.check(command.Process.Kill())
 		}
 	}
 	_ = command.Wait()
+	r.becomeNewUser()
 	r.expectFailure(r.try("doctor", chainName, "--no-probe"), "a rotation is unfinished", "rotate")
 	r.must(args...)
 }
@@ -108,16 +113,23 @@ func rotateValidator(r *run) {
 	}
 }
 
-// rotateMember also starts the node with its old key, which GoQuorum must refuse as a peer. Besu has no list of permitted peers.
+// rotateMember also starts the node with its old key, which its peers must refuse. A rollback must not bring that key back.
 func rotateMember(r *run) {
 	r.must("run", "remove-validator", "node3")
+	var old struct{ Spec struct{ Template object } }
+	workload := "statefulset/" + r.pod("node3").Workload
+	r.decode(&old, "kubectl", "get", workload)
 	r.rotate("node3")
+	r.must("rollback", chainName, "--wait", timeoutFlag())
 	r.awaitVoters(r.voters - 1)
-	if r.protocol != "besu" {
-		pod := r.pod("node3")
-		r.kubectl("rollout", "undo", "statefulset/"+pod.Workload)
-		r.awaitNewPod(pod)
-		r.sleep(20 * time.Second)
+
+	patch, err := json.Marshal([]object{{"op": "replace", "path": "/spec/template", "value": old.Spec.Template}})
+	r.check(err)
+	pod := r.pod("node3")
+	r.kubectl("patch", workload, "--type=json", "-p", string(patch))
+	r.awaitNewPod(pod)
+	for range 2 {
+		r.sleep(15 * time.Second)
 		r.ask("node3", func(ctx context.Context, pod client.Pod) error {
 			peers, err := client.CallEVM[string](ctx, r.cluster, pod, "net_peerCount")
 			if err == nil && peers != "0x0" {
@@ -125,18 +137,33 @@ func rotateMember(r *run) {
 			}
 			return err
 		})
-		r.must("apply", chainName, "--force-conflicts", "--wait", timeoutFlag())
 	}
+	r.must("apply", chainName, "--force-conflicts", "--wait", timeoutFlag())
 	r.must("run", "add-validator", "node3")
 }
 
 func rotateSuperAdmin(r *run) {
-	old := filepath.Join(r.t.TempDir(), "private_key")
-	r.check(os.WriteFile(old, []byte(r.item("account/super-admin", "crypto.private_key")), 0o600))
+		old := r.item("account/super-admin", "crypto.private_key")
 	r.rotate("super-admin")
-	r.expectFailure(r.try("run", "set-block-interval", "seconds=2", "--file", old), "the key was replaced", "the super admin of this chain is")
-	r.must("run", "set-block-interval", "seconds=2")
+	err := client.SetCitaBlockInterval(interrupted, r.cluster, r.pod("node0"), old, 2)
+	if err == nil || !strings.Contains(err.Error(), "AdminCheckError") {
+		r.errorf("a transaction from the old key: %v", err)
+	}
+	r.check(client.SetCitaBlockInterval(interrupted, r.cluster, r.pod("node0"), r.item("account/super-admin", "crypto.private_key"), 2))
+	r.awaitCommit()
+	r.awaitCommit()
 	r.must("run", "set-block-interval", "seconds=3")
+}
+
+func rotateCouchDBPassword(r *run) {
+	login := []string{"exec", r.pod("peer1.org1").Name, "-c", "couchdb", "--", "curl", "-sSf",
+		"-u", "admin:" + r.item("peer/peer1.org1", "state-db.password"), "http://127.0.0.1:5984/_all_dbs"}
+	r.kubectl(login...)
+	r.rotate("peer1.org1", "--key=couchdb")
+	r.awaitHealthy()
+	if o := r.exec(interrupted, "kubectl", login...); !strings.Contains(o.output, "error: 401") {
+		r.errorf("CouchDB does not refuse the old password: %s", o)
+	}
 }
 
 // expectRevoked checks that nodes accept the key of a subject before a change, and refuse it afterward.

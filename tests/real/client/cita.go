@@ -6,7 +6,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"sync"
+		"strings"
+"sync"
 
 	"github.com/emmansun/gmsm/sm2"
 	"github.com/emmansun/gmsm/sm3"
@@ -72,8 +73,7 @@ func (c *cita) Submit(ctx context.Context, pod Pod, label string) (string, error
 	if err != nil {
 		return "", err
 	}
-	public := slices.Concat(c.key.X.FillBytes(make([]byte, 32)), c.key.Y.FillBytes(make([]byte, 32)))
-	account := sm3.Sum(public)
+		account := sm3.Sum(publicKey(c.key))
 	transaction := wire.Message{}.
 		WithUint(1, config.Uint(1)).    // version
 		WithBytes(2, account[:20]).     // recipient
@@ -83,13 +83,10 @@ func (c *cita) Submit(ctx context.Context, pod Pod, label string) (string, error
 		WithBytes(7, make([]byte, 32)). // value
 		WithBytes(8, config.Bytes(2))   // chain ID
 	hash := sm3.Sum(transaction)
-	r, s, err := sm2.SignWithSM2(rand.Reader, &c.key.PrivateKey, nil, hash[:])
+		signed, err := signCita(c.key, transaction)
 	if err != nil {
 		return "", err
 	}
-	signature := slices.Concat(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32)), public)
-	witness := wire.Message{}.WithBytes(1, signature).WithBytes(2, account[12:])
-	signed := wire.Message{}.WithBytes(1, transaction).WithBytes(2, hash[:]).WithBytes(3, witness)
 	if _, err := c.invoke(ctx, pod, "SendRawTransaction", wire.Message{}.WithBytes(1, signed)); err != nil {
 		// A node rejects a retry if it already has the same bytes from the first attempt.
 		if _, unknown := c.invoke(ctx, pod, "GetTransaction", wire.Message{}.WithBytes(1, hash[:])); unknown != nil {
@@ -104,6 +101,48 @@ func (c *cita) Submit(ctx context.Context, pod Pod, label string) (string, error
 		}
 		return err == nil, nil
 	})
+}
+
+func publicKey(key *sm2.PrivateKey) []byte {
+	return slices.Concat(key.X.FillBytes(make([]byte, 32)), key.Y.FillBytes(make([]byte, 32)))
+}
+
+func signCita(key *sm2.PrivateKey, transaction wire.Message) (wire.Message, error) {
+	hash, account := sm3.Sum(transaction), sm3.Sum(publicKey(key))
+	r, s, err := sm2.SignWithSM2(rand.Reader, &key.PrivateKey, nil, hash[:])
+	if err != nil {
+		return nil, err
+	}
+	signature := slices.Concat(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32)), publicKey(key))
+	witness := wire.Message{}.WithBytes(1, signature).WithBytes(2, account[12:])
+	return wire.Message{}.WithBytes(1, transaction).WithBytes(2, hash[:]).WithBytes(3, witness), nil
+}
+
+// SetCitaBlockInterval submits a transaction that only the super admin may sign. The key is in hex.
+func SetCitaBlockInterval(ctx context.Context, cluster *Cluster, pod Pod, hexKey string, seconds byte) error {
+	scalar, err := hex.DecodeString(strings.TrimPrefix(strings.TrimSpace(hexKey), "0x"))
+	if err != nil {
+		return err
+	}
+	key, err := sm2.NewPrivateKey(scalar)
+	if err != nil {
+		return err
+	}
+	c := &cita{cluster: cluster, connections: map[string]*grpc.ClientConn{}}
+	config, err := c.invoke(ctx, pod, "GetSystemConfig", nil)
+	if err != nil {
+		return err
+	}
+	defer c.connections[pod.Node].Close()
+	signed, err := signCita(key, wire.Message{}.
+		WithUint(1, config.Uint(1)).            // version
+		WithBytes(2, config.Bytes(10)).         // previous change
+		WithBytes(3, []byte{0, 0, 0, seconds}). // value
+		WithUint(4, 1003))                      // setting
+	if err == nil {
+		_, err = c.invoke(ctx, pod, "SendRawTransaction", wire.Message{}.WithBytes(2, signed))
+	}
+	return err
 }
 
 func (c *cita) Blocks(ctx context.Context, pod Pod) ([]Block, error) {
