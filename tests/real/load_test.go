@@ -112,7 +112,7 @@ func (n loadNetwork) compare(r *run) {
 		targets = append(targets, burstTarget{r, direct})
 	}
 	burst := client.Burst{Senders: manySenders, Pending: n.pending, Duration: burstDuration}
-		// Warm up the caches and JVMs of both chains. A JVM needs thousands of transactions to compile its hot methods.
+	// Warm up the caches and JVMs of both chains. A JVM needs thousands of transactions to compile its hot methods.
 	for _, target := range targets[:2] {
 		target.send(client.Burst{Senders: manySenders, Pending: n.pending / 2, Duration: 2 * burstDuration})
 	}

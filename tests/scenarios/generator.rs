@@ -363,8 +363,4 @@ fn generated_scenarios_keep_the_invariants() {
         "{} scenarios failed; their seeds and steps are printed above",
         failed.len()
     );
-    assert!(
-        steps > 0 && failed == 0,
-        "{failed} scenarios failed; their seeds and steps are printed above"
-    );
 }

@@ -5,9 +5,10 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"math/big"
 	"slices"
-		"strings"
-"sync"
+	"strings"
+	"sync"
 
 	"github.com/emmansun/gmsm/sm2"
 	"github.com/emmansun/gmsm/sm3"
@@ -73,7 +74,7 @@ func (c *cita) Submit(ctx context.Context, pod Pod, label string) (string, error
 	if err != nil {
 		return "", err
 	}
-		account := sm3.Sum(publicKey(c.key))
+	account := sm3.Sum(publicKey(c.key))
 	transaction := wire.Message{}.
 		WithUint(1, config.Uint(1)).    // version
 		WithBytes(2, account[:20]).     // recipient
@@ -83,7 +84,7 @@ func (c *cita) Submit(ctx context.Context, pod Pod, label string) (string, error
 		WithBytes(7, make([]byte, 32)). // value
 		WithBytes(8, config.Bytes(2))   // chain ID
 	hash := sm3.Sum(transaction)
-		signed, err := signCita(c.key, transaction)
+	signed, err := signCita(c.key, transaction)
 	if err != nil {
 		return "", err
 	}
@@ -124,10 +125,9 @@ func SetCitaBlockInterval(ctx context.Context, cluster *Cluster, pod Pod, hexKey
 	if err != nil {
 		return err
 	}
-	key, err := sm2.NewPrivateKey(scalar)
-	if err != nil {
-		return err
-	}
+	key := new(sm2.PrivateKey)
+	key.Curve, key.D = sm2.P256(), new(big.Int).SetBytes(scalar)
+	key.X, key.Y = key.ScalarBaseMult(scalar)
 	c := &cita{cluster: cluster, connections: map[string]*grpc.ClientConn{}}
 	config, err := c.invoke(ctx, pod, "GetSystemConfig", nil)
 	if err != nil {

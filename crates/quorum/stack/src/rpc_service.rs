@@ -97,8 +97,8 @@ pub fn unfiltered_warning(nodes: &Nodes) -> Option<Diagnostic> {
 pub fn admin_warning(nodes: &Nodes) -> Option<Diagnostic> {
     nodes.extra.port(CLIENT, rpc_proxy::NAME)?;
     (!rpc_proxy::guards_node(&nodes.extra)).then(|| {
-let message = "any pod in the cluster can administer the nodes and vote on validators, through port 8545 of each node";
-let hint = format!("to refuse these methods, which restarts the nodes one at a time, run: {} --rpc-proxy --rpc-admin=false", nodes.chain_command("apply"));
-warning("open-admin-apis", "/options/rpcAdmin", message).hint(hint)
-})
+        let message = "any pod in the cluster can administer the nodes and vote on validators, through port 8545 of each node";
+        let hint = format!("to refuse these methods, which restarts the nodes one at a time, run: {} --rpc-proxy --rpc-admin=false", nodes.chain_command("apply"));
+        warning("open-admin-apis", "/options/rpcAdmin", message).hint(hint)
+    })
 }
