@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -143,7 +145,10 @@ func rotateMember(r *run) {
 
 func rotateSuperAdmin(r *run) {
 	old := r.item("account/super-admin", "crypto.private_key")
+	file := filepath.Join(r.t.TempDir(), "private_key")
+	r.check(os.WriteFile(file, []byte(old), 0o600))
 	r.rotate("super-admin")
+	r.expectFailure(r.try("run", "set-block-interval", "seconds=2", "--file", file), "the key was replaced", "the super admin of this chain is")
 	err := client.SetCitaBlockInterval(interrupted, r.cluster, r.pod("node0"), old, 2)
 	if err == nil || !strings.Contains(err.Error(), "AdminCheckError") {
 		r.errorf("a transaction from the old key: %v", err)
