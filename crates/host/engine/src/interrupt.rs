@@ -29,7 +29,8 @@ impl Interrupt {
     ) -> Result<T> {
         let mut receiver = self.0.subscribe();
         tokio::select! {
-            result = work => result.map_err(Into::into),
+            // Blocking I/O reports an interruption as its own error.
+            result = work => result.map_err(|error| self.check().err().unwrap_or_else(|| error.into())),
             _ = receiver.wait_for(|is_triggered| *is_triggered) => Err(Error::Interrupted),
         }
     }

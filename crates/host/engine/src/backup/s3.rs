@@ -1,27 +1,46 @@
-//! Reads and writes objects in S3-compatible storage. The standard `AWS_*` variables configure the client.
+//! Reads and writes objects in S3-compatible storage.
 //!
 //! The `age` and `tar` crates need blocking readers and writers, so every call here blocks, as file I/O does.
 
+mod location;
+#[cfg(test)]
+mod tests;
+
+use std::error::Error as StdError;
 use std::io::{self, Cursor, Read, Write};
 use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
-use chain_model::spec::schedule::split_s3_url;
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
+use chain_process::log_target::STEP;
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum};
+use object_store::client::HttpError;
+use object_store::multipart::{MultipartStore as _, PartId};
 use object_store::path::Path;
 use object_store::{
-    ClientConfigKey, GetOptions, MultipartUpload, ObjectMeta, ObjectStore as _,
-    ObjectStoreExt as _, PutPayloadMut,
+    GetOptions, ObjectMeta, ObjectStore as _, ObjectStoreExt as _, PutPayload, PutPayloadMut,
 };
 use tokio::runtime::{Builder, Runtime};
 
-/// S3 accepts 10,000 parts, so this size limits a backup to 625 GiB. Some servers require parts of equal size.
-const UPLOAD_PART: usize = 64 << 20;
+pub(super) use self::location::Location;
+use crate::Interrupt;
+
+/// S3's limit on the parts of one object.
+const MAX_PARTS: usize = 10_000;
+/// The expected size fills this many parts. The other parts are a margin.
+const PLANNED_PARTS: u64 = 9_000;
+const MIN_PART: u64 = 64 << 20;
+/// S3's limit on the size of one part.
+const MAX_PART: u64 = 5 << 30;
 /// Objects are read in ranges, because a restore can pause for longer than a server keeps a response open.
 const DOWNLOAD_RANGE: u64 = 16 << 20;
+/// How long a transfer repeats a request after its first failure.
+const RETRY_FOR: Duration = Duration::from_mins(5);
+/// How long a failed upload tries to delete its parts.
+const ABORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why S3 cannot be used.
 #[derive(Debug, thiserror::Error)]
-enum S3Error {
+pub(super) enum S3Error {
     #[error("invalid URL: expected s3://BUCKET/KEY")]
     Url,
     #[error("invalid S3 endpoint: set AWS_ENDPOINT_URL to a URL such as https://s3.example.com")]
@@ -32,128 +51,140 @@ enum S3Error {
     NoCredentials,
     #[error("the bucket or the object does not exist")]
     NotFound,
+    #[error("cannot read AWS_CA_BUNDLE {0}: {1}")]
+    CaBundle(String, io::Error),
+    #[error(
+        "the backup may need {gib} GiB, but the limit for S3 is {limit} GiB; no node was stopped\nhint: write the backup to a file",
+        limit = (PLANNED_PARTS * MAX_PART) >> 30
+    )]
+    TooLarge { gib: u64 },
+    #[error(
+        "the backup is larger than expected, and exceeds the {MAX_PARTS} parts that S3 accepts\nhint: check that no volume \
+        holds more data than the size of its PVC"
+    )]
+    TooManyParts,
+    #[error("interrupted")]
+    Interrupted,
+    #[error("cannot run the S3 client: {0}")]
+    Runtime(io::Error),
     /// The message of the client already includes most of its causes.
     #[error("{0}{cause}", cause = root_cause(.0))]
     Request(object_store::Error),
 }
 
+fn causes<'a>(
+    error: &'a (dyn StdError + 'static),
+) -> impl Iterator<Item = &'a (dyn StdError + 'static)> {
+    std::iter::successors(Some(error), |&error| error.source())
+}
+
 /// Returns the innermost cause, such as a TLS error, if the error's message omits it.
-fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
-    let causes = std::iter::successors(Some(error), |error| error.source());
-    let root = causes.last().map(ToString::to_string);
+fn root_cause(error: &(dyn StdError + 'static)) -> String {
+    let root = causes(error).last().map(ToString::to_string);
     let omitted = root.filter(|root| !error.to_string().contains(root));
     omitted.map(|root| format!(": {root}")).unwrap_or_default()
 }
 
 impl From<S3Error> for io::Error {
     fn from(error: S3Error) -> Self {
-        Self::other(error)
+        // The archive reader reports the kind `Other` as an invalid archive.
+        Self::new(io::ErrorKind::ConnectionAborted, error)
     }
 }
 
-/// Runs a request on a separate runtime, because the caller may be blocking its own.
-fn wait<T: Send>(request: impl Future<Output = object_store::Result<T>> + Send) -> io::Result<T> {
+/// Runs a request until it ends or is interrupted. Uses a separate runtime, because the caller may be blocking its own.
+fn wait<T: Send>(
+    interrupt: &Interrupt,
+    request: impl Future<Output = object_store::Result<T>> + Send,
+) -> Result<T, S3Error> {
     static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
         Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()
     });
-    let runtime = RUNTIME.as_ref().map_err(io::Error::other)?;
-    let joined = std::thread::scope(|scope| scope.spawn(|| runtime.block_on(request)).join());
-    match joined.map_err(|_| io::Error::other("the S3 client panicked"))? {
-        Ok(value) => Ok(value),
-        Err(object_store::Error::NotFound { .. }) => Err(S3Error::NotFound.into()),
-        Err(error) => Err(S3Error::Request(error).into()),
+    let runtime = RUNTIME
+        .as_ref()
+        .map_err(|error| S3Error::Runtime(io::Error::other(error)))?;
+    let request = async move { Ok::<_, crate::Error>(request.await) };
+    let run = move || runtime.block_on(interrupt.during(request)).ok();
+    match std::thread::scope(|scope| scope.spawn(run).join()) {
+        Ok(Some(Ok(value))) => Ok(value),
+        Ok(Some(Err(object_store::Error::NotFound { .. }))) => Err(S3Error::NotFound),
+        Ok(Some(Err(error))) => Err(S3Error::Request(error)),
+        Ok(None) => Err(S3Error::Interrupted),
+        Err(_) => Err(S3Error::Runtime(io::Error::other("its thread panicked"))),
     }
 }
 
-/// Configures a client from environment variables. Sends no request.
-fn configure(
-    variables: impl Iterator<Item = (String, String)>,
-) -> Result<AmazonS3Builder, S3Error> {
-    // The default of 30 seconds is too short to upload one part.
-    let mut builder =
-        AmazonS3Builder::new().with_config(Key::Client(ClientConfigKey::Timeout), "10m");
-    let mut uses_instance_role = false;
-    for (name, value) in variables.filter(|(name, _)| name.starts_with("AWS_")) {
-        // A Secret that was created from a file often ends with a newline.
-        let value = value.trim();
-        uses_instance_role |= name == "AWS_EC2_METADATA_DISABLED" && value == "false";
-        let (Ok(key), false) = (name.to_ascii_lowercase().parse(), value.is_empty()) else {
-            continue;
+/// Like [`wait`], but repeats a failed request for [`RETRY_FOR`], unless access is denied or the object is missing or replaced.
+///
+/// Longer retries in the client would not be enough. They reuse a signature that expires, and they skip some network errors and
+/// S3's `400 RequestTimeout`.
+fn retry<T: Send, F>(interrupt: &Interrupt, request: impl Fn() -> F) -> Result<T, S3Error>
+where
+    F: Future<Output = object_store::Result<T>> + Send,
+{
+    let (mut first_failure, mut pause) = (None, Duration::from_millis(100));
+    loop {
+        let error = match wait(interrupt, request()) {
+            Err(error @ S3Error::Request(object_store::Error::Generic { .. })) => error,
+            result => return result,
         };
-        // The client panics on values that are invalid in a URL or a header.
-        let is_plain = value.bytes().all(|byte| byte.is_ascii_graphic());
-        match key {
-            Key::Endpoint | Key::S3Endpoint => {
-                let is_http = value.starts_with("http://");
-                let is_url = url::Url::parse(value).is_ok_and(|url| url.password().is_none());
-                if !(is_plain && is_url && (is_http || value.starts_with("https://"))) {
-                    return Err(S3Error::Endpoint);
-                }
-                if is_http {
-                    builder = builder.with_allow_http(true);
-                }
-            }
-            Key::AccessKeyId | Key::Token | Key::Region | Key::DefaultRegion if !is_plain => {
-                return Err(S3Error::Characters(name));
-            }
-            _ => {}
+        if first_failure.get_or_insert_with(Instant::now).elapsed() >= RETRY_FOR {
+            return Err(error);
         }
-        builder = builder.with_config(key, value);
-    }
-    // Without credentials, the client would ask the instance metadata service. A pod must not use its Kubernetes node's role
-    // by accident.
-    let has = |key| builder.get_config_value(&key).is_some();
-    let has_credentials = (has(Key::AccessKeyId) && has(Key::SecretAccessKey))
-        || (has(Key::WebIdentityTokenFile) && has(Key::RoleArn))
-        || (has(Key::ContainerCredentialsFullUri) && has(Key::ContainerAuthorizationTokenFile))
-        || has(Key::ContainerCredentialsRelativeUri);
-    if !has_credentials && !uses_instance_role {
-        return Err(S3Error::NoCredentials);
-    }
-    Ok(builder)
-}
-
-/// Returns a client for the bucket of `url`, and the key.
-fn connect(url: &str) -> Result<(AmazonS3, Path), S3Error> {
-    let (bucket, key) = split_s3_url(url).ok_or(S3Error::Url)?;
-    let key = Path::parse(key).map_err(|_| S3Error::Url)?;
-    let variables = std::env::vars_os()
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
-    // The HTTP client needs a process-wide provider. An error means that one is already installed.
-    let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
-    let client = configure(variables)?.with_bucket_name(bucket).build();
-    Ok((client.map_err(S3Error::Request)?, key))
-}
-
-/// Like [`connect`], but refuses the URL of a bucket or a folder.
-fn connect_to_object(url: &str) -> Result<(AmazonS3, Path), S3Error> {
-    match split_s3_url(url) {
-        Some((_, key)) if !key.is_empty() && !key.ends_with('/') => connect(url),
-        _ => Err(S3Error::Url),
+        // The error is not logged, because the body of a response can repeat the session token.
+        tracing::info!(target: STEP, "an S3 request failed; retrying in {pause:?}");
+        wait(interrupt, async move {
+            tokio::time::sleep(pause).await;
+            Ok(())
+        })?;
+        pause = (pause * 2).min(Duration::from_secs(10));
     }
 }
 
 /// Returns the names of the objects directly in a folder.
 pub(super) fn list(url: &str) -> io::Result<Vec<String>> {
-    let (client, folder) = connect(url)?;
-    let objects = wait(client.list_with_delimiter(Some(&folder)))?.objects;
+    let Location { settings, key } = Location::from_env(url)?;
+    let client = settings.build().map_err(S3Error::Request)?;
+    let objects = wait(
+        &Interrupt::default(),
+        client.list_with_delimiter(Some(&key)),
+    )?
+    .objects;
     let names = objects
         .iter()
         .filter_map(|object| object.location.filename());
     Ok(names.map(str::to_owned).collect())
 }
 
-pub(super) fn delete(url: &str) -> io::Result<()> {
-    let (client, key) = connect_to_object(url)?;
-    wait(client.delete(&key))
+pub(super) fn delete(Location { settings, key }: Location) -> io::Result<()> {
+    let client = settings.build().map_err(S3Error::Request)?;
+    Ok(wait(&Interrupt::default(), client.delete(&key))?)
 }
 
-/// An object that appears only after [`commit`](Self::commit). Dropping the upload deletes its parts.
+/// Returns the size of every part but the last. Some servers require parts of equal size.
+fn part_size(expected_bytes: u64) -> Result<usize, S3Error> {
+    let size = expected_bytes
+        .div_ceil(PLANNED_PARTS)
+        .next_multiple_of(1 << 20);
+    match usize::try_from(size.max(MIN_PART)) {
+        Ok(bytes) if size <= MAX_PART => Ok(bytes),
+        _ => Err(S3Error::TooLarge {
+            gib: expected_bytes.div_ceil(1 << 30),
+        }),
+    }
+}
+
+/// An object that appears only after [`commit`](Self::commit). Holds one part in memory. Dropping the upload deletes its parts.
 pub(super) struct Upload {
-    parts: Box<dyn MultipartUpload>,
+    client: AmazonS3,
+    key: Path,
+    id: String,
+    interrupt: Interrupt,
+    part_size: usize,
+    parts: Vec<PartId>,
     buffer: PutPayloadMut,
     sent: u64,
     has_failed: bool,
@@ -161,22 +192,64 @@ pub(super) struct Upload {
 }
 
 impl Upload {
-    /// Fails if the bucket is missing or the credentials cannot write to it.
-    pub fn begin(url: &str) -> io::Result<Self> {
-        let (client, key) = connect_to_object(url)?;
-        Ok(Self {
-            parts: wait(client.put_multipart(&key))?,
-            buffer: PutPayloadMut::new(),
-            sent: 0,
-            has_failed: false,
-            is_committed: false,
-        })
+    /// Fails if S3 cannot hold `expected_bytes`, the bucket is missing, or the credentials cannot write to it.
+    pub fn begin(
+        Location { settings, key }: Location,
+        expected_bytes: u64,
+        interrupt: &Interrupt,
+    ) -> Result<Self, S3Error> {
+        let part_size = part_size(expected_bytes)?;
+        let start = |settings: &AmazonS3Builder| -> Result<Self, S3Error> {
+            let client = settings.clone().build().map_err(S3Error::Request)?;
+            let id = wait(interrupt, client.create_multipart(&key))?;
+            Ok(Self {
+                client,
+                key: key.clone(),
+                id,
+                interrupt: interrupt.clone(),
+                part_size,
+                parts: Vec::new(),
+                buffer: PutPayloadMut::new(),
+                sent: 0,
+                has_failed: false,
+                is_committed: false,
+            })
+        };
+        if settings.get_config_value(&Key::Checksum).is_some() {
+            return start(&settings);
+        }
+        // Object Lock requires checksums, but some servers reject them.
+        let with_checksums = settings.clone().with_checksum_algorithm(Checksum::SHA256);
+        match start(&with_checksums).and_then(Self::probe) {
+            Ok(()) => start(&with_checksums),
+            Err(S3Error::Request(error))
+                if !causes(&error).any(<dyn StdError>::is::<HttpError>) =>
+            {
+                start(&settings)?.probe()?;
+                tracing::info!(target: STEP, "the S3 server rejects checksums; uploading without them");
+                start(&settings)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Checks that the server accepts a part, and discards the upload.
+    fn probe(self) -> Result<(), S3Error> {
+        let part = PutPayload::from_static(b"probe");
+        wait(
+            &self.interrupt,
+            self.client.put_part(&self.key, &self.id, 0, part),
+        )?;
+        Ok(())
     }
 
     /// Completes the object and returns its size.
     pub fn commit(mut self) -> io::Result<u64> {
         self.send_part()?;
-        wait(self.parts.complete())?;
+        retry(&self.interrupt, || {
+            self.client
+                .complete_multipart(&self.key, &self.id, self.parts.clone())
+        })?;
         self.is_committed = true;
         Ok(self.sent)
     }
@@ -185,19 +258,29 @@ impl Upload {
         if self.has_failed {
             return Err(io::Error::other("an earlier part was not uploaded"));
         }
+        let index = self.parts.len();
+        if index == MAX_PARTS {
+            return Err(S3Error::TooManyParts.into());
+        }
         let part = std::mem::take(&mut self.buffer).freeze();
         self.sent += part.content_length() as u64;
-        wait(self.parts.put_part(part)).inspect_err(|_| self.has_failed = true)
+        let uploaded = retry(&self.interrupt, || {
+            self.client
+                .put_part(&self.key, &self.id, index, part.clone())
+        });
+        self.has_failed = uploaded.is_err();
+        self.parts.push(uploaded?);
+        Ok(())
     }
 }
 
 impl Write for Upload {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.buffer.content_length() == UPLOAD_PART {
+        if self.buffer.content_length() == self.part_size {
             self.send_part()?;
         }
         let fitting = bytes
-            .get(..UPLOAD_PART - self.buffer.content_length())
+            .get(..self.part_size - self.buffer.content_length())
             .unwrap_or(bytes);
         self.buffer.extend_from_slice(fitting);
         Ok(fitting.len())
@@ -211,7 +294,10 @@ impl Write for Upload {
 impl Drop for Upload {
     fn drop(&mut self) {
         if !self.is_committed {
-            let _ = wait(self.parts.abort());
+            let abort = self.client.abort_multipart(&self.key, &self.id);
+            let _ = wait(&Interrupt::default(), async {
+                Ok(tokio::time::timeout(ABORT_TIMEOUT, abort).await)
+            });
         }
     }
 }
@@ -220,17 +306,19 @@ impl Drop for Upload {
 pub(super) struct Download {
     client: AmazonS3,
     object: ObjectMeta,
+    interrupt: Interrupt,
     received: u64,
     buffer: Cursor<Vec<u8>>,
 }
 
 impl Download {
-    pub fn open(url: &str) -> io::Result<Self> {
-        let (client, key) = connect_to_object(url)?;
-        let object = wait(client.head(&key))?;
+    pub fn open(Location { settings, key }: Location, interrupt: &Interrupt) -> io::Result<Self> {
+        let client = settings.build().map_err(S3Error::Request)?;
+        let object = wait(interrupt, client.head(&key))?;
         Ok(Self {
             client,
             object,
+            interrupt: interrupt.clone(),
             received: 0,
             buffer: Cursor::default(),
         })
@@ -247,50 +335,13 @@ impl Read for Download {
                 if_match: self.object.e_tag.clone(),
                 ..GetOptions::default()
             };
-            let response = self.client.get_opts(&self.object.location, options);
-            self.buffer = Cursor::new(wait(async { response.await?.bytes().await })?.into());
+            let bytes = retry(&self.interrupt, || {
+                let response = self.client.get_opts(&self.object.location, options.clone());
+                async move { response.await?.bytes().await }
+            })?;
+            self.buffer = Cursor::new(bytes.into());
             self.received = end;
         }
         self.buffer.read(output)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn configured(variables: &str) -> Result<AmazonS3Builder, S3Error> {
-        let pairs = variables.split(',').filter_map(|pair| pair.split_once('='));
-        configure(pairs.map(|(name, value)| (format!("AWS_{name}"), value.to_owned())))
-    }
-
-    #[test]
-    fn incomplete_credentials_do_not_fall_back_to_the_instance_role() {
-        for variables in [
-            "",
-            "ACCESS_KEY_ID=,SECRET_ACCESS_KEY=",
-            "ROLE_ARN=a",
-            "EC2_METADATA_DISABLED=true",
-        ] {
-            assert!(
-                matches!(configured(variables), Err(S3Error::NoCredentials)),
-                "{variables}"
-            );
-        }
-        assert!(configured("ROLE_ARN=a,WEB_IDENTITY_TOKEN_FILE=b").is_ok());
-    }
-
-    #[test]
-    fn values_are_trimmed_and_checked() {
-        let builder = configured("ACCESS_KEY_ID=a\n,SECRET_ACCESS_KEY=b").unwrap();
-        assert_eq!(builder.get_config_value(&Key::AccessKeyId).unwrap(), "a");
-        assert!(matches!(
-            configured("ACCESS_KEY_ID=a\nb"),
-            Err(S3Error::Characters(_))
-        ));
-        assert!(matches!(
-            configured("ENDPOINT_URL=host:9000"),
-            Err(S3Error::Endpoint)
-        ));
     }
 }

@@ -5,15 +5,16 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 
 use super::{TargetFile, s3};
-use crate::{ErrorContext as _, Result};
+use crate::{ErrorContext as _, Interrupt, Result};
 
 fn s3_url(path: &Path) -> Option<&str> {
     path.to_str().filter(|text| text.starts_with("s3://"))
 }
 
-pub(super) fn open(path: &Path) -> io::Result<Box<dyn Read>> {
+/// Opens a backup. After `interrupt`, a read that waits for S3 fails at once.
+pub(super) fn open(path: &Path, interrupt: &Interrupt) -> io::Result<Box<dyn Read>> {
     Ok(match s3_url(path) {
-        Some(url) => Box::new(s3::Download::open(url)?),
+        Some(url) => Box::new(s3::Download::open(s3::Location::object(url)?, interrupt)?),
         None => Box::new(File::open(path)?),
     })
 }
@@ -29,7 +30,10 @@ pub(crate) fn list(folder: &Path) -> io::Result<Vec<String>> {
 }
 
 pub(crate) fn delete(path: &Path) -> io::Result<()> {
-    s3_url(path).map_or_else(|| fs::remove_file(path), s3::delete)
+    match s3_url(path) {
+        Some(url) => s3::delete(s3::Location::object(url)?),
+        None => fs::remove_file(path),
+    }
 }
 
 /// A backup that is being written. It appears under its name only after [`commit`](Self::commit).
@@ -39,9 +43,18 @@ pub(super) enum Target {
 }
 
 impl Target {
-    pub fn create(path: &Path) -> Result<Self> {
+    /// Begins a backup. Call this before a node stops: it fails if `path` is not writable, or if S3 cannot hold `expected_bytes`.
+    ///
+    /// `expected_bytes` is an upper estimate, which selects the S3 part size. After `interrupt`, a write or commit that waits for
+    /// S3 fails at once. A file uses neither argument.
+    pub fn create(path: &Path, expected_bytes: u64, interrupt: &Interrupt) -> Result<Self> {
         Ok(match s3_url(path) {
-            Some(url) => Self::S3(s3::Upload::begin(url).context(format!("cannot write {url}"))?),
+            Some(url) => {
+                let upload = s3::Location::object(url)
+                    .and_then(|location| s3::Upload::begin(location, expected_bytes, interrupt));
+                interrupt.check()?;
+                Self::S3(upload.context(format!("cannot write {url}"))?)
+            }
             None => Self::File(TargetFile::create(path)?),
         })
     }
