@@ -145,7 +145,7 @@ impl Run {
         })
     }
 
-    /// Writes a backup, and then deletes the oldest backups of this schedule.
+    /// Writes a backup, and then deletes the oldest backups of this schedule. A failed deletion is only a warning.
     pub async fn back_up(
         self,
         engine: &mut Engine,
@@ -156,7 +156,7 @@ impl Run {
         let folder = Path::new(task.url.as_deref().unwrap_or(BACKUP_MOUNT));
         let head = &self.chain.head;
         let series = Series::new(folder, &head.chain, &self.name, &head.uid);
-        series.delete_partial()?;
+        series.delete_partial(progress);
         let keys = task.recipients.iter().map(|key| recipient(&self.name, key));
         let request = backup::Request {
             output: series.path(jiff::Timestamp::now()),
@@ -175,7 +175,7 @@ impl Run {
         };
         let saving = engine.backup(&self.chain, &request, interrupt, progress);
         let bytes = Box::pin(saving).await?.bytes;
-        let deleted = series.prune(&request.output, task.keep)?;
+        let deleted = series.prune(&request.output, task.keep, progress);
         Ok(Saved {
             path: request.output,
             bytes,

@@ -1,4 +1,6 @@
 //! Names the backups of a schedule, and deletes the old ones.
+//!
+//! A failed cleanup is only a warning. An error would make the Job repeat a good backup.
 
 use std::path::{Path, PathBuf};
 
@@ -6,7 +8,8 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 
 use crate::backup::storage;
-use crate::{ErrorContext as _, Result};
+use crate::transaction::TransactionEvent::CleanupFailed;
+use crate::{ErrorContext as _, Progress, Result};
 
 /// The end of a backup's name. Names sort by time.
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ.age";
@@ -31,23 +34,23 @@ impl<'a> Series<'a> {
     }
 
     /// Deletes the incomplete files of killed runs.
-    pub fn delete_partial(&self) -> Result<()> {
-        delete(&self.list(".part")?)
+    pub fn delete_partial(&self, progress: &Progress) {
+        delete(self.list(".part", progress), progress);
     }
 
     /// Deletes the oldest backups until `keep` remain, and returns their paths. Keeps `newest` even if the clock went back.
-    pub fn prune(&self, newest: &Path, keep: u32) -> Result<Vec<PathBuf>> {
-        let mut older = self.list("")?;
+    pub fn prune(&self, newest: &Path, keep: u32, progress: &Progress) -> Vec<PathBuf> {
+        let mut older = self.list("", progress);
         older.retain(|path| path != newest);
         older.truncate((older.len() + 1).saturating_sub(keep as usize));
-        delete(&older)?;
-        Ok(older)
+        delete(older, progress)
     }
 
     /// Returns the paths that consist of a backup's name and `suffix`, oldest first.
-    fn list(&self, suffix: &str) -> Result<Vec<PathBuf>> {
-        let mut names =
-            storage::list(self.folder).context(format!("cannot list {}", self.folder.display()))?;
+    fn list(&self, suffix: &str, progress: &Progress) -> Vec<PathBuf> {
+        let listed =
+            storage::list(self.folder).context(format!("cannot list {}", self.folder.display()));
+        let mut names = or_warn(listed, progress).unwrap_or_default();
         names.retain(|name| {
             let time = name
                 .strip_prefix(&self.prefix)
@@ -55,14 +58,24 @@ impl<'a> Series<'a> {
             time.is_some_and(|time| DateTime::strptime(TIME_FORMAT, time).is_ok())
         });
         names.sort();
-        Ok(names.iter().map(|name| self.folder.join(name)).collect())
+        names.iter().map(|name| self.folder.join(name)).collect()
     }
 }
 
-fn delete(paths: &[PathBuf]) -> Result<()> {
-    paths.iter().try_for_each(|path| {
-        storage::delete(path).context(format!("cannot delete the old backup {}", path.display()))
-    })
+/// Returns the paths that were deleted.
+fn delete(mut paths: Vec<PathBuf>, progress: &Progress) -> Vec<PathBuf> {
+    paths.retain(|path| {
+        let deleted = storage::delete(path)
+            .context(format!("cannot delete the old backup {}", path.display()));
+        or_warn(deleted, progress).is_some()
+    });
+    paths
+}
+
+fn or_warn<T>(result: Result<T>, progress: &Progress) -> Option<T> {
+    result
+        .inspect_err(|error| progress.emit(CleanupFailed(error)))
+        .ok()
 }
 
 #[cfg(test)]
@@ -86,11 +99,26 @@ mod tests {
         for path in own.iter().chain(&others).chain([&partial]) {
             std::fs::write(path, "").unwrap();
         }
-        assert!(nightly.prune(&own[3], 4).unwrap().is_empty());
-        assert_eq!(nightly.prune(&own[3], 2).unwrap(), own[..2]);
-        assert_eq!(nightly.prune(&own[2], 1).unwrap(), own[3..]);
-        nightly.delete_partial().unwrap();
+        let progress = Progress::default();
+        assert!(nightly.prune(&own[3], 4, &progress).is_empty());
+        assert_eq!(nightly.prune(&own[3], 2, &progress), own[..2]);
+        assert_eq!(nightly.prune(&own[2], 1, &progress), own[3..]);
+        nightly.delete_partial(&progress);
         assert!(own[2].exists() && !partial.exists());
         assert!(others.iter().all(|path| path.exists()));
+    }
+
+    #[test]
+    fn a_failed_deletion_is_reported_and_the_cleanup_continues() {
+        let folder = tempfile::tempdir().unwrap();
+        let series = Series::new(folder.path(), "demo", "nightly", "0a1b2c3d");
+        let [locked, old, newest] =
+            [1, 2, 3].map(|second| series.path(Timestamp::from_second(second).unwrap()));
+        std::fs::create_dir(locked).unwrap();
+        std::fs::write(&old, "").unwrap();
+        let (sender, warnings) = std::sync::mpsc::channel();
+        let progress = Progress::new(move |_| sender.send(()).unwrap());
+        assert_eq!(series.prune(&newest, 1, &progress), [old]);
+        assert_eq!(warnings.try_iter().count(), 1);
     }
 }
