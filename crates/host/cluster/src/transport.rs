@@ -5,11 +5,15 @@
 //! exec, attach, port-forward, watch) keep to HTTP/1.1, since their `WebSocket`s begin as an upgrade of a connection.
 //! Both authenticate by the same layers and share certificates, so that a credential plugin runs once.
 
+mod renewal;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::future::BoxFuture;
 use http::Uri;
 use http::header::AUTHORIZATION;
+use hyper::body::Incoming;
 use hyper_rustls::{DefaultServerNameResolver, FixedServerNameResolver, HttpsConnector};
 use hyper_timeout::TimeoutConnector;
 use hyper_util::client::legacy::Client as HttpClient;
@@ -19,9 +23,10 @@ use kube::client::{Body, ClientBuilder, ConfigExt as _, RustlsTlsError};
 use kube::{Client, Config};
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tower::{BoxError, Service, ServiceExt as _, service_fn};
+use tower::{BoxError, Service, service_fn};
 use tower_http::decompression::DecompressionLayer;
 
+use self::renewal::Sender;
 use super::request_log::RequestLog;
 use super::silence;
 use super::token_file::TokenFile;
@@ -35,6 +40,17 @@ const PONG_WITHIN: Duration = Duration::from_secs(15);
 
 /// The ALPN protocols that are offered for requests, the preferred one first.
 const REQUESTS: [&[u8]; 2] = [b"h2", b"http/1.1"];
+
+/// Selects a connection pool.
+#[derive(Clone, Copy)]
+enum Traffic {
+    Requests,
+    Streams,
+}
+
+/// Sends a request through the connection pools of one TLS configuration.
+type Pools = Box<dyn Fn(Traffic, http::Request<Body>) -> PendingResponse + Send + Sync>;
+type PendingResponse = BoxFuture<'static, Result<http::Response<Incoming>, BoxError>>;
 
 /// Both clients of one configuration.
 pub(super) struct Clients {
@@ -62,7 +78,6 @@ pub(super) fn clients(
         certified.auth_info.exec = None;
         certified.auth_info.auth_provider = None;
     }
-    let tls = certified.rustls_client_config()?;
     let names: TlsServerName = match &config.tls_server_name {
         None => Arc::new(DefaultServerNameResolver::default()),
         Some(name) => {
@@ -72,32 +87,67 @@ pub(super) fn clients(
             Arc::new(FixedServerNameResolver::new(name))
         }
     };
-    let route = proxy.as_ref().map(|proxy| format!(" through {proxy}"));
-    let route = route.unwrap_or_default();
-    let proxy_connector = proxy_connector(proxy, tls.clone(), Arc::clone(&names));
-    let client = |protocols: &[&[u8]]| {
-        let mut tls = tls.clone();
-        tls.alpn_protocols = protocols.iter().map(|it| it.to_vec()).collect();
-        let https = HttpsConnector::new(proxy_connector.clone(), tls, false, Arc::clone(&names));
-        let mut connector = TimeoutConnector::new(https);
-        connector.set_connect_timeout(config.connect_timeout);
-        connector.set_read_timeout(config.read_timeout);
-        connector.set_write_timeout(config.write_timeout);
-        connector.set_reset_reader_on_write(config.reset_reader_on_write);
-        let http: HttpClient<_, Body> = HttpClient::builder(TokioExecutor::new())
-            .timer(TokioTimer::new())
-            .http2_keep_alive_interval(PING_AFTER)
-            .http2_keep_alive_timeout(PONG_WITHIN)
-            .http2_keep_alive_while_idle(true)
-            .build(connector);
-        // Below the authentication layer, so that the time in a credential plugin does not count as silence.
-        let (server, route) = (server.to_owned(), route.clone());
-        let token_file = token_file.clone();
+    let (settings, server) = (config.clone(), server.to_owned());
+    let sender = Arc::new(Sender::new(certified, move |tls| {
+        pools(&settings, server.clone(), proxy.clone(), tls, &names)
+    })?);
+    let client = |traffic: Traffic| {
+        let (sender, token_file) = (Arc::clone(&sender), token_file.clone());
         let http = service_fn(move |mut request: http::Request<Body>| {
             if let Some(file) = &token_file {
                 let header = file.header(Instant::now());
                 request.headers_mut().insert(AUTHORIZATION, header);
             }
+            Arc::clone(&sender).send(traffic, request)
+        });
+        let builder = ClientBuilder::new(http, &config.default_namespace)
+            .with_layer(&config.extra_headers_layer()?);
+        Ok::<_, kube::Error>(match &auth {
+            Some(auth) => build_client(builder.with_layer(auth), config),
+            None => build_client(builder, config),
+        })
+    };
+    Ok(Clients {
+        requests: client(Traffic::Requests)?,
+        streams: client(Traffic::Streams)?,
+    })
+}
+
+/// Creates empty connection pools.
+fn pools(
+    config: &Config,
+    server: String,
+    proxy: Option<Proxy>,
+    tls: &ClientConfig,
+    names: &TlsServerName,
+) -> Pools {
+    let route = proxy.as_ref().map(|proxy| format!(" through {proxy}"));
+    let route = route.unwrap_or_default();
+    let proxy_connector = proxy_connector(proxy, tls.clone(), Arc::clone(names));
+    let pool = |protocols: &[&[u8]]| {
+        let mut tls = tls.clone();
+        tls.alpn_protocols = protocols.iter().map(|it| it.to_vec()).collect();
+        let https = HttpsConnector::new(proxy_connector.clone(), tls, false, Arc::clone(names));
+        let mut connector = TimeoutConnector::new(https);
+        connector.set_connect_timeout(config.connect_timeout);
+        connector.set_read_timeout(config.read_timeout);
+        connector.set_write_timeout(config.write_timeout);
+        connector.set_reset_reader_on_write(config.reset_reader_on_write);
+        HttpClient::builder(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .http2_keep_alive_interval(PING_AFTER)
+            .http2_keep_alive_timeout(PONG_WITHIN)
+            .http2_keep_alive_while_idle(true)
+            .build::<_, Body>(connector)
+    };
+    let (requests, streams) = (pool(&REQUESTS), pool(&[]));
+    // Below authentication and renewal, so that the time in a credential plugin does not count as silence.
+    Box::new(
+        move |traffic: Traffic, request: http::Request<Body>| -> PendingResponse {
+            let http = match traffic {
+                Traffic::Requests => &requests,
+                Traffic::Streams => &streams,
+            };
             let log = RequestLog::start(&request);
             let mut route = route.clone();
             if ["/log", "/exec", "/portforward", "/stats/summary"]
@@ -107,36 +157,22 @@ pub(super) fn clients(
                 route.push_str("; it may be waiting for a Kubernetes node that is down");
             }
             let response = silence::observe(server.clone(), route, http.request(request));
-            async move {
+            Box::pin(async move {
                 let result = response.await;
                 if let Some(log) = log {
                     log.finish(&result);
                 }
-                result
-            }
-        });
-        let http = http.map_err(BoxError::from);
-        let builder = ClientBuilder::new(http, &config.default_namespace)
-            .with_layer(&config.extra_headers_layer()?);
-        Ok::<_, kube::Error>(match &auth {
-            Some(auth) => build_client(builder.with_layer(auth), config),
-            None => build_client(builder, config),
-        })
-    };
-    Ok(Clients {
-        requests: client(&REQUESTS)?,
-        streams: client(&[])?,
-    })
+                result.map_err(BoxError::from)
+            })
+        },
+    )
 }
 
 /// The layers that do not depend on who the user is.
 fn build_client<S>(builder: ClientBuilder<S>, config: &Config) -> Client
 where
-    S: Service<
-            http::Request<Body>,
-            Response = http::Response<hyper::body::Incoming>,
-            Error = BoxError,
-        > + Send
+    S: Service<http::Request<Body>, Response = http::Response<Incoming>, Error = BoxError>
+        + Send
         + 'static,
     S::Future: Send + 'static,
 {

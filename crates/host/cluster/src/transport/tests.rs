@@ -33,6 +33,8 @@ enum End {
     Abrupt,
     /// Without a word.
     Broken,
+    /// It stays open, but every request after the first gets a 401.
+    Unauthorized,
 }
 
 #[derive(Default)]
@@ -120,6 +122,36 @@ impl Server {
         self.connect(&cluster, "token: very-secret").await
     }
 
+    /// Makes the credential plugin print a certificate that expires in `year`, and resets the count of its runs.
+    fn issue(&self, year: i32) {
+        let key = rcgen::KeyPair::generate().unwrap();
+        let mut parameters = rcgen::CertificateParams::new(vec!["ann".to_owned()]).unwrap();
+        parameters.not_after = rcgen::date_time_ymd(year, 1, 1);
+        let certificate = parameters.self_signed(&key).unwrap().pem();
+        let credential = serde_json::json!({
+            "apiVersion": "client.authentication.k8s.io/v1",
+            "kind": "ExecCredential",
+            "status": {"clientCertificateData": certificate, "clientKeyData": key.serialize_pem()},
+        });
+        let script = format!("echo >> \"$0.runs\"; printf %s '{credential}'");
+        std::fs::write(self.folder.path().join("plugin"), script).unwrap();
+        std::fs::write(self.folder.path().join("plugin.runs"), "").unwrap();
+    }
+
+    async fn connect_with_plugin(&self) -> Connection {
+        let user = format!(
+            "exec: {{apiVersion: client.authentication.k8s.io/v1, command: sh, args: ['{}/plugin'], interactiveMode: Never}}",
+            self.folder.path().display()
+        );
+        self.connect("insecure-skip-tls-verify: true", &user).await
+    }
+
+    fn plugin_runs(&self) -> usize {
+        std::fs::read(self.folder.path().join("plugin.runs"))
+            .unwrap()
+            .len()
+    }
+
     fn count(&self) -> (usize, usize, usize) {
         (
             self.seen.connections.load(Ordering::SeqCst),
@@ -143,7 +175,7 @@ async fn over_h2(
         number += 1;
         if number == 20 {
             match end {
-                End::Never => {}
+                End::Never | End::Unauthorized => {}
                 End::Graceful => connection.graceful_shutdown(),
                 End::Abrupt => connection.abrupt_shutdown(h2::Reason::NO_ERROR),
                 End::Broken => return Ok(()),
@@ -153,7 +185,10 @@ async fn over_h2(
             .lock()
             .unwrap()
             .push((request.uri().path().to_owned(), request.headers().clone()));
-        let response = http::Response::new(());
+        let mut response = http::Response::new(());
+        if end == End::Unauthorized && number > 1 {
+            *response.status_mut() = http::StatusCode::UNAUTHORIZED;
+        }
         if let Ok(mut send) = respond.send_response(response, false) {
             let _ = send.send_data(Bytes::from_static(ANSWER.as_bytes()), true);
         }
@@ -298,20 +333,47 @@ async fn a_credential_plugin_is_asked_once() {
     );
     let program = server.folder.path().join("plugin");
     std::fs::write(&program, script).unwrap();
-    let connection = server
-        .connect(
-            "insecure-skip-tls-verify: true",
-            &format!(
-                "exec: {{apiVersion: client.authentication.k8s.io/v1, command: sh, args: ['{}'], \
-                 interactiveMode: Never}}",
-                program.display()
-            ),
-        )
-        .await;
+    let connection = server.connect_with_plugin().await;
     ask(&connection, "first").await;
     let seen = server.seen.requests.lock().unwrap();
     assert_eq!(seen[0].1["authorization"], "Bearer from-plugin");
     assert_eq!(std::fs::read_to_string(asked).unwrap(), "once\n");
+}
+
+#[tokio::test]
+async fn an_expired_or_rejected_certificate_is_renewed_once() {
+    for (year, end, renewals) in [
+        (2000, End::Never, 1),
+        (2200, End::Unauthorized, 1),
+        (2200, End::Never, 0),
+    ] {
+        let server = Server::start(&[b"h2"], end).await;
+        server.issue(year);
+        let connection = server.connect_with_plugin().await;
+        ask(&connection, "first").await;
+        server.issue(2200);
+        ask_many(&connection).await;
+        assert_eq!(server.plugin_runs(), renewals, "{year}");
+        assert_eq!(
+            server.count().0 > 1,
+            renewals > 0,
+            "a renewal needs a new connection"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_failed_renewal_is_reported_and_tried_again() {
+    let server = Server::start(&[b"h2"], End::Never).await;
+    server.issue(2000);
+    let connection = server.connect_with_plugin().await;
+    std::fs::write(server.folder.path().join("plugin"), "exit 1").unwrap();
+    let kind = ApiKind::known("", "ConfigMap").unwrap();
+    let error = connection.get(&kind, "n", "first").await.unwrap_err();
+    assert!(error.to_string().contains("exec plugin"), "{error}");
+    assert_eq!(server.count(), (0, 0, 0));
+    server.issue(2200);
+    ask(&connection, "second").await;
 }
 
 /// A proxy that reads what it is asked first, and passes all else on.
