@@ -3,13 +3,12 @@
 //! A certificate belongs to a TLS connection, so a renewal replaces the connection pools. Open streams continue. kube does not
 //! expose the plugin's `expirationTimestamp` with the certificate, so the certificate's own expiry is used.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use http::{Request, StatusCode};
 use kube::Config;
 use kube::client::{AuthError, Body, ConfigExt as _};
-use tokio::sync::Mutex;
 use tokio_rustls::rustls::ClientConfig;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
@@ -20,7 +19,9 @@ use super::{PendingResponse, Pools, Traffic};
 pub(super) struct Sender {
     config: Config,
     is_renewable: bool,
-    current: Arc<Mutex<Arc<Identity>>>,
+    current: Mutex<Arc<Identity>>,
+    /// Held while the plugin runs. With an async lock, a request that is not being polled would block all others.
+    renewal: Mutex<()>,
     connect: Box<dyn Fn(&ClientConfig) -> Pools + Send + Sync>,
 }
 
@@ -46,6 +47,10 @@ fn expiry(tls: &ClientConfig) -> Option<SystemTime> {
     UNIX_EPOCH.checked_add(not_after.to_unix_duration())
 }
 
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 impl Sender {
     /// Loads the first certificate, which may run the credential plugin.
     pub(super) fn new(
@@ -57,7 +62,8 @@ impl Sender {
             is_renewable: config.auth_info.exec.is_some()
                 && tls.client_auth_cert_resolver.has_certs(),
             config,
-            current: Arc::new(Mutex::new(Identity::new(&tls, connect(&tls)))),
+            current: Mutex::new(Identity::new(&tls, connect(&tls))),
+            renewal: Mutex::new(()),
             connect: Box::new(connect),
         })
     }
@@ -72,8 +78,8 @@ impl Sender {
         let copy = body.try_clone().filter(|_| self.is_renewable);
         let copy = copy.map(|body| Request::from_parts(head.clone(), body));
         let request = Request::from_parts(head, body);
+        let mut identity = self.current();
         Box::pin(async move {
-            let mut identity = Arc::clone(&*self.current.lock().await);
             if self.is_renewable
                 && identity
                     .expires
@@ -90,22 +96,26 @@ impl Sender {
         })
     }
 
+    fn current(&self) -> Arc<Identity> {
+        lock(&self.current).clone()
+    }
+
     /// Runs the plugin, unless another request has already replaced `stale`.
     async fn renew(self: Arc<Self>, stale: Arc<Identity>) -> Result<Arc<Identity>, kube::Error> {
-        let mut current = Arc::clone(&self.current).lock_owned().await;
-        // The task owns the lock, so a slow login still counts after its request has timed out.
+        // The task stores the result, so a slow login still counts after its request has timed out.
         let renewing =
             tokio::task::spawn_blocking(move || -> Result<Arc<Identity>, kube::Error> {
-                if Arc::ptr_eq(&*current, &stale) {
+                let _turn = lock(&self.renewal);
+                if Arc::ptr_eq(&self.current(), &stale) {
                     let tls = self.config.rustls_client_config()?;
                     if !tls.client_auth_cert_resolver.has_certs() {
                         // kube ignores a failure of the plugin above. This call reports it.
                         self.config.auth_layer()?;
                         return Err(kube::Error::Auth(AuthError::ExecPluginFailed));
                     }
-                    *current = Identity::new(&tls, (self.connect)(&tls));
+                    *lock(&self.current) = Identity::new(&tls, (self.connect)(&tls));
                 }
-                Ok(Arc::clone(&*current))
+                Ok(self.current())
             });
         renewing
             .await
