@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail};
 use chain_cluster::Connection;
 use chain_engine::Interrupt;
 use chain_engine::backup::age::{Recipient, parse_recipient, parse_recipients};
-use chain_engine::backup::{self, Lock, Request, VolumeMethod};
+use chain_engine::backup::{self, Copies, Lock, Request, VolumeMethod};
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::Context;
@@ -24,8 +24,8 @@ use crate::ui::events::backup::size;
 /// command to restore it in the same cluster or in another one. A restored chain
 /// has every transaction that was committed before the backup began.
 ///
-/// If the storage supports snapshots, the nodes keep running. Otherwise, they are
-/// stopped in turn while their data is copied, without breaking quorum.
+/// If the storage supports snapshots, nodes with one volume keep running. Other
+/// nodes are stopped in turn, without breaking quorum.
 ///
 /// The file uses the age format. It is encrypted with a passphrase, or with
 /// public keys from age-keygen, ssh-keygen or an age plugin.
@@ -67,6 +67,9 @@ pub struct Backup {
     /// Stop all nodes until all volumes are copied; nothing commits meanwhile
     #[arg(long, conflicts_with = "volumes")]
     pub consistent: bool,
+    /// Copy only one of the nodes that store the same ledgers (default: the chain's option `minimalBackups`)
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", conflicts_with = "consistent")]
+    minimal: Option<bool>,
     /// Image with sh and tar for copying volumes (default: each node's image)
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
@@ -89,8 +92,7 @@ enum BackupCommand {
 /// `--volumes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Volumes {
-    /// Use a snapshot if the node has one volume and its storage supports
-    /// snapshots; otherwise stop the node
+    /// Use snapshots if the storage supports them; otherwise stop the node
     Auto,
     /// Use only snapshots; never stop a node
     Snapshot,
@@ -139,10 +141,16 @@ impl Backup {
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
         };
+        let copies = match self.minimal {
+            None => Copies::Configured,
+            Some(true) => Copies::Minimal,
+            Some(false) => Copies::All,
+        };
         let interrupt = listen_for_interrupt(&context.printer);
-        let saving = context
-            .engine
-            .backup(&chain, &request, &interrupt, &context.progress);
+        let saving =
+            context
+                .engine
+                .backup_with(&chain, &request, copies, &interrupt, &context.progress);
         let (size, file) = (
             size(Box::pin(saving).await?.bytes),
             request.output.display(),

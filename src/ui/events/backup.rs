@@ -1,6 +1,7 @@
 //! The progress of `backup` and `restore` as text.
 
 use chain_engine::backup::BackupEvent;
+use chain_engine::with_causes;
 use chain_process::suggestion::suggest;
 
 use crate::ui::{Level, Message, Printer, cluster_suffix};
@@ -24,6 +25,23 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
         BackupEvent::SnapshotLeft(claim, error) => {
             printer.warning(&format!("cannot delete the snapshot of {claim}: {error}"));
         }
+        BackupEvent::Skipped { node, source } => {
+            printer.note(&format!("skipping {node}, which the copy of {source} restores"));
+        }
+        BackupEvent::NothingSkipped => printer.note("copying every node, because no copy is known to restore another node"),
+        BackupEvent::Retrying(node, error) => {
+            printer.warning(&format!("reading the volume of {node} again: {}", with_causes(error)));
+        }
+        BackupEvent::SnapshotFailed(node, error) => printer.warning(&format!(
+            "cannot copy {node} from a snapshot, so the node is stopped for the copy: {}",
+            with_causes(error)
+        )),
+        BackupEvent::SeparateSnapshots(node) => printer.warning(&format!(
+            "{node} runs between the snapshots of its volumes, so it may need a repair after a restore"
+        )),
+        BackupEvent::MayBeRetained { claim, object } => printer.warning(&format!(
+            "cannot read or change {object}; if its policy is Retain, it keeps an unencrypted copy of {claim}"
+        )),
         BackupEvent::NamespaceCreated(place) => {
             let suffix = cluster_suffix(place.cluster);
             let _ = printer.line(&format!("namespace/{} created{suffix}", place.namespace));

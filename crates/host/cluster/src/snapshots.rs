@@ -11,13 +11,17 @@ use super::error::ClusterError;
 use super::labels::{MANAGED_BY, MANAGER, RECORD, UID, annotation, meta};
 use super::object_api::ApiKind;
 use super::request::{ListQuery, Preconditions};
+use chain_model::object::text;
 use chain_model::spec::names::quantity;
+use chain_model::state::ObjectId;
 
 /// The API group of snapshots.
 pub const GROUP: &str = "snapshot.storage.k8s.io";
 const API_VERSION: &str = "snapshot.storage.k8s.io/v1";
 /// Annotation of the class that is taken when none is named.
 const DEFAULT_CLASS: &str = "snapshot.storage.kubernetes.io/is-default-class";
+/// How long a driver may take to upload a snapshot, while it reports no error.
+const LONGEST_UPLOAD: Duration = Duration::from_hours(12);
 const POLL: Duration = Duration::from_millis(500);
 
 /// The class of snapshots for a claim of the connection's namespace. None where the cluster has no snapshots, the
@@ -57,7 +61,12 @@ async fn find_class(connection: &Connection, claim: &str) -> Result<Option<Strin
         .iter()
         .filter(|it| it.get("driver") == Some(driver))
         .collect();
-    fitting.sort_by_key(|it| annotation(it, DEFAULT_CLASS) != "true");
+    fitting.sort_by_key(|class| {
+        (
+            text(class, &["deletionPolicy"]) != "Delete",
+            annotation(class, DEFAULT_CLASS) != "true",
+        )
+    });
     Ok(fitting.first().map(|it| meta(it, "name").to_owned()))
 }
 
@@ -88,22 +97,52 @@ pub async fn copy(
     uid: &str,
     timeout: Duration,
 ) -> Result<String, ClusterError> {
+    take(connection, claim, class, uid, timeout).await?;
+    provision(connection, claim, uid, timeout).await
+}
+
+fn metadata(name: &str, namespace: &str, uid: &str) -> Value {
+    json!({"name": name, "namespace": namespace, "labels": {MANAGED_BY: MANAGER, UID: uid, RECORD: "volumes"}})
+}
+
+/// Takes a snapshot of a PVC. Returns as soon as later writes cannot change the snapshot, which may not be ready yet.
+pub async fn take(
+    connection: &Connection,
+    claim: &str,
+    class: &str,
+    uid: &str,
+    timeout: Duration,
+) -> Result<(), ClusterError> {
     remove(connection, claim).await?;
     let kind = connection.kind_of(API_VERSION, "VolumeSnapshot").await?;
     let (name, namespace) = (copy_name(claim), &connection.namespace);
-    let metadata = json!({"name": name, "namespace": namespace,
-        "labels": {MANAGED_BY: MANAGER, UID: uid, RECORD: "volumes"}});
     let snapshot = json!({
         "apiVersion": API_VERSION,
         "kind": "VolumeSnapshot",
-        "metadata": metadata,
+        "metadata": metadata(&name, namespace, uid),
         "spec": {
             "volumeSnapshotClassName": class,
             "source": {"persistentVolumeClaimName": claim},
         },
     });
     connection.create(&kind, namespace, &snapshot).await?;
-    let smallest = wait_ready(connection, &kind, &name, timeout).await?;
+    wait_for(connection, &name, Stage::Taken, timeout)
+        .await
+        .map(drop)
+}
+
+/// Waits until the snapshot of a PVC is ready, and returns the name of a new PVC with its content.
+pub async fn provision(
+    connection: &Connection,
+    claim: &str,
+    uid: &str,
+    timeout: Duration,
+) -> Result<String, ClusterError> {
+    let (name, namespace) = (copy_name(claim), &connection.namespace);
+    let snapshot = wait_for(connection, &name, Stage::Ready, timeout).await?;
+    let smallest = snapshot
+        .pointer("/status/restoreSize")
+        .and_then(Value::as_str);
     let original = existing(connection, "PersistentVolumeClaim", claim).await?;
     let size = [
         "/status/capacity/storage",
@@ -111,7 +150,7 @@ pub async fn copy(
     ]
     .iter()
     .find_map(|it| original.pointer(it)?.as_str());
-    let size = [smallest.as_deref(), size].into_iter().flatten();
+    let size = [smallest, size].into_iter().flatten();
     let size = size.max_by(|one, other| {
         let order = quantity(one).partial_cmp(&quantity(other));
         order.unwrap_or(std::cmp::Ordering::Equal)
@@ -119,7 +158,7 @@ pub async fn copy(
     let volume = json!({
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
-        "metadata": metadata,
+        "metadata": metadata(&name, namespace, uid),
         "spec": {
             "accessModes": original.pointer("/spec/accessModes"),
             "storageClassName": original.pointer("/spec/storageClassName"),
@@ -133,35 +172,120 @@ pub async fn copy(
     Ok(name)
 }
 
-/// Waits until a snapshot can be used. Returns the smallest size of a volume for it, where that is known.
-async fn wait_ready(
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Pending,
+    Taken,
+    Ready,
+}
+
+/// Waits until a snapshot reaches a stage. `timeout` does not run while the driver uploads the snapshot without an error.
+async fn wait_for(
     connection: &Connection,
-    kind: &ApiKind,
     name: &str,
+    wanted: Stage,
     timeout: Duration,
-) -> Result<Option<String>, ClusterError> {
-    let end = Instant::now() + timeout;
+) -> Result<Value, ClusterError> {
+    let kind = connection.kind_of(API_VERSION, "VolumeSnapshot").await?;
+    let start = Instant::now();
+    let mut deadline = start + timeout;
     loop {
-        let found = connection.get(kind, &connection.namespace, name).await?;
-        let status = found.as_ref().and_then(|it| it.get("status"));
-        let text = |pointer: &str| {
-            let text = status.and_then(|it| it.pointer(pointer)?.as_str());
-            text.map(ToOwned::to_owned)
+        let snapshot = connection
+            .get(&kind, &connection.namespace, name)
+            .await?
+            .unwrap_or_default();
+        let stage = if snapshot.pointer("/status/readyToUse") == Some(&Value::Bool(true)) {
+            Stage::Ready
+        } else if text(&snapshot, &["status", "creationTime"]).is_empty() {
+            Stage::Pending
+        } else {
+            Stage::Taken
         };
-        if status.and_then(|it| it.get("readyToUse")) == Some(&Value::Bool(true)) {
-            return Ok(text("/restoreSize"));
+        if stage >= wanted {
+            return Ok(snapshot);
         }
-        if Instant::now() >= end {
-            let why = text("/error/message");
+        let error = snapshot
+            .pointer("/status/error/message")
+            .and_then(Value::as_str);
+        if stage == Stage::Taken && error.is_none() && start.elapsed() < LONGEST_UPLOAD {
+            deadline = Instant::now() + timeout;
+        } else if Instant::now() >= deadline {
             return Err(ClusterError::NotReady {
                 what: kind.show(name),
-                after: timeout,
-                why: why
-                    .unwrap_or_else(|| "the storage driver has not reported a status".to_owned()),
+                after: start.elapsed(),
+                why: error
+                    .unwrap_or("the storage driver has not reported a result")
+                    .to_owned(),
             });
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// Makes the deletion of the snapshot and the copy of a PVC delete their data too. Returns the objects that may keep the data.
+pub async fn release_storage(
+    connection: &Connection,
+    claim: &str,
+) -> Result<Vec<String>, ClusterError> {
+    let mut retained = Vec::new();
+    for (version, kind) in [
+        ("v1", "PersistentVolumeClaim"),
+        (API_VERSION, "VolumeSnapshot"),
+    ] {
+        let kind = connection.kind_of(version, kind).await?;
+        if let Some(object) = connection
+            .get(&kind, &connection.namespace, &copy_name(claim))
+            .await?
+        {
+            retained.extend(unretain(connection, &object).await);
+        }
+    }
+    Ok(retained)
+}
+
+/// Sets the policy `Delete` on the cluster-wide object that is bound to a temporary PVC or snapshot. Returns the name of that
+/// object if its policy cannot be read or changed.
+pub(crate) async fn unretain(connection: &Connection, temporary: &Value) -> Option<String> {
+    let (version, kind, pointer, owner, policy) = match text(temporary, &["kind"]) {
+        "PersistentVolumeClaim" => (
+            "v1",
+            "PersistentVolume",
+            "/spec/volumeName",
+            "claimRef",
+            "persistentVolumeReclaimPolicy",
+        ),
+        "VolumeSnapshot" => (
+            API_VERSION,
+            "VolumeSnapshotContent",
+            "/status/boundVolumeSnapshotContentName",
+            "volumeSnapshotRef",
+            "deletionPolicy",
+        ),
+        _ => return None,
+    };
+    let name = temporary.pointer(pointer)?.as_str()?;
+    let patching = async {
+        let api = connection.kind_of(version, kind).await?;
+        let bound = connection.get(&api, "", name).await?.unwrap_or_default();
+        let is_own = text(&bound, &["spec", owner, "uid"]) == meta(temporary, "uid");
+        if is_own && text(&bound, &["spec", policy]) == "Retain" {
+            let id = ObjectId {
+                group: api.group.clone(),
+                kind: kind.to_owned(),
+                namespace: String::new(),
+                name: name.to_owned(),
+                cluster: String::new(),
+            };
+            connection
+                .merge_patch(&api, &id, &json!({"spec": {policy: "Delete"}}))
+                .await?;
+        }
+        Ok::<(), ClusterError>(())
+    };
+    patching
+        .await
+        .is_err()
+        .then(|| format!("{}/{name}", kind.to_lowercase()))
 }
 
 /// Removes the copy of a claim and its snapshot. Does nothing where there is none.

@@ -211,6 +211,7 @@ pub async fn remove_temporary(
     else {
         return Ok(());
     };
+    Box::pin(crate::snapshots::unretain(connection, &object)).await;
     let conditions = Preconditions {
         uid: Some(meta(&object, "uid").to_owned()),
         resource_version: None,
@@ -253,6 +254,32 @@ pub async fn remove_left(
     Ok(())
 }
 
+fn selector_of(workload: &Value) -> String {
+    let selector = workload.pointer("/spec/selector/matchLabels");
+    let selector = selector.and_then(Value::as_object).into_iter().flatten();
+    let labels = selector.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
+    labels.collect::<Vec<_>>().join(",")
+}
+
+/// Returns the pod of a workload, unless the workload is stopped.
+pub async fn node_pod(
+    connection: &Connection,
+    workload: &Value,
+) -> Result<Option<Value>, ClusterError> {
+    let (kind, labels) = (
+        connection.kind_of("v1", "Pod").await?,
+        selector_of(workload),
+    );
+    let query = ListQuery {
+        labels: &labels,
+        ..ListQuery::default()
+    };
+    Ok(connection
+        .list(&kind, &connection.namespace, query)
+        .await?
+        .pop())
+}
+
 /// Waits until a workload that was scaled to zero has no pod any more.
 ///
 /// # Errors
@@ -262,10 +289,7 @@ pub async fn wait_stopped(
     workload: &Value,
     timeout: Duration,
 ) -> Result<(), ClusterError> {
-    let selector = workload.pointer("/spec/selector/matchLabels");
-    let selector = selector.and_then(Value::as_object).into_iter().flatten();
-    let labels = selector.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
-    let labels = labels.collect::<Vec<_>>().join(",");
+    let labels = selector_of(workload);
     let Some(kind) = ApiKind::known("", "Pod").filter(|_| !labels.is_empty()) else {
         return Ok(());
     };

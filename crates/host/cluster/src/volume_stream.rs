@@ -24,6 +24,27 @@ for it in * .[!.]* ..?*; do
 done
 exec tar xpf -"#;
 
+/// Deletes paths in the folder that the last argument names.
+const REMOVE: &str = r#"for folder; do :; done
+cd "$folder" || exit
+while [ $# -gt 1 ]; do rm -rf "./$1" || exit; shift; done"#;
+
+/// Deletes relative paths from a folder in a pod. `command` of the request is not used.
+pub async fn remove_paths(
+    client: &kube::Client,
+    request: &ExecRequest,
+    folder: &str,
+    paths: &[String],
+) -> Result<(), CopyError> {
+    let mut command = vec!["sh", "-c", REMOVE, "sh"];
+    command.extend(paths.iter().map(String::as_str));
+    command.push(folder);
+    TarProcess::start(client, request, &command, false)
+        .await?
+        .finish()
+        .await
+}
+
 /// A volume that is being read.
 ///
 /// An exec stream can lose its last bytes and still report success. So the pod follows a complete archive with a random

@@ -8,6 +8,7 @@ mod moving;
 mod opening;
 mod original;
 mod starting;
+mod tar_end;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -13,7 +13,7 @@ use quorum_service::{
 };
 use serde_json::{Value, json};
 
-use crate::{connect, gate, health, options, status, test_transaction};
+use crate::{backup, connect, gate, health, options, status, test_transaction};
 
 /// What distinguishes the stacks that are made of this crate.
 #[derive(Debug, Clone, Copy)]
@@ -112,6 +112,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
             health::operation(),
             connect::operation(),
             test_transaction::operation(),
+            backup::operation(),
         ],
         releases: [(
             profile.release.to_owned(),

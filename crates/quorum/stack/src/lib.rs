@@ -5,6 +5,7 @@
 //! labels that they select pods by. It has the operations `status`, `health`, `test`, `observe`, `catch-up`, `connect` and `endpoints`. What differs between
 //! clients it knows by their facts and ports.
 
+mod backup;
 mod connect;
 pub mod convert;
 mod descriptor;
@@ -125,6 +126,7 @@ impl Operate for RunningOperation {
         Ok(Self(match request.operation.as_str() {
             "endpoints" => AsyncOperation::ready(endpoints::list(topology)),
             connect::NAME => AsyncOperation::ready(connect::describe(topology, &request, host)?),
+            backup::NAME => AsyncOperation::ready(backup::describe(topology, host)?),
             "observe" => observe::start(topology, &request, host)?,
             gate::NAME => gate::start(topology, request, host)?,
             health::NAME => health::start(topology, &request, host)?,

@@ -63,6 +63,9 @@ pub struct Options {
     /// from the chain
     #[schemars(extend("x-chain-fixed" = true))]
     pub peers_outside: bool,
+    /// make `backup` and schedules copy one of the nodes that store the same ledgers
+    #[schemars(extend("default" = null))]
+    pub minimal_backups: bool,
 }
 
 impl Options {

@@ -103,6 +103,9 @@ pub struct Options {
     /// add each organization's revocation list to the local MSP of its peers, which read it at startup
     #[schemars(extend("default" = null))]
     pub revocation_lists: bool,
+    /// make `backup` and schedules copy one of the nodes that store the same ledgers
+    #[schemars(extend("default" = null))]
+    pub minimal_backups: bool,
     /// ingress controller for which to create a TLS passthrough Ingress for each orderer and peer with a `host`; `routes`
     /// creates the objects that `spec.routes` selects
     #[schemars(extend("type" = null))]

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::age::{AgeError, Decryptor, Encryptor, Unlock, decrypt};
 use super::part;
+use crate::Interrupt;
 
 /// The maximum size of one entry.
 const MAX_ENTRY: u64 = 256 << 20;
@@ -70,7 +71,16 @@ impl ArchiveReader {
     /// # Errors
     /// It cannot be read, is no backup, or what was given does not open it.
     pub fn open(path: &Path, unlock: &Unlock) -> Result<Self, AgeError> {
-        let file = super::storage::open(path).map_err(AgeError::File)?;
+        Self::open_until(path, unlock, &Interrupt::default())
+    }
+
+    /// Like [`Self::open`]. After `interrupt`, a read that waits for S3 fails at once.
+    pub(crate) fn open_until(
+        path: &Path,
+        unlock: &Unlock,
+        interrupt: &Interrupt,
+    ) -> Result<Self, AgeError> {
+        let file = super::storage::open(path, interrupt).map_err(AgeError::File)?;
         let from = decrypt(file, unlock)?;
         Ok(Self { from, left: 0 })
     }

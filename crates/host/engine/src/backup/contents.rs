@@ -2,8 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The latest format of the archive. In format 2, the parts of several nodes can be interleaved.
-pub const FORMAT: u32 = 2;
+/// The latest format of the archive. In format 3, some nodes are restored from the copy of another node.
+pub const FORMAT: u32 = 3;
+/// The format of a backup in which the parts of several nodes can be interleaved.
+pub const INTERLEAVED_FORMAT: u32 = 2;
 /// The format of a backup whose nodes follow each other. All releases read it.
 pub const SEQUENTIAL_FORMAT: u32 = 1;
 

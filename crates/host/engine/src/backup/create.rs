@@ -4,6 +4,8 @@ mod copying;
 mod nodes;
 mod order;
 mod pauses;
+mod size;
+mod snapshot_copy;
 
 use std::cell::RefCell;
 use std::path::PathBuf;
@@ -11,6 +13,7 @@ use std::time::Duration;
 
 use chain_cluster::Connection;
 use chain_model::state::Phase;
+use chain_model::state::head::name_of_id;
 use chain_process::log_target::STEP;
 
 use self::copying::Copier;
@@ -18,10 +21,11 @@ use self::nodes::{Method, Node};
 use self::order::CopyOrder;
 use self::pauses::Pauses;
 use super::age::encrypt;
-use super::contents::{FORMAT, HEIGHTS, SEQUENTIAL_FORMAT};
+use super::contents::{FORMAT, HEIGHTS, INTERLEAVED_FORMAT, SEQUENTIAL_FORMAT};
 use super::storage::Target;
-use super::{AgeError, ArchiveWriter, BackupError, Contents, Lock, Records};
+use super::{AgeError, ArchiveWriter, BackupError, BackupEvent, Contents, Lock, Records, replicas};
 use crate::change::report_pauses;
+use crate::operate::network_hooks::NetworkHooks;
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::other_copies::place_of;
@@ -58,7 +62,7 @@ impl Request {
 /// How the volumes of running nodes are copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VolumeMethod {
-    /// From a snapshot if the node has one volume and its storage supports snapshots, otherwise as `Stop`.
+    /// From snapshots if the storage supports them, otherwise as `Stop`. A node with several volumes stops while they are taken.
     Auto,
     /// From snapshots.
     Snapshot,
@@ -68,6 +72,18 @@ pub enum VolumeMethod {
     None,
     /// While all nodes are stopped.
     Consistent,
+}
+
+/// Which nodes a backup copies. A consistent backup always copies all nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Copies {
+    /// As the options of the chain's stack select.
+    Configured,
+    /// One of the running nodes that store the same ledgers.
+    Minimal,
+    /// Every node.
+    All,
 }
 
 /// A complete backup.
@@ -98,9 +114,22 @@ impl Engine {
         interrupt: &Interrupt,
         progress: &Progress,
     ) -> Result<Outcome> {
+        self.backup_with(chain, request, Copies::Configured, interrupt, progress)
+            .await
+    }
+
+    /// Like [`Self::backup`], with a choice of the nodes to copy.
+    pub async fn backup_with(
+        &self,
+        chain: &ChainContext,
+        request: &Request,
+        copies: Copies,
+        interrupt: &Interrupt,
+        progress: &Progress,
+    ) -> Result<Outcome> {
         exclusive(async {
             let chain = self.own(chain, "backup", progress).await?;
-            write(self, &chain, request, interrupt, progress).await
+            Box::pin(write(self, &chain, request, copies, interrupt, progress)).await
         })
         .await
     }
@@ -123,14 +152,16 @@ async fn write(
     engine: &Engine,
     chain: &ChainContext,
     request: &Request,
+    selection: Copies,
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<Outcome> {
     check(chain)?;
-    // An unwritable file must fail the backup before a node is stopped.
-    let target = Target::create(&request.output)?;
-    let nodes = nodes::find(chain, request, progress).await?;
-    let order = CopyOrder::new(chain, &nodes, request, progress).await?;
+    let (nodes, order) = Box::pin(select(chain, request, selection, progress)).await?;
+    // A target that is unwritable or too small must fail the backup before a node is stopped.
+    let expected_bytes = Box::pin(size::expected(&nodes, request)).await?;
+    // Dropping the target aborts its upload. That happens last, after the paused nodes have started.
+    let target = Target::create(&request.output, expected_bytes, interrupt)?;
     let groups = order.groups(&nodes);
     tracing::info!(target: STEP, "reading the state and keys");
     let mut head = chain.head.clone();
@@ -138,7 +169,7 @@ async fn write(
     head.edit_journal(Journal::keep_only_repairs);
     let mut records = Records::read(&chain.store, head).await?;
     records.add_builds(&chain.resolved)?;
-    let contents = contents(chain, &nodes, request).await?;
+    let contents = contents(chain, &nodes, &order, request).await?;
     let not_written = format!("{}: the backup was not written", request.output.display());
     let encryptor = match encrypt(target, &request.lock, request.armor) {
         Ok(encryptor) => encryptor,
@@ -154,6 +185,10 @@ async fn write(
         .add("backup.json", &contents)
         .context(&not_written)?;
     records.save(&mut archive).context(&not_written)?;
+    if !order.replicas.is_empty() {
+        let list = serde_json::to_vec(&order.replicas)?;
+        archive.add(replicas::FILE, &list).context(&not_written)?;
+    }
     let mut copier = Copier {
         request,
         chain,
@@ -162,7 +197,7 @@ async fn write(
         archive: RefCell::new(&mut archive),
         order,
     };
-    let is_paused = |node: &&Node| node.method == Method::Pause;
+    let is_paused = |node: &&Node| node.is_paused();
     let pauses = Pauses {
         engine,
         chain,
@@ -184,13 +219,7 @@ async fn write(
         Box::pin(pauses.copy_all(&groups.concat(), &mut copier)).await?;
     } else {
         for group in groups {
-            let (stopping, others): (Vec<&Node>, Vec<&Node>) =
-                group.into_iter().partition(is_paused);
-            for node in others {
-                copier.prepare(node).await?;
-                copier.copy(node).await?;
-            }
-            pauses.copy_each(&stopping, &mut copier).await?;
+            Box::pin(pauses.copy_group(&group, &mut copier)).await?;
         }
     }
     interrupt.check()?;
@@ -203,16 +232,59 @@ async fn write(
     Ok(Outcome { bytes })
 }
 
+/// Returns the nodes to copy, and their order.
+async fn select<'a>(
+    chain: &'a ChainContext,
+    request: &Request,
+    copies: Copies,
+    progress: &Progress,
+) -> Result<(Vec<Node>, CopyOrder<'a>)> {
+    let (rules, risks) = NetworkHooks::new(chain)?.backup_rules_and_risks().await?;
+    let mut nodes = nodes::find(chain, request, &rules.snapshot_order, progress).await?;
+    let is_wanted = copies == Copies::Minimal || (copies == Copies::Configured && rules.minimal);
+    let is_minimal = is_wanted && !request.is_consistent() && !nodes.is_empty();
+    let shared = if is_minimal {
+        rules.replicas
+    } else {
+        Vec::new()
+    };
+    let order = CopyOrder::new(chain, &nodes, request, rules.answer, &shared).await?;
+    if stopped(&nodes).count() < nodes.len() && !request.is_consistent() {
+        for risk in &risks {
+            progress.emit(BackupEvent::MayLoseData(risk));
+        }
+    }
+    if is_minimal && order.replicas.is_empty() {
+        progress.emit(BackupEvent::NothingSkipped);
+    }
+    for replica in &order.replicas {
+        nodes.retain(|node| node.own.id != replica.id);
+        progress.emit(BackupEvent::Skipped {
+            node: name_of_id(&replica.id),
+            source: name_of_id(&replica.source),
+        });
+    }
+    Ok((nodes, order))
+}
+
 /// The nodes that were stopped before the backup. Their data does not change, so their order does not matter.
 fn stopped(nodes: &[Node]) -> impl Iterator<Item = &Node> {
     nodes.iter().filter(|node| node.method == Method::Stopped)
 }
 
-async fn contents(chain: &ChainContext, nodes: &[Node], request: &Request) -> Result<Contents> {
+async fn contents(
+    chain: &ChainContext,
+    nodes: &[Node],
+    order: &CopyOrder<'_>,
+    request: &Request,
+) -> Result<Contents> {
     let entropy = draw()?;
     Ok(Contents {
-        format: if stopped(nodes).count() > 1 || request.is_consistent() {
+        // Earlier releases refuse a newer format. They would leave the replicas empty.
+        format: if !order.replicas.is_empty() {
             FORMAT
+        } else if stopped(nodes).count() > 1 || request.is_consistent() {
+            INTERLEAVED_FORMAT
         } else {
             SEQUENTIAL_FORMAT
         },

@@ -56,6 +56,18 @@ pub enum BackupError {
         written\nhint: run the same command again"
     )]
     NodeStarted(String),
+    #[error(
+        "volume {0} changed after its stream broke, so the backup was not written\nhint: run the same command again"
+    )]
+    VolumeChanged(String),
+    #[error(
+        "{0} stopped responding before its data was copied, so the backup was not written\nhint: run the same command again"
+    )]
+    SourceLost(String),
+    #[error(
+        "the backup rules of a plugin have the invalid path {0:?}: expected a relative path inside the volume"
+    )]
+    InvalidPath(String),
     #[error("chain `{0}` was deleted during the backup")]
     DeletedMeanwhile(String),
     #[error("{path} {error}")]

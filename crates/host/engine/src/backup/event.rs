@@ -27,6 +27,18 @@ pub enum BackupEvent<'a> {
     },
     /// The snapshot of a PVC could not be deleted.
     SnapshotLeft(&'a str, &'a ClusterError),
+    /// A minimal backup skips a node, because the copy of `source` restores it.
+    Skipped { node: &'a str, source: &'a str },
+    /// A minimal backup has found no node that it can skip.
+    NothingSkipped,
+    /// The stream from this node broke, and its volume is read again.
+    Retrying(&'a str, &'a crate::Error),
+    /// The snapshots of this node failed, so the node is stopped for the copy.
+    SnapshotFailed(&'a str, &'a crate::Error),
+    /// The volumes of this running node get their snapshots at different moments.
+    SeparateSnapshots(&'a str),
+    /// A cluster-wide object may keep an unencrypted copy of a PVC.
+    MayBeRetained { claim: &'a str, object: &'a str },
     /// The restore created a namespace.
     NamespaceCreated(ClusterNamespace<'a>),
     /// The restore could not be recorded with another copy of the chain, which can therefore still be started.

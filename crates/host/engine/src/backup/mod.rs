@@ -4,6 +4,7 @@
 //! backup.json                     what it is of, and which volumes follow
 //! head.json  revisions/3.json  public/DIGEST.json
 //! vaults/NAME.json                the Secrets as `kubectl create -f` takes them
+//! replicas.json                   the nodes that are restored from the copy of another node
 //! volumes/NAMESPACE/CLAIM/00000001.tar.gz ...   together one archive of the volume
 //! ```
 
@@ -17,6 +18,7 @@ pub(crate) mod parallel;
 pub(crate) mod part;
 pub mod places;
 pub mod records;
+pub(crate) mod replicas;
 mod s3;
 pub(crate) mod storage;
 pub mod target_file;
@@ -26,7 +28,7 @@ pub use self::age::{AgeError, Lock, Unlock};
 pub use archive::{ArchiveReader, ArchiveWriter};
 pub use contents::{Contents, Origin, SavedVolume};
 #[allow(deprecated)]
-pub use create::{Outcome, Request, VolumeMethod, check, create};
+pub use create::{Copies, Outcome, Request, VolumeMethod, check, create};
 pub use error::BackupError;
 pub use event::BackupEvent;
 pub use records::Records;

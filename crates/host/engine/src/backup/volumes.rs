@@ -16,13 +16,16 @@ use serde_json::Value;
 use super::{BackupError, BackupEvent, SavedVolume};
 use crate::journal;
 use crate::stored::ChainContext;
-use crate::{Error, Progress, Result};
+use crate::{Error, Interrupt, Progress, Result};
 use chain_cluster::exec::ExecRequest;
 
 /// The exit code of a shell for a missing program.
 const NO_PROGRAM: i32 = 127;
 /// How the tar of `BusyBox` reports a GNU sparse entry.
 const SPARSE_UNSUPPORTED: &str = "unknown typeflag: 0x53";
+
+/// How long the start of a pod continues after an interruption. The request that creates the pod must end before the cleanup.
+const START_GRACE: Duration = Duration::from_secs(2);
 
 /// A node with volumes.
 pub struct NodeVolumes {
@@ -92,13 +95,33 @@ impl NodeVolumes {
         timeout: Duration,
         work: impl AsyncFnOnce(&ExecRequest) -> Result<()>,
     ) -> Result<()> {
+        self.with_pod_until(chain, pod, timeout, &Interrupt::default(), work)
+            .await
+    }
+
+    /// Like [`Self::with_pod`]. An interruption ends the wait for the pod.
+    pub(crate) async fn with_pod_until(
+        &self,
+        chain: &ChainContext,
+        pod: VolumePod<'_>,
+        timeout: Duration,
+        interrupt: &Interrupt,
+        work: impl AsyncFnOnce(&ExecRequest) -> Result<()>,
+    ) -> Result<()> {
         let objects = self
             .object(chain, "", "Pod", &volume_pod::name_for(&self.workload))
             .into_iter()
             .collect();
         journal::add_temporary(chain, &objects).await?;
         let working = async {
-            let pod = volume_pod::start(&self.connection, pod, timeout).await?;
+            let interrupted = async {
+                let _ = interrupt.during(std::future::pending::<Result<()>>()).await;
+                tokio::time::sleep(START_GRACE).await;
+            };
+            let pod = tokio::select! {
+                started = volume_pod::start(&self.connection, pod, timeout) => started?,
+                () = interrupted => return Err(Error::Interrupted),
+            };
             crate::transaction::fence().await?;
             work(&pod).await
         };

@@ -206,16 +206,16 @@ impl<'a> NetworkHooks<'a> {
     /// # Errors
     /// A plugin fails.
     pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
-        Ok(self.backup_rules_and_risks().await?.0)
+        Ok(self.backup_rules_and_risks().await?.0.answer)
     }
 
     /// Like [`Self::backup_rules`], with the plugins' warnings about copies from different times.
     pub(crate) async fn backup_rules_and_risks(
         &self,
-    ) -> Result<(backup::Answer, Vec<String>), OperateError> {
+    ) -> Result<(backup::Rules, Vec<String>), OperateError> {
         let (chain, scope, args) = (self.chain, self.scope(), json!({}));
         let executor = self.quiet_executor();
-        let answers = chain_operate::chain_hook::call::<backup::Answer, _>(
+        let answers = chain_operate::chain_hook::call::<backup::Rules, _>(
             BACKUP,
             &args,
             &chain.services,
@@ -223,16 +223,20 @@ impl<'a> NetworkHooks<'a> {
             &chain.runtime,
             &executor,
         );
-        let (mut rules, mut risks) = (backup::Answer::default(), Vec::new());
+        let (mut rules, mut risks) = (backup::Rules::default(), Vec::new());
         for answer in answers.await? {
             let warnings = answer
                 .notes
                 .into_iter()
                 .filter(|note| note.severity != Severity::Info);
             risks.extend(warnings.map(|note| note.message));
-            rules.order.extend(answer.table.order);
-            if rules.requires_stop.is_empty() {
-                rules.requires_stop = answer.table.requires_stop;
+            let table = answer.table;
+            rules.minimal |= table.minimal;
+            rules.replicas.extend(table.replicas);
+            rules.snapshot_order.extend(table.snapshot_order);
+            rules.answer.order.extend(table.answer.order);
+            if rules.answer.requires_stop.is_empty() {
+                rules.answer.requires_stop = table.answer.requires_stop;
             }
         }
         Ok((rules, risks))

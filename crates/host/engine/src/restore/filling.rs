@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
 use chain_cluster::exec::ExecRequest;
 use chain_cluster::volume_pod::wait_stopped;
-use chain_cluster::volume_stream::VolumeUpload;
+use chain_cluster::volume_stream::{VolumeUpload, remove_paths};
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -13,8 +14,9 @@ use super::layout::{NodeData, folder_of};
 use super::opening::{Saved, unreadable};
 use super::{Request, RestoreError};
 use crate::backup::parallel::Tasks;
+use crate::backup::replicas::Replica;
 use crate::backup::volumes::{self, NodeVolumes};
-use crate::backup::{AgeError, ArchiveReader, BackupEvent, SavedVolume, part};
+use crate::backup::{AgeError, ArchiveReader, BackupEvent, part};
 use crate::journal;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
@@ -22,6 +24,8 @@ use chain_cluster::volume_pod;
 
 /// How many parts of one node are decompressed ahead of the upload.
 const READ_AHEAD: usize = 2;
+/// How many nodes are filled from one copy in one pass over the backup. This bounds the memory.
+const TARGETS_PER_PASS: usize = 8;
 
 /// A part that another thread decompresses.
 type PendingPart = JoinHandle<Result<Vec<u8>, AgeError>>;
@@ -36,23 +40,42 @@ pub(super) async fn fill(
 ) -> Result<()> {
     let contents = &saved.contents;
     let nodes = volumes::find(chain, progress).await?;
-    for volume in &contents.volumes {
-        if node_of(&nodes, volume).is_none() {
-            let (node, claim) = (volume.subject.clone(), volume.claim.clone());
+    let copied = contents
+        .volumes
+        .iter()
+        .map(|volume| (&volume.subject, &volume.claim));
+    let shared = saved.replicas.iter().flat_map(|replica| {
+        replica
+            .volumes
+            .values()
+            .map(move |volume| (&replica.id, &volume.claim))
+    });
+    for (id, claim) in copied.chain(shared) {
+        let mut present = nodes.iter().flat_map(|node| &node.volumes);
+        if !present.any(|own| own.subject == *id && own.claim == *claim) {
+            let (node, claim) = (id.clone(), claim.clone());
             return Err(RestoreError::ClaimMissing { node, claim }.into());
         }
     }
     if !saved.copied.is_empty() {
         Box::pin(place_volumes(request, chain, &nodes, interrupt)).await?;
     }
-    let filler = Filler {
-        request,
-        chain,
-        progress,
-        interrupt,
-        tasks: Tasks::default(),
-    };
-    Box::pin(filler.fill_all(&nodes, saved)).await
+    let most = saved
+        .copied
+        .iter()
+        .map(|data| saved.targets(data).count())
+        .max();
+    for done in (0..most.unwrap_or_default()).step_by(TARGETS_PER_PASS) {
+        let filler = Filler {
+            request,
+            chain,
+            progress,
+            interrupt,
+            tasks: Tasks::default(),
+        };
+        Box::pin(filler.fill_all(&nodes, saved, done)).await?;
+    }
+    Ok(())
 }
 
 /// Binds the PVCs of all nodes as `create` would. A volume stays in the zone of the first pod that uses it.
@@ -95,14 +118,7 @@ async fn place_volumes(
     placed
 }
 
-fn node_of<'a>(nodes: &'a [NodeVolumes], volume: &SavedVolume) -> Option<&'a NodeVolumes> {
-    let has_volume = |node: &&NodeVolumes| {
-        node.id == volume.subject && node.volumes.iter().any(|own| own.claim == volume.claim)
-    };
-    nodes.iter().find(has_volume)
-}
-
-/// Reads a backup once, and passes each part to the task that fills its node.
+/// Reads a backup once, and passes each part to the tasks that fill its nodes.
 struct Filler<'a> {
     request: &'a Request,
     chain: &'a ChainContext,
@@ -112,23 +128,35 @@ struct Filler<'a> {
 }
 
 impl Filler<'_> {
-    async fn fill_all(self, nodes: &[NodeVolumes], saved: &Saved) -> Result<()> {
+    /// Fills the next nodes from each copy. Earlier passes have filled `done` nodes from each.
+    async fn fill_all(self, nodes: &[NodeVolumes], saved: &Saved, done: usize) -> Result<()> {
         let nodes: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, node)).collect();
-        let (mut queues, mut fills) = (BTreeMap::new(), Vec::new());
-        for (data, node) in saved
-            .copied
-            .iter()
-            .filter_map(|data| Some((data, *nodes.get(&data.id)?)))
-        {
-            let (sender, receiver) = mpsc::channel(READ_AHEAD);
-            for (volume, _) in &data.volumes {
-                queues.insert(volume.folder.as_str(), sender.clone());
+        let mut queues: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+        let mut groups = Vec::new();
+        for data in &saved.copied {
+            let mut group = Vec::new();
+            for (id, replica) in saved.targets(data).skip(done).take(TARGETS_PER_PASS) {
+                let Some(&node) = nodes.get(id) else {
+                    continue;
+                };
+                let (sender, parts) = mpsc::channel(READ_AHEAD);
+                for (volume, _) in &data.volumes {
+                    queues
+                        .entry(volume.folder.as_str())
+                        .or_default()
+                        .push(sender.clone());
+                }
+                group.push(
+                    self.tasks
+                        .run(Box::pin(self.fill_node(node, data, replica, parts))),
+                );
             }
-            fills.push((node, data, receiver));
+            groups.push(group);
         }
-        let fills = fills
-            .into_iter()
-            .map(|(node, data, parts)| self.fill_node(node, data, parts));
+        let fills = groups.into_iter().map(|group| async move {
+            futures::future::join_all(group).await;
+            Result::<()>::Ok(())
+        });
         let reading = self.until_stopped(self.distribute(queues));
         tokio::join!(self.tasks.run(reading), self.tasks.run_each(fills));
         self.tasks.finish()
@@ -141,18 +169,25 @@ impl Filler<'_> {
             .await
     }
 
-    /// Sends each part to the queue of its folder.
-    async fn distribute(&self, queues: BTreeMap<&str, mpsc::Sender<PendingPart>>) -> Result<()> {
+    /// Sends each part to the queues of its folder.
+    async fn distribute(
+        &self,
+        queues: BTreeMap<&str, Vec<mpsc::Sender<PendingPart>>>,
+    ) -> Result<()> {
         let Request { file, unlock, .. } = self.request;
         let named = |error| unreadable(file, error);
-        let mut archive = ArchiveReader::open(file, unlock).map_err(named)?;
+        let mut archive = ArchiveReader::open_until(file, unlock, self.interrupt).map_err(named)?;
         while let Some((path, length)) = archive.next_file().map_err(named)? {
-            if let Some(queue) = queues.get(folder_of(&path)) {
+            let Some(senders) = queues.get(folder_of(&path)) else {
+                continue;
+            };
+            let packed = Arc::new(archive.part(length).map_err(named)?);
+            for queue in senders {
                 let slot = queue
                     .reserve()
                     .await
                     .map_err(|_| named(AgeError::Damaged))?;
-                let packed = archive.part(length).map_err(named)?;
+                let packed = Arc::clone(&packed);
                 slot.send(spawn_blocking(move || part::decompress(&packed)));
             }
         }
@@ -164,6 +199,7 @@ impl Filler<'_> {
         &self,
         node: &NodeVolumes,
         data: &NodeData,
+        replica: Option<&Replica>,
         mut parts: mpsc::Receiver<PendingPart>,
     ) -> Result<()> {
         self.interrupt.check()?;
@@ -175,14 +211,20 @@ impl Filler<'_> {
         let fill = async |pod: &ExecRequest| {
             let filling = async {
                 for (volume, count) in &data.volumes {
-                    self.fill_volume(node, pod, &volume.claim, *count, &mut parts)
+                    let own = replica.and_then(|replica| replica.volumes.get(&volume.claim));
+                    let claim = own.map_or(&volume.claim, |own| &own.claim);
+                    self.fill_volume(node, pod, claim, *count, &mut parts)
                         .await?;
+                    if let Some(own) = own {
+                        remove_paths(&node.connection.client, pod, claim, &own.exclude).await?;
+                    }
                 }
                 Ok(())
             };
             self.until_stopped(filling).await
         };
-        node.with_pod(self.chain, volumes, timeout, fill).await
+        node.with_pod_until(self.chain, volumes, timeout, self.interrupt, fill)
+            .await
     }
 
     async fn fill_volume(

@@ -6,9 +6,11 @@ use std::path::Path;
 use rayon::prelude::*;
 
 use super::RestoreError;
-use super::layout::{Layout, NodeData};
+use super::layout::{Layout, NodeData, folder_of};
+use super::tar_end::TarEnd;
 use crate::backup::age::Identity;
 use crate::backup::contents::{FORMAT, HEIGHTS};
+use crate::backup::replicas::{self, Replica};
 use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock, part};
 use crate::operate::network_hooks::Heights;
 use crate::{Error, ErrorContext as _, Result};
@@ -22,10 +24,27 @@ pub(super) struct Saved {
     pub records: Records,
     /// The nodes with data, in the order in which they were copied.
     pub copied: Vec<NodeData>,
+    /// The nodes that are filled from the copy of another node.
+    pub replicas: Vec<Replica>,
     /// The heights of the copies, by node. Backups without them were not copied in a consistent order.
     pub heights: Option<BTreeMap<String, Heights>>,
     /// The uncompressed size of all volumes.
     pub volume_bytes: u64,
+}
+
+impl Saved {
+    /// The nodes that get the data of a copied node, beginning with that node.
+    pub(super) fn targets<'a>(
+        &'a self,
+        source: &'a NodeData,
+    ) -> impl Iterator<Item = (&'a String, Option<&'a Replica>)> {
+        let replicas = self
+            .replicas
+            .iter()
+            .filter(move |replica| replica.source == source.id);
+        std::iter::once((&source.id, None))
+            .chain(replicas.map(|replica| (&replica.id, Some(replica))))
+    }
 }
 
 /// A backup that is complete and undamaged.
@@ -67,14 +86,20 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
     let mut archive = ArchiveReader::open(path, unlock).map_err(named)?;
     let mut contents: Option<Contents> = None;
     let mut records = Records::default();
-    let (mut layout, mut heights) = (Layout::default(), None);
+    let (mut layout, mut ends) = (Layout::default(), BTreeMap::new());
+    let mut heights: Option<BTreeMap<String, Heights>> = None;
+    let mut replicas: Vec<Replica> = Vec::new();
     let (mut parts, mut volume_bytes) = (Vec::new(), 0);
     while let Some((name, length)) = archive.next_file().map_err(named)? {
         if name.starts_with("volumes/") {
             layout.add(&name);
-            parts.push(archive.part(length).map_err(named)?);
+            parts.push((
+                folder_of(&name).to_owned(),
+                archive.part(length).map_err(named)?,
+            ));
             if parts.len() == BATCH {
-                volume_bytes += verify_parts(std::mem::take(&mut parts)).map_err(named)?;
+                volume_bytes +=
+                    verify_parts(std::mem::take(&mut parts), &mut ends).map_err(named)?;
             }
             continue;
         }
@@ -90,29 +115,56 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
         } else if name == HEIGHTS {
             let parsed = serde_json::from_slice(&content);
             heights = Some(parsed.context(format!("{HEIGHTS} in the backup is invalid"))?);
+        } else if name == replicas::FILE {
+            replicas = serde_json::from_slice(&content)
+                .context(format!("{name} in the backup is invalid"))?;
         } else {
             records.take(&name, &content)?;
         }
     }
-    volume_bytes += verify_parts(parts).map_err(named)?;
+    volume_bytes += verify_parts(parts, &mut ends).map_err(named)?;
     archive.finish().map_err(named)?;
     let contents = contents.ok_or_else(|| named(AgeError::NoArchive))?;
     let copied = layout.nodes(&contents.volumes).map_err(named)?;
+    for volume in &contents.volumes {
+        if ends.get(&volume.folder).is_some_and(|end| !end.is_reached) {
+            let (path, claim) = (path.to_owned(), volume.claim.clone());
+            return Err(RestoreError::TruncatedVolume { path, claim }.into());
+        }
+    }
+    for replica in &replicas {
+        if let Some(heights) = &mut heights
+            && let Some(same) = heights.get(&replica.source).cloned()
+        {
+            heights.insert(replica.id.clone(), same);
+        }
+    }
     Ok(Saved {
         contents,
         records,
         copied,
+        replicas,
         heights,
         volume_bytes,
     })
 }
 
-/// Decompresses parts, and returns their total size.
-fn verify_parts(parts: Vec<Vec<u8>>) -> Result<u64, AgeError> {
-    parts
+/// Decompresses parts, passes each to the check of its folder, and returns their total size.
+fn verify_parts(
+    parts: Vec<(String, Vec<u8>)>,
+    ends: &mut BTreeMap<String, TarEnd>,
+) -> Result<u64, AgeError> {
+    let unpacked: Vec<_> = parts
         .into_par_iter()
-        .map(|packed| Ok(part::decompress(&packed)?.len() as u64))
-        .sum()
+        .map(|(folder, packed)| (folder, part::decompress(&packed)))
+        .collect();
+    let mut bytes = 0;
+    for (folder, data) in unpacked {
+        let data = data?;
+        bytes += data.len() as u64;
+        ends.entry(folder).or_default().feed(&data);
+    }
+    Ok(bytes)
 }
 
 /// Adds the name of the backup file to an error.

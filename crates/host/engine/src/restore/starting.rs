@@ -72,7 +72,12 @@ impl Starter<'_> {
         let named = plan.file.spec.stopped.clone().unwrap_or_default();
         let mut left_stopped = stopped(&named, &chain.topology.subjects)?;
         left_stopped.extend(chain.head.journal().held_down().cloned());
-        let copied = plan.saved.copied.iter().map(|node| &node.id);
+        let copied = plan
+            .saved
+            .copied
+            .iter()
+            .flat_map(|node| plan.saved.targets(node))
+            .map(|(id, _)| id);
         let live: Vec<&String> = copied.filter(|id| !left_stopped.contains(*id)).collect();
         self.start_quorum(&live, &left_stopped).await?;
         let saved = &plan.saved_head.subjects;

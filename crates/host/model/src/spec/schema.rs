@@ -185,7 +185,7 @@ fn schedule() -> Value {
         "recipients": key("age or SSH public keys for which the backups are encrypted", json!(["age1…"]), list(text())),
         "keep": key("number of backups to keep", json!(30), count(7)),
         "volumes": key("include volume data; `false` saves only the state and keys", json!(false), flag(true)),
-        "snapshotClass": key("VolumeSnapshotClass for nodes with one volume; by default, nodes are stopped in turn", json!("csi-snapshots"), text()),
+        "snapshotClass": key("VolumeSnapshotClass for copying volumes; by default, nodes are stopped in turn", json!("csi-snapshots"), text()),
         "consistent": key("stop all nodes until all volumes are copied", json!(true), flag(false)),
         "copyImage": key("image with `sh` and `tar` for copying volumes; defaults to each node's image", json!("debian:13"), text()),
         "allowQuorumLoss": key("stop nodes even if the chain loses quorum", json!(true), flag(false)),

@@ -51,6 +51,11 @@ pub(super) fn schema() -> Value {
             "reason": "a NodePort is open on every Kubernetes node",
         }),
         json!({
+            "path": "/options/minimalBackups", "value": true,
+            "when": {"/services/consensus/plugin": ["qbft", "istanbul", "ibft2", "clique"]},
+            "reason": "a backup copies the same ledger from every node",
+        }),
+        json!({
             "path": "/options/networkPolicy", "value": true,
             "reason": "any pod can connect to the nodes",
         }),

@@ -57,6 +57,10 @@ pub(super) fn schema() -> Value {
             "reason": "a NodePort is open on every Kubernetes node",
         }),
         json!({
+            "path": "/options/minimalBackups", "value": true,
+            "reason": "a backup copies the same ledger from every node",
+        }),
+        json!({
             "path": "/options/networkPolicy", "value": true,
             "reason": "any pod can connect to the nodes",
         }),

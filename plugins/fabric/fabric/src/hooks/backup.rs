@@ -1,10 +1,11 @@
 //! The hook `backup`: how to copy the nodes of a running network so that the copies can be restored together.
 
-use chain_plugin_sdk::backup::Answer;
+use chain_plugin_sdk::backup::{Answer, Replicas, Rules};
 use chain_plugin_sdk::{Report, Topology, warning};
 use fabric_service::{extra, kind};
-use serde_json::json;
+use serde_json::{Value, json};
 
+use crate::options::Options;
 use crate::report::report;
 
 /// The name of the hook.
@@ -35,8 +36,63 @@ pub fn rules(topology: &Topology) -> Report {
 let message = format!("private data that chaincode {} writes during the backup can be missing after a restore, although its transactions are restored", chaincode.name);
 warning("backup", "", message)
 });
+    let settings: Value = serde_json::from_str(&topology.extra).unwrap_or_default();
+    // A third-party peer may keep its identity on its volume.
+    let mut services = settings
+        .get("services")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let is_built_in = services
+        .any(|service| service.get("plugin").and_then(Value::as_str) == Some("fabric_peer"));
+    let rules = Rules {
+        answer,
+        minimal: Options::of(settings.get("options").unwrap_or(&Value::Null))
+            .is_ok_and(|options| options.minimal_backups),
+        replicas: if is_built_in {
+            replicas(topology)
+        } else {
+            Vec::new()
+        },
+        // A node rebuilds each of these volumes from a newer copy of the next one.
+        snapshot_order: ["couchdb", "ledger", "raft", "bft"]
+            .map(str::to_owned)
+            .to_vec(),
+    };
     Report {
         notes: notes.collect(),
-        ..report("peers are copied before orderers", &json!(answer))
+        ..report("peers are copied before orderers", &json!(rules))
     }
+}
+
+/// The peers of an organization store the same private data and chaincode packages, and no identity. A peer that joined from a
+/// ledger snapshot lacks the earlier blocks.
+///
+/// Each orderer needs its own copy. Its Raft log must match its ledger, and without the logs no leader can be elected.
+fn replicas(topology: &Topology) -> Vec<Replicas> {
+    let of_kind = |kind: &'static str| {
+        topology
+            .subjects
+            .iter()
+            .filter(move |subject| subject.kind == kind)
+    };
+    let partial: Vec<String> = of_kind(kind::CHANNEL)
+        .filter_map(|channel| extra::of::<extra::Channel>(channel).ok())
+        .flat_map(|channel| channel.snapshot_peers)
+        .collect();
+    let groups = of_kind(kind::ORG).map(|org| Replicas {
+        nodes: of_kind(kind::PEER)
+            .filter(|peer| {
+                !peer.foreign
+                    && peer.parent.as_ref() == Some(&org.id)
+                    && !partial.contains(&peer.name)
+            })
+            .map(|peer| peer.id.clone())
+            .collect(),
+        volumes: ["couchdb", "ledger"]
+            .map(|name| (name.to_owned(), vec![".discarded".to_owned()]))
+            .into(),
+        flags: Vec::new(),
+    });
+    groups.filter(|group| group.nodes.len() > 1).collect()
 }

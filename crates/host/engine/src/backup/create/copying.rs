@@ -2,10 +2,13 @@
 
 use std::cell::RefCell;
 use std::io;
+use std::time::Duration;
 
+use chain_cluster::copy::CopyError;
 use chain_cluster::exec::ExecRequest;
+use chain_cluster::volume_pod;
 use chain_cluster::volume_stream::VolumeDownload;
-use chain_cluster::{snapshots, volume_pod};
+use libdeflater::Crc;
 use tokio::task::spawn_blocking;
 
 use super::Request;
@@ -14,10 +17,23 @@ use super::order::CopyOrder;
 use crate::backup::parallel::Tasks;
 use crate::backup::storage::Target;
 use crate::backup::volumes::NodeVolumes;
-use crate::backup::{ArchiveWriter, BackupEvent, SavedVolume, part};
-use crate::journal;
+use crate::backup::{ArchiveWriter, BackupError, BackupEvent, SavedVolume, part};
 use crate::stored::ChainContext;
-use crate::{ErrorContext as _, Interrupt, Progress, Result};
+use crate::{Error, ErrorContext as _, Interrupt, Progress, Result};
+
+/// The seconds to wait before each retry of a node whose stream broke.
+const RETRY_DELAYS: [u64; 3] = [1, 5, 20];
+
+/// How much of a node is in the archive.
+#[derive(Default, PartialEq, Eq)]
+pub(super) struct Position {
+    /// The number of complete volumes.
+    volumes: usize,
+    /// The number of parts of the next volume.
+    parts: u32,
+    /// The CRC-32 of these parts.
+    checksum: u32,
+}
 
 /// Copies nodes into an archive.
 pub(super) struct Copier<'a> {
@@ -46,101 +62,86 @@ impl Copier<'_> {
         self.interrupt.during(self.order.before_copy(node)).await
     }
 
-    /// Copies the volumes of a stopped node, or snapshots of a running node. Always deletes the temporary objects.
-    pub(super) async fn copy(&self, node: &Node) -> Result<()> {
-        self.copy_together(std::iter::once(node)).await
-    }
-
-    /// Copies several nodes in parallel, which interleaves their parts in the archive.
+    /// Copies stopped nodes in parallel, which interleaves their parts in the archive.
     pub(super) async fn copy_together(&self, nodes: impl Iterator<Item = &Node>) -> Result<()> {
         let tasks = Tasks::default();
         tasks
-            .run_each(nodes.map(|node| self.copy_node(node, &tasks.failed)))
+            .run_each(nodes.map(|node| self.copy_node(&node.own, &tasks.failed)))
             .await;
         tasks.finish()
     }
 
-    async fn copy_node(&self, Node { own, method }: &Node, failed: &Interrupt) -> Result<()> {
+    async fn copy_node(&self, node: &NodeVolumes, failed: &Interrupt) -> Result<()> {
         self.interrupt.check()?;
-        let Method::Snapshot(classes) = method else {
-            // The node's pod may still be terminating.
-            volume_pod::wait_stopped(&own.connection, &own.workload, self.request.timeout).await?;
-            return self.copy_claims(own, &own.mounts(), failed).await;
-        };
-        let objects = |volume: &SavedVolume| {
-            let kinds = [
-                ("", "PersistentVolumeClaim"),
-                (snapshots::GROUP, "VolumeSnapshot"),
-            ]
-            .into_iter();
-            kinds
-                .filter_map(|(group, kind)| {
-                    own.object(
-                        self.chain,
-                        group,
-                        kind,
-                        &snapshots::copy_name(&volume.claim),
-                    )
-                })
-                .collect()
-        };
-        for volume in &own.volumes {
-            journal::add_temporary(self.chain, &objects(volume)).await?;
-        }
-        let copied = self.copy_snapshots(own, classes, failed).await;
-        for volume in &own.volumes {
-            if let Err(error) =
-                journal::remove_temporary(self.chain, &objects(volume), self.request.timeout).await
-            {
-                let event = BackupEvent::SnapshotLeft(&volume.claim, &error);
-                self.progress.emit(event);
-            }
-        }
-        copied
-    }
-
-    async fn copy_snapshots(
-        &self,
-        node: &NodeVolumes,
-        classes: &[String],
-        failed: &Interrupt,
-    ) -> Result<()> {
-        let (mut mounts, timeout) = (node.mounts(), self.request.timeout);
-        for ((original, claim), class) in mounts.iter_mut().zip(classes) {
-            let copying = snapshots::copy(
+        let timeout = self.request.timeout;
+        // The node's pod may still be terminating.
+        self.interrupt
+            .during(volume_pod::wait_stopped(
                 &node.connection,
-                original,
-                class,
-                &self.chain.head.uid,
+                &node.workload,
                 timeout,
-            );
-            *claim = self.interrupt.during(copying).await?;
-        }
-        self.copy_claims(node, &mounts, failed).await
+            ))
+            .await?;
+        self.copy_claims(
+            node,
+            &node.mounts(),
+            timeout,
+            &mut Position::default(),
+            failed,
+        )
+        .await
     }
 
-    async fn copy_claims(
+    /// Copies the PVCs in `mounts`. After a broken stream, continues with a new pod.
+    pub(super) async fn copy_claims(
         &self,
         node: &NodeVolumes,
         mounts: &[(String, String)],
+        timeout: Duration,
+        position: &mut Position,
         failed: &Interrupt,
     ) -> Result<()> {
         let pod = node.pod(&self.chain.head.uid, mounts, self.request.image.as_deref());
-        let save = async |pod: &ExecRequest| {
-            self.interrupt
-                .during(failed.during(Box::pin(self.save(node, pod))))
-                .await
-        };
-        node.with_pod(self.chain, pod, self.request.timeout, save)
-            .await
+        let mut delays = RETRY_DELAYS.into_iter().map(Duration::from_secs);
+        loop {
+            let saved = &mut *position;
+            let save = async move |pod: &ExecRequest| {
+                self.interrupt
+                    .during(failed.during(Box::pin(self.save(node, pod, saved))))
+                    .await
+            };
+            let result =
+                Box::pin(node.with_pod_until(self.chain, pod, timeout, self.interrupt, save)).await;
+            match (result, delays.next()) {
+                (Err(error), Some(delay)) if is_broken_stream(&error) => {
+                    self.progress
+                        .emit(BackupEvent::Retrying(&node.name, &error));
+                    let waiting = async {
+                        tokio::time::sleep(delay).await;
+                        failed.check()
+                    };
+                    self.interrupt.during(waiting).await?;
+                }
+                (result, _) => return result,
+            }
+        }
     }
 
-    async fn save(&self, node: &NodeVolumes, pod: &ExecRequest) -> Result<()> {
+    async fn save(
+        &self,
+        node: &NodeVolumes,
+        pod: &ExecRequest,
+        position: &mut Position,
+    ) -> Result<()> {
         tracing::info!(target: chain_process::log_target::STEP, "copying the volumes of {}", node.name);
-        for volume in &node.volumes {
+        for volume in node.volumes.iter().skip(position.volumes) {
             let download =
                 VolumeDownload::begin(&node.connection.client, pod, &volume.claim).await?;
-            let bytes = self.save_volume(download, volume).await?;
+            let bytes = self.save_volume(download, volume, position).await?;
+            *position = Position {
+                volumes: position.volumes + 1,
+                ..Position::default()
+            };
             let (node, claim) = (&node.name, &volume.claim);
             self.progress
                 .emit(BackupEvent::Copied { node, claim, bytes });
@@ -149,22 +150,65 @@ impl Copier<'_> {
     }
 
     /// Compresses each part on another thread while the next part arrives. Returns the uncompressed size.
-    async fn save_volume(&self, mut download: VolumeDownload, volume: &SavedVolume) -> Result<u64> {
+    ///
+    /// Nothing writes to the volume, so a retry receives the same bytes. It skips the parts that the archive has.
+    async fn save_volume(
+        &self,
+        mut download: VolumeDownload,
+        volume: &SavedVolume,
+        position: &mut Position,
+    ) -> Result<u64> {
         let not_written = format!("cannot write {}", self.request.output.display());
-        let (mut bytes, mut number) = (0, 0);
-        let mut data = download.read(part::SIZE).await?;
-        while !data.is_empty() {
-            (bytes, number) = (bytes + data.len() as u64, number + 1);
-            let compressing = spawn_blocking(move || part::compress(&data));
-            data = download.read(part::SIZE).await?;
-            let packed = compressing.await.map_err(io::Error::other)??;
+        let (mut bytes, mut checksum) = (0, Crc::new());
+        for _ in 0..position.parts {
+            let data = download.read(part::SIZE).await?;
+            if data.len() < part::SIZE {
+                download.finish().await?;
+                return Err(BackupError::VolumeChanged(volume.claim.clone()).into());
+            }
+            bytes += data.len() as u64;
+            checksum.update(&data);
+        }
+        if checksum.sum() != position.checksum {
+            return Err(BackupError::VolumeChanged(volume.claim.clone()).into());
+        }
+        let add = |number: u32, packed: &[u8]| {
             let added = self
                 .archive
                 .borrow_mut()
-                .add_part(&volume.folder, number, &packed);
-            added.context(&not_written)?;
+                .add_part(&volume.folder, number, packed);
+            added.context(&not_written)
+        };
+        let mut data = download.read(part::SIZE).await?;
+        while data.len() == part::SIZE {
+            bytes += data.len() as u64;
+            checksum.update(&data);
+            let compressing = spawn_blocking(move || part::compress(&data));
+            data = download.read(part::SIZE).await?;
+            let packed = compressing.await.map_err(io::Error::other)??;
+            add(position.parts + 1, &packed)?;
+            (position.parts, position.checksum) = (position.parts + 1, checksum.sum());
         }
+        // A broken stream also ends with a short part.
         download.finish().await?;
-        Ok(bytes)
+        if !data.is_empty() {
+            add(position.parts + 1, &part::compress(&data)?)?;
+        }
+        Ok(bytes + data.len() as u64)
     }
+}
+
+/// Whether the connection broke, or the pod was killed.
+fn is_broken_stream(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Copy(
+            CopyError::Disconnected { .. }
+                | CopyError::Stalled { .. }
+                | CopyError::Failed {
+                    code: 137 | 143,
+                    ..
+                }
+        )
+    )
 }

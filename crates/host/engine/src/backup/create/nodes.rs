@@ -6,7 +6,7 @@ use super::{Request, VolumeMethod};
 use crate::backup::BackupError;
 use crate::backup::volumes::{self, NodeVolumes};
 use crate::stored::ChainContext;
-use crate::{Progress, Result};
+use crate::{Progress, Result, transaction};
 
 /// How the volumes of a node are copied.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +17,8 @@ pub(super) enum Method {
     Pause,
     /// From snapshots of these classes, one for each volume, while the node runs.
     Snapshot(Vec<String>),
+    /// From snapshots that are taken while the node is stopped.
+    PausedSnapshot(Vec<String>),
 }
 
 /// A node to back up.
@@ -25,10 +27,18 @@ pub(super) struct Node {
     pub method: Method,
 }
 
+impl Node {
+    /// Whether the backup stops the node.
+    pub(super) fn is_paused(&self) -> bool {
+        matches!(self.method, Method::Pause | Method::PausedSnapshot(_))
+    }
+}
+
 /// Returns the nodes whose data is copied.
 pub(super) async fn find(
     chain: &ChainContext,
     request: &Request,
+    snapshot_order: &[String],
     progress: &Progress,
 ) -> Result<Vec<Node>> {
     let wanted = request.volumes;
@@ -37,12 +47,25 @@ pub(super) async fn find(
     }
     let stopped = chain.stopped()?;
     let mut nodes = Vec::new();
-    for own in volumes::find(chain, progress).await? {
+    let is_from_git = transaction::current()?.state().version.is_from_git();
+    for mut own in volumes::find(chain, progress).await? {
+        let ordered: Vec<String> = snapshot_order
+            .iter()
+            .filter_map(|name| own.claim(name))
+            .map(str::to_owned)
+            .collect();
+        own.volumes
+            .sort_by_key(|volume| ordered.iter().position(|claim| *claim == volume.claim));
+        // Snapshots of two volumes are not taken at the same moment. But no command can stop a node that is applied from Git.
+        let keeps_running =
+            own.volumes.len() == 1 || (is_from_git && ordered.len() == own.volumes.len());
         let method = match wanted {
             _ if stopped.contains(&own.id) => Method::Stopped,
             VolumeMethod::Snapshot => try_snapshots(&own, request).await?,
-            // Snapshots of two volumes are not taken at the same moment.
-            VolumeMethod::Auto if own.volumes.len() == 1 => try_snapshots(&own, request).await?,
+            VolumeMethod::Auto => match try_snapshots(&own, request).await? {
+                Method::Snapshot(classes) if !keeps_running => Method::PausedSnapshot(classes),
+                method => method,
+            },
             _ => Method::Pause,
         };
         nodes.push(Node { own, method });

@@ -6,15 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use chain_plugin_sdk::backup::{Answer, Replicas};
 use chain_process::suggestion::suggest;
 use tokio::time::Instant;
 
 use super::Request;
 use super::nodes::{Method, Node};
-use crate::Progress;
 use crate::Result;
 use crate::backup::BackupError;
-use crate::backup::BackupEvent;
+use crate::backup::replicas::{self, Replica};
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
 
@@ -28,7 +28,10 @@ pub(super) struct CopyOrder<'a> {
     timeout: Duration,
     /// Kinds of nodes in the order that the plugins declare.
     kinds: Vec<String>,
+    /// The nodes that vote, or whose copy restores a voter.
     voters: BTreeSet<String>,
+    /// The nodes that are not copied.
+    pub replicas: Vec<Replica>,
     /// Upper bounds of the heights in the copies so far, and at least the heights when the backup began.
     floor: Heights,
     /// The running node that was copied last.
@@ -38,7 +41,7 @@ pub(super) struct CopyOrder<'a> {
 }
 
 impl<'a> CopyOrder<'a> {
-    /// Asks the plugins for their rules, and the running nodes for their votes and heights.
+    /// Asks the running nodes for their votes and heights, and selects the sources of the `shared` groups.
     ///
     /// # Errors
     /// The plugins require a stopped chain, and `request` would copy the nodes at different times.
@@ -46,10 +49,10 @@ impl<'a> CopyOrder<'a> {
         chain: &'a ChainContext,
         nodes: &[Node],
         request: &Request,
-        progress: &Progress,
+        rules: Answer,
+        shared: &[Replicas],
     ) -> Result<Self> {
         let hooks = NetworkHooks::new(chain)?;
-        let (rules, risks) = hooks.backup_rules_and_risks().await?;
         let running = nodes.iter().filter(|node| node.method != Method::Stopped);
         let running: Vec<String> = running.map(|node| node.own.id.clone()).collect();
         let is_live = !running.is_empty() && !request.is_consistent();
@@ -62,20 +65,30 @@ impl<'a> CopyOrder<'a> {
             }
             .into());
         }
-        for risk in risks.iter().filter(|_| is_live) {
-            progress.emit(BackupEvent::MayLoseData(risk));
-        }
         let quorums = hooks.quorums(&running).await?.into_iter();
-        let mut floor = Heights::new();
-        for heights in hooks.heights(running).await?.values() {
+        let mut voters: BTreeSet<String> = quorums.flat_map(|quorum| quorum.voters).collect();
+        let (current, mut floor) = (hooks.heights(running).await?, Heights::new());
+        for heights in current.values() {
             raise(&mut floor, heights);
+        }
+        let candidates: Vec<_> = nodes
+            .iter()
+            .filter(|node| node.method != Method::Stopped)
+            .map(|node| &node.own)
+            .collect();
+        let replicas = replicas::select(shared, &candidates, &current, &voters)?;
+        for replica in &replicas {
+            if voters.contains(&replica.id) {
+                voters.insert(replica.source.clone());
+            }
         }
         Ok(Self {
             chain,
             hooks,
             timeout: request.timeout,
             kinds: rules.order,
-            voters: quorums.flat_map(|quorum| quorum.voters).collect(),
+            voters,
+            replicas,
             floor,
             previous: None,
             heights: BTreeMap::new(),
@@ -95,10 +108,10 @@ impl<'a> CopyOrder<'a> {
         groups.into_values().collect()
     }
 
-    /// Records the heights of a node that is copied next. For a voter, first waits until it has the blocks of all earlier copies.
+    /// Records the heights of a node that is copied next. A voter or a source must first get the blocks of all earlier copies.
     ///
     /// # Errors
-    /// The voter does not get those blocks in time.
+    /// The node does not get those blocks in time.
     pub(super) async fn before_copy(&mut self, node: &Node) -> Result<()> {
         let id = &node.own.id;
         if let Some(previous) = self.previous.replace(id.clone()) {
@@ -108,18 +121,26 @@ impl<'a> CopyOrder<'a> {
             }
         }
         let deadline = Instant::now() + self.timeout;
-        while let Some(heights) = self.hooks.heights(vec![id.clone()]).await?.remove(id) {
-            let Some(lag) = lag(&heights, &self.floor).filter(|_| self.voters.contains(id)) else {
-                self.heights.insert(id.clone(), heights);
-                break;
+        let is_source = self.replicas.iter().any(|replica| replica.source == *id);
+        let must_catch_up = is_source || self.voters.contains(id);
+        loop {
+            let error = match self.hooks.heights(vec![id.clone()]).await?.remove(id) {
+                None if is_source => BackupError::SourceLost(node.own.name.clone()),
+                None => return Ok(()),
+                Some(heights) => {
+                    let Some(lag) = lag(&heights, &self.floor).filter(|_| must_catch_up) else {
+                        self.heights.insert(id.clone(), heights);
+                        return Ok(());
+                    };
+                    let (node, chain) = (node.own.name.clone(), &self.chain.resolved);
+                    let doctor = suggest!("doctor", chain.chain).in_namespace(&chain.namespace);
+                    BackupError::Lagging { node, lag, doctor }
+                }
             };
             if Instant::now() >= deadline {
-                let (node, chain) = (node.own.name.clone(), &self.chain.resolved);
-                let doctor = suggest!("doctor", chain.chain).in_namespace(&chain.namespace);
-                return Err(BackupError::Lagging { node, lag, doctor }.into());
+                return Err(error.into());
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        Ok(())
     }
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 
 use super::Request;
 use super::copying::Copier;
-use super::nodes::Node;
+use super::nodes::{Method, Node};
 use crate::backup::{BackupError, volumes};
 use crate::change::{Options, with_descendants};
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result, transaction};
+use crate::{Engine, Interrupt, Progress, Result, transaction};
 use chain_cluster::volume_pod;
 
 /// Pauses and resumes nodes of one chain.
@@ -21,8 +21,25 @@ pub(super) struct Pauses<'a> {
 }
 
 impl Pauses<'_> {
-    /// Copies nodes, each while it is paused.
-    pub(super) async fn copy_each(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
+    /// Copies a group of nodes in turn. The nodes that keep running come first.
+    pub(super) async fn copy_group(&self, group: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
+        let mut stopping = Vec::new();
+        for &node in group {
+            if let Method::Snapshot(classes) = &node.method {
+                copier.prepare(node).await?;
+                let taking = Box::pin(copier.take_snapshots(&node.own, classes));
+                if Box::pin(copier.copy_snapshots(&node.own, taking)).await? {
+                    continue;
+                }
+                self.check_others_run(node)?;
+            }
+            stopping.push(node);
+        }
+        Box::pin(self.copy_each(&stopping, copier)).await
+    }
+
+    /// Pauses each node for its snapshots, or else for its copy.
+    async fn copy_each(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
         if nodes.is_empty() {
             return Ok(());
         }
@@ -41,7 +58,21 @@ impl Pauses<'_> {
                 return Err(BackupError::NodeRemoved { node, chain }.into());
             };
             copier.prepare(node).await?;
-            if self.copy_paused(&[&[node]], copier).await? {
+            let mut is_copied = false;
+            if let Method::PausedSnapshot(classes) = &node.method {
+                let taking = async {
+                    let work = Box::pin(copier.take_snapshots(&node.own, classes));
+                    if self
+                        .while_paused(&[&[*node]], copier.interrupt, work)
+                        .await?
+                    {
+                        plan.wait_until_working(self.progress).await?;
+                    }
+                    Result::<()>::Ok(())
+                };
+                is_copied = Box::pin(copier.copy_snapshots(&node.own, Box::pin(taking))).await?;
+            }
+            if !is_copied && self.copy_paused(&[&[node]], copier).await? {
                 plan.wait_until_working(self.progress).await?;
             }
             waiting.remove(&node.own.id);
@@ -83,25 +114,43 @@ impl Pauses<'_> {
         Ok(())
     }
 
-    /// Pauses the batches in order, copies them, and resumes them. Returns whether all nodes were ready before the pause.
     async fn copy_paused(&self, batches: &[&[&Node]], copier: &Copier<'_>) -> Result<bool> {
+        let work = async {
+            for batch in batches {
+                copier.copy_together(batch.iter().copied()).await?;
+            }
+            Result::<()>::Ok(())
+        };
+        self.while_paused(batches, copier.interrupt, Box::pin(work))
+            .await
+    }
+
+    /// Pauses the batches in order, runs `work`, and resumes them. Returns whether all nodes were ready before the pause.
+    async fn while_paused(
+        &self,
+        batches: &[&[&Node]],
+        interrupt: &Interrupt,
+        work: impl Future<Output = Result<()>>,
+    ) -> Result<bool> {
         let (engine, chain, members) = (self.engine, self.chain, batches.concat());
         let copying = async {
             for batch in batches.iter().filter(|batch| !batch.is_empty()) {
-                copier.interrupt.check()?;
+                interrupt.check()?;
                 let ids: Vec<String> = batch.iter().map(|node| node.own.id.clone()).collect();
                 engine
                     .pause(chain, &ids, None, self.options(), self.progress)
                     .await?;
                 for Node { own, .. } in *batch {
-                    copier.interrupt.check()?;
-                    volume_pod::wait_stopped(&own.connection, &own.workload, self.request.timeout)
+                    interrupt
+                        .during(volume_pod::wait_stopped(
+                            &own.connection,
+                            &own.workload,
+                            self.request.timeout,
+                        ))
                         .await?;
                 }
             }
-            for batch in batches {
-                copier.copy_together(batch.iter().copied()).await?;
-            }
+            work.await?;
             for node in &members {
                 self.check_still_paused(node).await?;
             }

@@ -26,7 +26,7 @@ pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result
     match operation.hook.as_str() {
         BEFORE_APPLY | BEFORE_RESTART | STATUS if is_absent => Ok(()),
         BEFORE_APPLY => parse::<chain_plugin_sdk::before_apply::Answer>(table).map(drop),
-        BACKUP => parse::<backup::Answer>(table).map(drop),
+        BACKUP => parse::<backup::Rules>(table).map(drop),
         BEFORE_RESTART => parse::<BeforeRestart>(table).map(drop),
         CHOOSE_OPTIONS => parse::<change::Chosen>(table).map(drop),
         METRICS => parse::<metrics::Answer>(table).map(drop),

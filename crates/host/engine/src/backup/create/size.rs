@@ -1,0 +1,48 @@
+//! Estimates the size of a backup, which selects the size of its parts in S3.
+
+use std::collections::BTreeMap;
+
+use chain_cluster::{volume_pod, volume_usage};
+
+use super::Request;
+use super::nodes::Node;
+use crate::Result;
+
+/// Returns the used bytes of the volumes. A volume that `df` cannot measure counts as full. A file needs no estimate.
+pub(super) async fn expected(nodes: &[Node], request: &Request) -> Result<u64> {
+    if !request.output.starts_with("s3://") {
+        return Ok(0);
+    }
+    let mut total = 0_u64;
+    for Node { own, .. } in nodes {
+        let connection = &own.connection;
+        let measured = match volume_pod::node_pod(connection, &own.workload).await? {
+            Some(pod) => volume_usage::measure(connection, &pod).await,
+            None => BTreeMap::new(),
+        };
+        let kind = connection.kind_of("v1", "PersistentVolumeClaim").await?;
+        for volume in &own.volumes {
+            let claim = connection
+                .get(&kind, &connection.namespace, &volume.claim)
+                .await?;
+            #[allow(
+                clippy::cast_possible_truncation,
+                clippy::cast_sign_loss,
+                reason = "the cast saturates"
+            )]
+            let size = volume_usage::requested_size(&claim.unwrap_or_default()) as u64;
+            // On a shared file system, `df` also counts other volumes.
+            total = total.saturating_add(
+                measured
+                    .get(&volume.claim)
+                    .map_or(size, |usage| usage.used.min(size)),
+            );
+        }
+    }
+    // Base64 with line breaks needs 65 bytes for 48.
+    Ok(if request.armor {
+        total.saturating_mul(65) / 48
+    } else {
+        total
+    })
+}

@@ -1,0 +1,177 @@
+//! Selects the nodes that a minimal backup skips. A restore fills each of these replicas from the copy of its source.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_model::object::{list, text};
+use chain_plugin_sdk::backup::Replicas;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::BackupError;
+use super::volumes::NodeVolumes;
+use crate::operate::network_hooks::{Heights, lag, raise};
+
+/// The file of the archive that lists the replicas.
+pub const FILE: &str = "replicas.json";
+/// A node that is more blocks behind is not a good source, because the backup would have to wait for it.
+const MAX_LAG: u64 = 100;
+
+/// A node that is restored from the copy of another node.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Replica {
+    pub id: String,
+    /// The ID of the node that was copied.
+    pub source: String,
+    /// The replica's volumes, by the PVCs of the source.
+    pub volumes: BTreeMap<String, ReplicaVolume>,
+}
+
+/// A PVC of a replica.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ReplicaVolume {
+    pub claim: String,
+    /// The paths that belong to the source alone.
+    pub exclude: Vec<String>,
+}
+
+/// Returns the nodes that need no copy. A node without `heights` has unknown ledgers, so it is neither a source nor a replica.
+pub fn select(
+    groups: &[Replicas],
+    nodes: &[&NodeVolumes],
+    heights: &BTreeMap<String, Heights>,
+    voters: &BTreeSet<String>,
+) -> Result<Vec<Replica>, BackupError> {
+    let (mut replicas, mut seen) = (Vec::new(), BTreeSet::new());
+    for group in groups {
+        let mut paths = group.volumes.values().flatten();
+        if let Some(path) =
+            paths.find(|path| path.split('/').any(|name| matches!(name, "" | "." | "..")))
+        {
+            return Err(BackupError::InvalidPath(path.clone()));
+        }
+        let mut classes: BTreeMap<_, Vec<(&NodeVolumes, &Heights)>> = BTreeMap::new();
+        for &node in nodes.iter().filter(|node| group.nodes.contains(&node.id)) {
+            let volumes: Vec<_> = group
+                .volumes
+                .keys()
+                .filter(|name| node.claim(name).is_some())
+                .collect();
+            if let Some(own) = heights.get(&node.id).filter(|own| !own.is_empty())
+                && volumes.len() == node.volumes.len()
+                && seen.insert(&node.id)
+            {
+                let ledgers: Vec<_> = own.keys().collect();
+                let key = (ledgers, volumes, storage_settings(&node.workload, group));
+                classes.entry(key).or_default().push((node, own));
+            }
+        }
+        for mut members in classes.into_values() {
+            let candidates: Vec<_> = members
+                .iter()
+                .map(|(node, own)| (voters.contains(&node.id), *own))
+                .collect();
+            let (source, _) = members.remove(best_source(&candidates));
+            replicas.extend(
+                members
+                    .iter()
+                    .map(|(node, _)| Replica::new(node, source, group)),
+            );
+        }
+    }
+    Ok(replicas)
+}
+
+impl Replica {
+    fn new(node: &NodeVolumes, source: &NodeVolumes, group: &Replicas) -> Self {
+        let volumes = group.volumes.iter().filter_map(|(name, exclude)| {
+            let (claim, exclude) = (node.claim(name)?.to_owned(), exclude.clone());
+            Some((
+                source.claim(name)?.to_owned(),
+                ReplicaVolume { claim, exclude },
+            ))
+        });
+        Self {
+            id: node.id.clone(),
+            source: source.id.clone(),
+            volumes: volumes.collect(),
+        }
+    }
+}
+
+/// Returns the index of the node to copy. Each candidate has whether it votes, and its heights.
+fn best_source(candidates: &[(bool, &Heights)]) -> usize {
+    let mut newest = Heights::new();
+    for (_, heights) in candidates {
+        raise(&mut newest, heights);
+    }
+    let mut recent = newest.clone();
+    for height in recent.values_mut() {
+        *height = height.saturating_sub(MAX_LAG);
+    }
+    let best = candidates
+        .iter()
+        .enumerate()
+        .min_by_key(|(_, (votes, heights))| {
+            (
+                lag(heights, &recent).is_some(),
+                *votes,
+                lag(heights, &newest).is_some(),
+            )
+        });
+    best.map_or(0, |(index, _)| index)
+}
+
+/// The images of the containers that use the group's volumes, and the group's flags with their values.
+fn storage_settings<'a>(workload: &'a Value, group: &Replicas) -> Vec<&'a str> {
+    let mut settings = Vec::new();
+    for container in list(workload, &["spec", "template", "spec", "containers"]) {
+        let mut mounts = list(container, &["volumeMounts"]).iter();
+        if !mounts.any(|mount| group.volumes.contains_key(text(mount, &["name"]))) {
+            continue;
+        }
+        settings.push(text(container, &["image"]));
+        let mut is_listed = false;
+        for argument in list(container, &["args"]).iter().filter_map(Value::as_str) {
+            if argument.starts_with('-') {
+                is_listed = group
+                    .flags
+                    .iter()
+                    .any(|flag| argument.starts_with(flag.as_str()));
+            }
+            settings.extend(is_listed.then_some(argument));
+        }
+    }
+    settings
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_node_without_a_vote_is_the_source_unless_it_is_far_behind() {
+        let [stale, recent, newest] =
+            [899, 900, 1000].map(|height| Heights::from([(String::new(), height)]));
+        assert_eq!(best_source(&[(true, &newest), (false, &recent)]), 1);
+        assert_eq!(
+            best_source(&[(false, &stale), (true, &recent), (true, &newest)]),
+            2
+        );
+    }
+
+    #[test]
+    fn only_images_and_listed_flags_distinguish_nodes() {
+        let workload = json!({"spec": {"template": {"spec": {"containers": [
+            {"image": "proxy:1"},
+            {"image": "node:1", "volumeMounts": [{"name": "data"}], "args": ["--db", "full", "--id", "7", "--db-format=a"]},
+        ]}}}});
+        let group: Replicas =
+            serde_json::from_value(json!({"volumes": {"data": []}, "flags": ["--db"]})).unwrap();
+        assert_eq!(
+            storage_settings(&workload, &group),
+            ["node:1", "--db", "full", "--db-format=a"]
+        );
+    }
+}

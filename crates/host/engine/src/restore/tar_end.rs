@@ -1,0 +1,87 @@
+//! Detects a volume whose tar stream lost its end, which earlier releases could save without an error.
+//!
+//! The reader of the `tar` crate pulls its input, and accepts an archive that ends between two entries.
+
+use tar::Header;
+
+const BLOCK: usize = 512;
+/// The offset of the flag by which a block of a sparse map announces another block.
+const IS_EXTENDED: usize = 504;
+
+/// Follows the headers of one archive.
+#[derive(Default)]
+pub(super) struct TarEnd {
+    /// The received bytes of the next header.
+    block: Vec<u8>,
+    /// The remaining bytes of the current entry.
+    left: u64,
+    in_sparse_map: bool,
+    /// Whether the end marker has arrived, or a header that this check cannot follow.
+    pub is_reached: bool,
+}
+
+impl TarEnd {
+    /// Reads the next bytes of the archive.
+    pub fn feed(&mut self, mut data: &[u8]) {
+        while !self.is_reached && !data.is_empty() {
+            if !self.in_sparse_map {
+                let skipped = usize::try_from(self.left)
+                    .unwrap_or(usize::MAX)
+                    .min(data.len());
+                self.left -= skipped as u64;
+                data = data.split_at(skipped).1;
+            }
+            let (start, rest) = data.split_at(data.len().min(BLOCK - self.block.len()));
+            self.block.extend_from_slice(start);
+            data = rest;
+            if self.block.len() == BLOCK {
+                self.read_block();
+                self.block.clear();
+            }
+        }
+    }
+
+    fn read_block(&mut self) {
+        if self.in_sparse_map {
+            self.in_sparse_map = self.block.get(IS_EXTENDED) == Some(&1);
+            return;
+        }
+        let header = Header::from_byte_slice(&self.block);
+        let kind = header.entry_type();
+        let size = header
+            .entry_size()
+            .ok()
+            .and_then(|size| size.checked_next_multiple_of(BLOCK as u64));
+        self.left = size.unwrap_or_default();
+        self.in_sparse_map =
+            kind.is_gnu_sparse() && header.as_gnu().is_some_and(tar::GnuHeader::is_extended);
+        // A pax header can override the size of the next entry.
+        self.is_reached =
+            self.block.first() == Some(&0) || size.is_none() || kind.is_pax_local_extensions();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_padding_of_an_archive_may_be_missing() {
+        let mut builder = tar::Builder::new(Vec::new());
+        for name in ["a", "b"] {
+            let mut header = Header::new_gnu();
+            header.set_size(2000);
+            builder
+                .append_data(&mut header, name, &[0_u8; 2000][..])
+                .unwrap();
+        }
+        let archive = builder.into_inner().unwrap();
+        for length in [100, 2048, 2560, 5120, 5631, 5632, 6144] {
+            let mut end = TarEnd::default();
+            for chunk in archive[..length].chunks(300) {
+                end.feed(chunk);
+            }
+            assert_eq!(end.is_reached, length >= 5632, "{length}");
+        }
+    }
+}
