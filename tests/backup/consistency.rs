@@ -207,21 +207,67 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_that_loses_its_end_fails_the_backup() {
-    volumes(plane()).unwrap();
+async fn a_broken_stream_repeats_only_its_volume() {
+    let store = volumes(plane()).unwrap();
     let home = Operator::new(plane(), "truncated").await;
     write_keys(&home);
     home.run("create demo --nodes 1 --expose-type ClusterIP --wait");
     home.run("stop demo --all");
-    // The whole command sends zeros, which look like the end of an archive, and reports success.
+    write_data(&store, &home).await;
+    let folder = store.join(&home.admin.namespace);
+    let large: Vec<u8> = (0..1_000_000_u32).flat_map(u32::to_le_bytes).collect();
+    let file = folder.join("demo-0-data/large");
+    std::fs::write(&file, &large).unwrap();
+    // The first pod loses the end of its stream, and reports success.
     let pod = plane()
         .pods_folder()
         .unwrap()
         .join(&home.admin.namespace)
         .join("demo-0-volumes");
-    replace_tar(&pod, "head -c 10240 /dev/zero");
+    replace_tar(
+        &pod,
+        &format!(
+            "cd '{}' && /bin/sh \"$@\" | head -c 2500000",
+            folder.display()
+        ),
+    );
     std::fs::rename(pod.join("bin/tar"), pod.join("bin/sh")).unwrap();
-    home.fails("backup demo -o demo.age -R backup.pub")
-        .assert_contains("lost the connection to tar");
-    assert!(!home.home.path().join("demo.age").exists());
+    let (code, _, stderr) = home.output("backup demo -o demo.age -R backup.pub");
+    assert_eq!(code, Some(0), "{stderr}");
+    stderr.assert_contains("reading the volume of node0 again: lost the connection to tar");
+    home.run("delete demo -y --purge");
+    std::fs::remove_dir_all(&folder).unwrap();
+    home.run("restore demo.age -i key.txt");
+    assert!(std::fs::read(file).unwrap() == large);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_minimal_backup_copies_the_member_and_restores_all_without_its_key() {
+    let store = volumes(plane()).unwrap();
+    let home = Operator::new(plane(), "minimal").await;
+    write_keys(&home);
+    home.write_file(
+        "chain.yaml",
+        "spec: {nodes: [{name: node0}, {name: node1, options: {validator: false}}]}",
+    );
+    home.run(
+        "create q -f chain.yaml --stack quorum --minimal-backups --expose-type ClusterIP --wait",
+    );
+    write_data(&store, &home).await;
+    let folder = store.join(&home.admin.namespace);
+    let key = |node: &str| folder.join(format!("q-{node}-data/dd/geth/nodekey"));
+    crate::support::guests::put(&key("node1"), b"key");
+    let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+    for pod in ["q-node0-0", "q-node1-0"] {
+        Node::serve(&pods.join(pod), 9).await;
+    }
+    let (code, _, stderr) = home.output("backup q -o q.age -R backup.pub");
+    assert_eq!(code, Some(0), "{stderr}");
+    assert_eq!(copy_order(&stderr), ["node1"]);
+    home.run("delete q -y --purge");
+    std::fs::remove_dir_all(&folder).unwrap();
+    home.run("restore q.age -i key.txt");
+    let restored: Vec<_> = super::data(&store, &home).into_values().collect();
+    assert_eq!(restored, ["blocks of q-node1-data"; 2]);
+    assert!(key("node1").exists() && !key("node0").exists());
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 
@@ -61,15 +62,9 @@ func timeBackup(r *run) {
 		return time.Since(start).Seconds()
 	}
 	beside := func(peer string, peerSeconds float64, args ...string) {
-		syscall.Sync()
-		command, start := r.cluster.Command(interrupted, binary, append(args, "-v=2")...), time.Now()
-		r.succeed(execute(command))
+		seconds, megabytes := r.timeAndMemory(args...)
 		work := fmt.Sprintf("`%s` of %d × 2 GB", args[0], len(r.nodes()))
-		r.report(measurement{Work: work, Unit: "s", Value: time.Since(start).Seconds(), Peer: peer, PeerValue: peerSeconds})
-		megabytes := float64(command.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1e6
-		if runtime.GOOS != "darwin" {
-			megabytes *= 1024
-		}
+		r.report(measurement{Work: work, Unit: "s", Value: seconds, Peer: peer, PeerValue: peerSeconds})
 		r.report(measurement{Work: work + ": memory", Unit: "MB", Value: megabytes, Limit: 200})
 	}
 	r.writeSample(filepath.Join(folder, "sample"))
@@ -86,6 +81,59 @@ func timeBackup(r *run) {
 	beside("`tar` and `age`", restoring, "restore", archive, "-i", key)
 	r.withVolumes(pods, func() { onEachNode(`pod md5sum -c <$POD.md5`) })
 	r.must("start", chainName, "--all", "--wait", timeoutFlag())
+}
+
+// timeAndMemory runs kubectl-chain, and returns its duration and peak memory.
+func (r *run) timeAndMemory(args ...string) (seconds, megabytes float64) {
+	syscall.Sync()
+	command, start := r.cluster.Command(interrupted, binary, append(args, "-v=2")...), time.Now()
+	r.succeed(execute(command))
+	megabytes = float64(command.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1e6
+	if runtime.GOOS != "darwin" {
+		megabytes *= 1024
+	}
+	return time.Since(start).Seconds(), megabytes
+}
+
+// timeMinimalBackup compares a minimal backup of running GoQuorum validators with a full backup.
+func timeMinimalBackup(r *run) {
+	const ballast = "/etc/quorum/qdata/dd/ballast"
+	folder := r.t.TempDir()
+	sample, archive := filepath.Join(folder, "sample"), filepath.Join(folder, "backup.age")
+	r.writeSample(sample)
+	for _, node := range r.nodes() {
+		r.must("cp", sample, node+":"+ballast, "--chain", chainName)
+		r.kubectl("exec", r.pod(node).Name, "--", "sh", "-ec", `for n in $(seq 2 20); do cp $0 $0$n; done`, ballast)
+	}
+	var saving, size, restoring, memory [2]float64
+	for index, flag := range []string{"--minimal", "--minimal=false"} {
+		began := time.Now()
+		saving[index], memory[index] = r.timeAndMemory("backup", chainName, flag, "--volumes=stop", "-o", archive, "-r", agePublicKey)
+		file, err := os.Stat(archive)
+		r.check(err)
+		seconds, megabytes := r.timeAndMemory(r.purgeForRestore(archive, began)...)
+		size[index], restoring[index], memory[index] = float64(file.Size())/1e6, seconds, max(memory[index], megabytes)
+		r.check(os.Remove(archive))
+		r.awaitCommit()
+		r.verify()
+	}
+	work := fmt.Sprintf("`backup --minimal` of %d × 2 GB", len(r.nodes()))
+	compare := func(suffix, unit string, values [2]float64, limit float64) {
+		r.report(measurement{Work: work + suffix, Unit: unit, Value: values[0], Peer: "all nodes", PeerValue: values[1], Limit: limit})
+	}
+	compare("", "s", saving, 0.3)
+	compare(": size", "MB", size, 0.3)
+	compare(": `restore` to first transaction", "s", restoring, 1)
+	r.report(measurement{Work: work + ": memory, also of `restore`", Unit: "MB", Value: memory[0], Limit: 200})
+}
+
+// countStoppedValidators makes a minimal backup of a chain that has a node without a vote.
+func countStoppedValidators(r *run) {
+	stopped := slices.DeleteFunc(r.replaceWithBackup("--volumes=stop"), func(node string) bool { return slices.Contains(r.others, node) })
+	if len(stopped) > 0 {
+		r.errorf("the backup stopped the validators %v", stopped)
+	}
+	r.report(measurement{Work: "`backup --minimal` with a non-validator: stopped", Unit: "validators", Value: float64(len(stopped)), Unchecked: true})
 }
 
 // withVolumes runs work while each stopped node's volume is mounted at /data, in a pod with the node's name.

@@ -42,6 +42,8 @@ func TestSpeed(t *testing.T) {
 	}
 	measure("fabric-bft", "fabric-bft", scenario{name: "speed", create: timeCreate("Fabric BFT"), steps: func(*run) {}})
 	measure("backup", "goquorum-raft", scenario{name: "speed", steps: timeBackup})
+	measure("backup-minimal", "goquorum-qbft", scenario{name: "speed", steps: timeMinimalBackup})
+	measure("backup-member", "goquorum-member", scenario{name: "speed", steps: countStoppedValidators})
 	for _, n := range loadNetworks() {
 		measure(n.name, n.name, scenario{name: "speed", steps: n.compare})
 		measure("over"+n.name, n.name, scenario{name: "speed", steps: n.overload})

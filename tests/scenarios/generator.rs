@@ -43,7 +43,8 @@ const STEPS: &[Choice] = &[
     (3, CREATED, "power-off {point} {node}"),
     (8, Chain::has_addon, "teammate {operation}"),
     (2, ALL, "recreate {1-80}"),
-    (2, ALL, "purge-restore {1-160}"),
+    (1, ALL, "purge-restore {1-160}"),
+    (1, ALL, "purge-restore {1-160} --minimal"),
     (12, ALL, "heal"),
 ];
 
@@ -63,7 +64,8 @@ const COMMANDS: &[Choice] = &[
     (3, ALL, "restart {node}"),
     (1, ALL, "restart --all"),
     (2, ALL, "restart --rebalance"),
-    (3, ALL, "backup"),
+    (2, ALL, "backup"),
+    (1, ALL, "backup --minimal"),
     (1, ALL, "backup --consistent"),
     (2, ALL, "repair {same-node}"),
     (2, ALL, "doctor --fix"),

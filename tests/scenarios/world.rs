@@ -168,7 +168,9 @@ impl World {
             "drain" => self.drain(rest),
             "power-off" => self.lose_host(point, line)?,
             "lose-volume" => self.lose_volume(rest),
-            "recreate" | "purge-restore" => self.replace(kind == "purge-restore", point)?,
+            "recreate" | "purge-restore" => {
+                self.replace(kind == "purge-restore", point, line == "--minimal")?
+            }
             _ if self.is_intact()
                 && !Command(step.to_owned()).may_fail(&self.now)
                 && !self.must_refuse(step) =>

@@ -21,7 +21,7 @@ var groups = []group{
 	{"start", start}, {"plugins", plugins}, {"growth", growth}, {"quorum", quorum}, {"fabric", fabric},
 	{"templates", templates}, {"addon", addon}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"scale", scale}, {"size", size},
 	onRealNodes("besu"), onRealNodes("goquorum-qbft"), onRealNodes("fabric-2.5", "node"), onRealNodes("fabric-bft", "node"),
-	onRealNodes("backup", "age", "age-keygen"),
+	onRealNodes("backup", "age", "age-keygen"), onRealNodes("backup-minimal"), onRealNodes("backup-member"),
 	onRealNodes("load-evm"), onRealNodes("load-quorum"), onRealNodes("load-fabric", "node"),
 	onRealNodes("overload-evm"), onRealNodes("overload-quorum"), onRealNodes("overload-fabric", "node"),
 }

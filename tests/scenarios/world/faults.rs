@@ -165,7 +165,12 @@ impl World {
     }
 
     /// Heals the chain, deletes it, and brings it back. The first attempt at each is killed at `point`.
-    pub(super) fn replace(&mut self, purges: bool, point: &str) -> Checked<Vec<Outcome>> {
+    pub(super) fn replace(
+        &mut self,
+        purges: bool,
+        point: &str,
+        is_minimal: bool,
+    ) -> Checked<Vec<Outcome>> {
         self.heal()?;
         if !self.is_intact() {
             self.step("start --all")?;
@@ -185,16 +190,22 @@ impl World {
             .filter(|_| purges);
         let files: Vec<PathBuf> = claims
             .map(|claim| {
-                plane_folder("store")
-                    .join(&claim)
-                    .join(claim.replace('/', "."))
+                plane_folder("store").join(&claim).join(if is_minimal {
+                    "shared".to_owned()
+                } else {
+                    claim.replace('/', ".")
+                })
             })
             .collect();
         for file in &files {
             crate::support::guests::put(file, b"blocks");
         }
         if purges {
-            self.step("backup")?;
+            self.step(if is_minimal {
+                "backup --minimal"
+            } else {
+                "backup"
+            })?;
         }
         let (delete, revive) = if purges {
             ("delete --purge", "restore")

@@ -303,6 +303,33 @@ fn a_backup_copies_peers_before_orderers_and_needs_kafka_stopped() {
 }
 
 #[test]
+fn only_peers_of_one_organization_share_a_backup() {
+    let size = json!({"orderers": 3, "orgs": 2, "peers": 2});
+    let mut network = Network::new(Spec::new(Release::V2_5, Orderers::Raft, &size)).unwrap();
+    let mut ledger = Ledger::new(&network).unwrap();
+    let report = run_operation(
+        &mut network,
+        &mut ledger,
+        "backup-order",
+        "chain",
+        &json!({}),
+    );
+    let rules: chain_plugin_sdk::backup::Rules = serde_json::from_str(&report.table).unwrap();
+    let groups: Vec<_> = rules
+        .replicas
+        .iter()
+        .map(|group| group.nodes.join(" "))
+        .collect();
+    assert_eq!(
+        groups,
+        [
+            "peer/peer0.org1 peer/peer1.org1",
+            "peer/peer0.org2 peer/peer1.org2"
+        ]
+    );
+}
+
+#[test]
 fn observe_reports_heights_without_a_leader() {
     let (mut network, mut ledger) = brought_up(small());
     for orderer in [ORDERER1, "orderer/orderer2.orderer"] {
