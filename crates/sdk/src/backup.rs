@@ -18,6 +18,10 @@ pub struct Answer {
     pub requires_stop: String,
 }
 
+/// The code of a `health` warning about a node that lacks data, although it has all blocks. If the hook `backup` also has a warning,
+/// the host copies every node.
+pub const INCOMPLETE_DATA: &str = "incomplete-data";
+
 /// An [`Answer`] with the rules for minimal backups and snapshots.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

@@ -28,7 +28,10 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
         BackupEvent::Skipped { node, source } => {
             printer.note(&format!("skipping {node}, which the copy of {source} restores"));
         }
-        BackupEvent::NothingSkipped => printer.note("copying every node, because no copy is known to restore another node"),
+        BackupEvent::Truncated(claim) => printer.warning(&format!(
+            "the backup has an incomplete copy of volume {claim}, so its node may need a repair"
+        )),
+BackupEvent::NothingSkipped => printer.note("copying every node, because no copy is known to restore another node"),
         BackupEvent::Retrying(node, error) => {
             printer.warning(&format!("reading the volume of {node} again: {}", with_causes(error)));
         }

@@ -239,11 +239,20 @@ async fn select<'a>(
     copies: Copies,
     progress: &Progress,
 ) -> Result<(Vec<Node>, CopyOrder<'a>)> {
-    let (rules, risks) = NetworkHooks::new(chain)?.backup_rules_and_risks().await?;
+    let hooks = NetworkHooks::new(chain)?;
+    let (rules, risks) = hooks.backup_rules_and_risks().await?;
     let mut nodes = nodes::find(chain, request, &rules.snapshot_order, progress).await?;
     let is_wanted = copies == Copies::Minimal || (copies == Copies::Configured && rules.minimal);
     let is_minimal = is_wanted && !request.is_consistent() && !nodes.is_empty();
-    let shared = if is_minimal {
+    let is_incomplete = async || {
+        let running = nodes.iter().filter(|node| node.method != Method::Stopped);
+        let running = running.map(|node| node.own.id.clone()).collect();
+        let health = Box::pin(hooks.health(&running)).await;
+        health
+            .iter()
+            .any(|note| note.code == chain_plugin_sdk::backup::INCOMPLETE_DATA)
+    };
+    let shared = if is_minimal && (risks.is_empty() || !is_incomplete().await) {
         rules.replicas
     } else {
         Vec::new()

@@ -22,9 +22,7 @@ pub enum RestoreError {
         found: String,
         expected: String,
     },
-    #[error(
-        "{path} has an incomplete copy of volume {claim}\nhint: use another backup, or extract the other volumes with age and tar"
-    )]
+    #[error("{path} has an incomplete copy of volume {claim}\nhint: take a new backup")]
     TruncatedVolume { path: PathBuf, claim: String },
     #[error("revision {0} is not in the backup")]
     RevisionMissing(u32),

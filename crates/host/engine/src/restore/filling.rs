@@ -38,6 +38,9 @@ pub(super) async fn fill(
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<()> {
+    for claim in &saved.truncated {
+        progress.emit(BackupEvent::Truncated(claim));
+    }
     let contents = &saved.contents;
     let nodes = volumes::find(chain, progress).await?;
     let copied = contents

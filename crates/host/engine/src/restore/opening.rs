@@ -24,6 +24,8 @@ pub(super) struct Saved {
     pub records: Records,
     /// The nodes with data, in the order in which they were copied.
     pub copied: Vec<NodeData>,
+    /// The PVCs whose copies lack their end. A restore continues, because the keys and the other copies are complete.
+    pub truncated: Vec<String>,
     /// The nodes that are filled from the copy of another node.
     pub replicas: Vec<Replica>,
     /// The heights of the copies, by node. Backups without them were not copied in a consistent order.
@@ -61,6 +63,10 @@ pub struct Verified {
 pub fn verify(path: &Path, unlock: &Unlock) -> Result<Verified> {
     let saved = read(path, unlock)?;
     let head = saved.records.check()?;
+    if let Some(claim) = saved.truncated.first() {
+        let (path, claim) = (path.to_owned(), claim.clone());
+        return Err(RestoreError::TruncatedVolume { path, claim }.into());
+    }
     Ok(Verified {
         plugins: saved.records.builds(head.revision),
         contents: saved.contents,
@@ -126,12 +132,11 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
     archive.finish().map_err(named)?;
     let contents = contents.ok_or_else(|| named(AgeError::NoArchive))?;
     let copied = layout.nodes(&contents.volumes).map_err(named)?;
-    for volume in &contents.volumes {
-        if ends.get(&volume.folder).is_some_and(|end| !end.is_reached) {
-            let (path, claim) = (path.to_owned(), volume.claim.clone());
-            return Err(RestoreError::TruncatedVolume { path, claim }.into());
-        }
-    }
+    let truncated = contents
+        .volumes
+        .iter()
+        .filter(|volume| ends.get(&volume.folder).is_some_and(|end| !end.is_reached));
+    let truncated = truncated.map(|volume| volume.claim.clone()).collect();
     for replica in &replicas {
         if let Some(heights) = &mut heights
             && let Some(same) = heights.get(&replica.source).cloned()
@@ -143,6 +148,7 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
         contents,
         records,
         copied,
+        truncated,
         replicas,
         heights,
         volume_bytes,

@@ -33,9 +33,13 @@ pub fn rules(topology: &Topology) -> Report {
         extra::of::<extra::Chaincode>(subject).is_ok_and(|about| !about.collections.is_empty())
     });
     let notes = private.map(|chaincode| {
-let message = format!("private data that chaincode {} writes during the backup can be missing after a restore, although its transactions are restored", chaincode.name);
-warning("backup", "", message)
-});
+        let message = format!(
+            "private data that chaincode {} writes during the backup can be missing after a restore, \
+             although its transactions are restored",
+            chaincode.name
+        );
+        warning("backup", "", message)
+    });
     let settings: Value = serde_json::from_str(&topology.extra).unwrap_or_default();
     // A third-party peer may keep its identity on its volume.
     let mut services = settings

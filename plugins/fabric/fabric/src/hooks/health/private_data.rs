@@ -108,7 +108,7 @@ pub async fn check(
         missing.first()?.0,
         missing.last()?.0
     );
-    Some(warning(NAME, "", message).hint("the peer fetches the values that other peers have in the background; applications must write the remaining values again"))
+    Some(warning(chain_plugin_sdk::backup::INCOMPLETE_DATA, "", message).hint("the peer fetches the values that other peers have in the background; applications must write the remaining values again"))
 }
 
 /// The collections that an organization's peers store and its administrator may read, each with the name of its chaincode.
