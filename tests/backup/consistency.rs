@@ -271,3 +271,32 @@ async fn a_minimal_backup_copies_the_member_and_restores_all_without_its_key() {
     assert_eq!(restored, ["blocks of q-node1-data"; 2]);
     assert!(key("node1").exists() && !key("node0").exists());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_with_a_truncated_copy_stays_stopped() {
+    let store = volumes(plane()).unwrap();
+    let home = Operator::new(plane(), "incomplete").await;
+    write_keys(&home);
+    home.run("create q --stack quorum --nodes 4 --expose-type ClusterIP --wait");
+    write_data(&store, &home).await;
+    let folder = store.join(&home.admin.namespace);
+    let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+    for index in 0..4 {
+        Node::serve(&pods.join(format!("q-node{index}-0")), 9).await;
+    }
+    // The end marker hides the loss, so the backup is like one from a release without markers.
+    let pod = pods.join("q-node1-volumes");
+    let script = "/bin/sh \"$@\" </dev/null >out; head -c 515 out; tail -c 30 out; rm out";
+    replace_tar(&pod, &format!("cd '{}'; {script}", folder.display()));
+    std::fs::rename(pod.join("bin/tar"), pod.join("bin/sh")).unwrap();
+    home.run("backup q -o q.age -R backup.pub");
+    let (code, _, stderr) = home.output("backup verify q.age -i key.txt");
+    assert_eq!(code, Some(0), "{stderr}");
+    stderr.assert_contains("the copy of node/node1 is incomplete");
+    home.run("delete q -y --purge");
+    let (code, _, stderr) = home.output("restore q.age -i key.txt");
+    assert_eq!(code, Some(0), "{stderr}");
+    stderr.assert_contains("repair node1 --chain q");
+    home.run("get q -o yaml")
+        .assert_contains("stopped:\n  - node/node1\n");
+}

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use chain_engine::restore::{Verified, verify};
+use chain_engine::restore::{Verified, verify_copies};
 use clap::Args;
 use jiff::Timestamp;
 
@@ -34,11 +34,15 @@ impl Verify {
     /// Checks the backup and prints what it contains.
     pub fn run(self, printer: &Printer) -> anyhow::Result<bool> {
         let unlock = self.unlock.read(&self.file, printer)?;
+        let (verified, truncated) = verify_copies(&self.file, &unlock)?;
         let Verified {
             plugins,
             contents,
             volume_bytes,
-        } = verify(&self.file, &unlock)?;
+        } = verified;
+        for node in &truncated {
+            printer.warning(&format!("the copy of {} is incomplete, so a restore needs a repair of that node; take a new backup", first_word(node)));
+        }
         let mut catalog = Catalog::default();
         let mut lines = Vec::new();
         for (build, is_included) in &plugins {

@@ -28,10 +28,11 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
         BackupEvent::Skipped { node, source } => {
             printer.note(&format!("skipping {node}, which the copy of {source} restores"));
         }
-        BackupEvent::Truncated(claim) => printer.warning(&format!(
-            "the backup has an incomplete copy of volume {claim}, so its node may need a repair"
+        BackupEvent::Truncated(node, chain) => printer.warning(&format!(
+            "the backup has an incomplete copy of {node}, so the node stays stopped; when the other nodes are running, run: {}",
+            suggest!("repair", node, "--chain", chain.chain).in_namespace(&chain.namespace)
         )),
-BackupEvent::NothingSkipped => printer.note("copying every node, because no copy is known to restore another node"),
+        BackupEvent::NothingSkipped => printer.note("copying every node, because no copy is known to restore another node"),
         BackupEvent::Retrying(node, error) => {
             printer.warning(&format!("reading the volume of {node} again: {}", with_causes(error)));
         }

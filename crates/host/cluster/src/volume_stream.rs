@@ -24,19 +24,24 @@ for it in * .[!.]* ..?*; do
 done
 exec tar xpf -"#;
 
-/// Deletes paths in the folder that the last argument names.
-const REMOVE: &str = r#"for folder; do :; done
+/// Deletes paths in the folder that the last argument names. Also deletes the owner's marker, which `chain-init` writes, and
+/// the seeded files that the marker lists as `once PATH ALGORITHM HASH`.
+const DISOWN: &str = r#"for folder; do :; done
 cd "$folder" || exit
+[ ! -e .chain-seed ] || while read -r verb entry; do
+	[ "$verb" != once ] || rm -f "./${entry% * *}" || exit
+done <.chain-seed && rm -f .chain-seed || exit
 while [ $# -gt 1 ]; do rm -rf "./$1" || exit; shift; done"#;
 
-/// Deletes relative paths from a folder in a pod. `command` of the request is not used.
-pub async fn remove_paths(
+/// Deletes the identity of another node from a copy of its volume: its seeded files, and the relative `paths`.
+/// `command` of the request is not used.
+pub async fn remove_identity(
     client: &kube::Client,
     request: &ExecRequest,
     folder: &str,
     paths: &[String],
 ) -> Result<(), CopyError> {
-    let mut command = vec!["sh", "-c", REMOVE, "sh"];
+    let mut command = vec!["sh", "-c", DISOWN, "sh"];
     command.extend(paths.iter().map(String::as_str));
     command.push(folder);
     TarProcess::start(client, request, &command, false)
@@ -170,6 +175,31 @@ mod tests {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap()
+    }
+
+    #[test]
+    fn a_copy_loses_the_marker_and_the_seeded_files_of_its_source() {
+        let folder = tempfile::tempdir().unwrap();
+        let names = [".chain-seed", "node key", "node"];
+        for name in names {
+            std::fs::write(
+                folder.path().join(name),
+                "subject node\nonce node key sha256 ab\n",
+            )
+            .unwrap();
+        }
+        for _ in 0..2 {
+            assert!(
+                run(DISOWN, folder.path(), ".", Stdio::null())
+                    .wait()
+                    .unwrap()
+                    .success()
+            );
+            assert_eq!(
+                names.map(|name| folder.path().join(name).exists()),
+                [false, false, true]
+            );
+        }
     }
 
     #[test]

@@ -23,7 +23,7 @@ use chain_process::log_target::STEP;
 use self::checks::Stage;
 pub use self::error::RestoreError;
 use self::opening::Saved;
-pub use self::opening::{Verified, unlock, verify};
+pub use self::opening::{Verified, unlock, verify, verify_copies};
 use self::starting::Starter;
 use crate::backup::{BackupEvent, Unlock};
 use crate::change::{self, Options};

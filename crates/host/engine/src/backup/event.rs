@@ -27,8 +27,8 @@ pub enum BackupEvent<'a> {
     },
     /// The snapshot of a PVC could not be deleted.
     SnapshotLeft(&'a str, &'a ClusterError),
-    /// The copy of this PVC lacks its end.
-    Truncated(&'a str),
+    /// The copy of this node lacks its end.
+    Truncated(&'a str, &'a Resolved),
     /// A minimal backup skips a node, because the copy of `source` restores it.
     Skipped { node: &'a str, source: &'a str },
     /// A minimal backup has found no node that it can skip.

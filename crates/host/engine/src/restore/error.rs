@@ -22,8 +22,8 @@ pub enum RestoreError {
         found: String,
         expected: String,
     },
-    #[error("{path} has an incomplete copy of volume {claim}\nhint: take a new backup")]
-    TruncatedVolume { path: PathBuf, claim: String },
+    #[error("{path} has incomplete copies of {nodes}\nhint: take a new backup")]
+    TruncatedCopies { path: PathBuf, nodes: String },
     #[error("revision {0} is not in the backup")]
     RevisionMissing(u32),
     #[error(

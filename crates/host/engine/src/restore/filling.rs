@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
+use chain_cluster::copy::CopyError;
 use chain_cluster::exec::ExecRequest;
 use chain_cluster::volume_pod::wait_stopped;
-use chain_cluster::volume_stream::{VolumeUpload, remove_paths};
+use chain_cluster::volume_stream::{VolumeUpload, remove_identity};
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -38,11 +39,14 @@ pub(super) async fn fill(
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<()> {
-    for claim in &saved.truncated {
-        progress.emit(BackupEvent::Truncated(claim));
-    }
     let contents = &saved.contents;
     let nodes = volumes::find(chain, progress).await?;
+    for node in nodes
+        .iter()
+        .filter(|node| saved.truncated.contains(&node.id))
+    {
+        progress.emit(BackupEvent::Truncated(&node.name, &chain.resolved));
+    }
     let copied = contents
         .volumes
         .iter()
@@ -70,13 +74,14 @@ pub(super) async fn fill(
         .max();
     for done in (0..most.unwrap_or_default()).step_by(TARGETS_PER_PASS) {
         let filler = Filler {
+            saved,
             request,
             chain,
             progress,
             interrupt,
             tasks: Tasks::default(),
         };
-        Box::pin(filler.fill_all(&nodes, saved, done)).await?;
+        Box::pin(filler.fill_all(&nodes, done)).await?;
     }
     Ok(())
 }
@@ -124,6 +129,7 @@ async fn place_volumes(
 /// Reads a backup once, and passes each part to the tasks that fill its nodes.
 struct Filler<'a> {
     request: &'a Request,
+    saved: &'a Saved,
     chain: &'a ChainContext,
     progress: &'a Progress,
     interrupt: &'a Interrupt,
@@ -132,7 +138,8 @@ struct Filler<'a> {
 
 impl Filler<'_> {
     /// Fills the next nodes from each copy. Earlier passes have filled `done` nodes from each.
-    async fn fill_all(self, nodes: &[NodeVolumes], saved: &Saved, done: usize) -> Result<()> {
+    async fn fill_all(self, nodes: &[NodeVolumes], done: usize) -> Result<()> {
+        let saved = self.saved;
         let nodes: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, node)).collect();
         let mut queues: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         let mut groups = Vec::new();
@@ -219,7 +226,7 @@ impl Filler<'_> {
                     self.fill_volume(node, pod, claim, *count, &mut parts)
                         .await?;
                     if let Some(own) = own {
-                        remove_paths(&node.connection.client, pod, claim, &own.exclude).await?;
+                        remove_identity(&node.connection.client, pod, claim, &own.exclude).await?;
                     }
                 }
                 Ok(())
@@ -260,7 +267,10 @@ impl Filler<'_> {
             }
         }
         if let Some(open) = upload {
-            open.finish().await.context(failed)?;
+            match open.finish().await {
+                Err(CopyError::Failed { .. }) if self.saved.truncated.contains(&node.id) => {}
+                finished => finished.context(failed)?,
+            }
         }
         let node = &node.name;
         self.progress

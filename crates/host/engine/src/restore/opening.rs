@@ -1,6 +1,6 @@
 //! Opens a backup and reads it to its end, so that damage is reported before anything is written.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use rayon::prelude::*;
@@ -24,8 +24,8 @@ pub(super) struct Saved {
     pub records: Records,
     /// The nodes with data, in the order in which they were copied.
     pub copied: Vec<NodeData>,
-    /// The PVCs whose copies lack their end. A restore continues, because the keys and the other copies are complete.
-    pub truncated: Vec<String>,
+    /// The IDs of the nodes whose copies lack their end. A restore leaves these nodes stopped.
+    pub truncated: BTreeSet<String>,
     /// The nodes that are filled from the copy of another node.
     pub replicas: Vec<Replica>,
     /// The heights of the copies, by node. Backups without them were not copied in a consistent order.
@@ -61,17 +61,23 @@ pub struct Verified {
 
 /// Decrypts and decompresses a whole backup, and checks that it has the chain's state and all keys. Needs no cluster.
 pub fn verify(path: &Path, unlock: &Unlock) -> Result<Verified> {
+    Ok(verify_copies(path, unlock)?.0)
+}
+
+/// Like [`verify`], but also returns the IDs of the nodes with incomplete copies. Fails unless most copies are complete.
+pub fn verify_copies(path: &Path, unlock: &Unlock) -> Result<(Verified, BTreeSet<String>)> {
     let saved = read(path, unlock)?;
     let head = saved.records.check()?;
-    if let Some(claim) = saved.truncated.first() {
-        let (path, claim) = (path.to_owned(), claim.clone());
-        return Err(RestoreError::TruncatedVolume { path, claim }.into());
+    if !saved.truncated.is_empty() && 2 * saved.truncated.len() >= saved.copied.len() {
+        let (path, nodes) = (path.to_owned(), Vec::from_iter(saved.truncated).join(", "));
+        return Err(RestoreError::TruncatedCopies { path, nodes }.into());
     }
-    Ok(Verified {
+    let verified = Verified {
         plugins: saved.records.builds(head.revision),
         contents: saved.contents,
         volume_bytes: saved.volume_bytes,
-    })
+    };
+    Ok((verified, saved.truncated))
 }
 
 /// Checks that one of `keys` decrypts the backup. Returns `None` if there are no keys and the backup needs a passphrase.
@@ -136,7 +142,7 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
         .volumes
         .iter()
         .filter(|volume| ends.get(&volume.folder).is_some_and(|end| !end.is_reached));
-    let truncated = truncated.map(|volume| volume.claim.clone()).collect();
+    let truncated = truncated.map(|volume| volume.subject.clone()).collect();
     for replica in &replicas {
         if let Some(heights) = &mut heights
             && let Some(same) = heights.get(&replica.source).cloned()

@@ -69,8 +69,12 @@ impl Starter<'_> {
     /// Starts the nodes that ran when the chain was backed up.
     pub(super) async fn start(&self) -> Result<()> {
         let (plan, chain) = (self.plan, self.chain);
-        let named = plan.file.spec.stopped.clone().unwrap_or_default();
+        let mut named = plan.file.spec.stopped.clone().unwrap_or_default();
         let mut left_stopped = stopped(&named, &chain.topology.subjects)?;
+        if !plan.saved.truncated.is_subset(&left_stopped) {
+            left_stopped.extend(plan.saved.truncated.iter().cloned());
+            named = Stopped::Some(left_stopped.iter().cloned().collect());
+        }
         left_stopped.extend(chain.head.journal().held_down().cloned());
         let copied = plan
             .saved
