@@ -116,9 +116,10 @@ func (n loadNetwork) compare(r *run) {
 	for _, target := range targets[:2] {
 		target.send(client.Burst{Senders: manySenders, Pending: n.pending / 2, Duration: 2 * burstDuration})
 	}
-	many := alternate(burst, targets)
+		// These bursts saturate the CPU, so they vary the most.
+	many := alternate(burst, targets, 3)
 	burst.Senders = 1
-	one := alternate(burst, targets)
+		one := alternate(burst, targets, 1)
 	for _, row := range []struct {
 		work    string
 		results []client.Throughput
@@ -142,13 +143,15 @@ func (n loadNetwork) compare(r *run) {
 }
 
 // alternate sends the burst to each target in order and then in reverse, so that a steady drift affects all targets equally.
-func alternate(burst client.Burst, targets []burstTarget) []client.Throughput {
+func alternate(burst client.Burst, targets []burstTarget, rounds int) []client.Throughput {
 	results := make([]client.Throughput, len(targets))
-	for index, target := range targets {
-		results[index].Add(target.send(burst))
-	}
-	for index, target := range slices.Backward(targets) {
-		results[index].Add(target.send(burst))
+	for range rounds {
+		for index, target := range targets {
+			results[index].Add(target.send(burst))
+		}
+		for index, target := range slices.Backward(targets) {
+			results[index].Add(target.send(burst))
+		}
 	}
 	return results
 }

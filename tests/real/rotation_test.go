@@ -21,6 +21,7 @@ func init() {
 	register(scenario{name: "rotate-validator", steps: rotateValidator, seamless: true}, "besu", "goquorum-qbft", "goquorum-raft", "cita-6.7")
 	register(scenario{name: "rotate-member", steps: rotateMember}, "besu", "goquorum-qbft")
 	register(scenario{name: "rotate-admin", steps: rotateSuperAdmin, seamless: true}, "cita-6.7")
+	register(scenario{name: "rotate-old-vote", steps: voteWithOldKey}, "cita-6.7")
 
 	register(scenario{name: "rotate-password", steps: rotateCouchDBPassword, seamless: true}, "fabric-couchdb")
 
@@ -115,20 +116,51 @@ func rotateValidator(r *run) {
 	}
 }
 
-// rotateMember also starts the node with its old key, which its peers must refuse.
-func rotateMember(r *run) {
-	r.must("run", "remove-validator", "node3")
+// rotateAndReuseKey rotates the key of a node, and then starts the node with its old key.
+func (r *run) rotateAndReuseKey(node string) {
 	var old struct{ Spec struct{ Template object } }
-	workload := "statefulset/" + r.pod("node3").Workload
+	workload := "statefulset/" + r.pod(node).Workload
 	r.decode(&old, "kubectl", "get", workload)
-	r.rotate("node3")
-	r.awaitVoters(r.voters - 1)
-
+		var files struct{ Items []object }
+	r.decode(&files, "kubectl", "get", "configmaps", "-l", "!chain.dev/record")
+	r.rotate(node)
+	for _, item := range files.Items {
+		name := item["metadata"].(object)["name"].(string)
+		if r.exec(interrupted, "kubectl", "get", "configmap", name).err != nil {
+			item["metadata"] = object{"name": name}
+			text, err := json.Marshal(item)
+			path := filepath.Join(r.t.TempDir(), "files.json")
+			r.check(errors.Join(err, os.WriteFile(path, text, 0o600)))
+			r.kubectl("create", "-f", path)
+		}
+	}
 	patch, err := json.Marshal([]object{{"op": "replace", "path": "/spec/template", "value": old.Spec.Template}})
 	r.check(err)
-	pod := r.pod("node3")
+	pod := r.pod(node)
 	r.kubectl("patch", workload, "--type=json", "-p", string(patch))
 	r.awaitNewPod(pod)
+}
+
+// voteWithOldKey makes the quorum depend on node2. The network must commit with the node's new key only.
+func voteWithOldKey(r *run) {
+	r.rotateAndReuseKey("node2")
+	r.kubectl("wait", "pod", r.pod("node2").Name, "--for=condition=Ready", timeoutFlag())
+	r.must("stop", chainName, "node1", "--allow-quorum-loss")
+	r.awaitStopped("node1")
+	r.sleep(pauseAllowance)
+	if r.traffic.AwaitCommit(2*r.roundChange) == nil {
+		r.errorf("the vote of the old key counts")
+	}
+	r.must("apply", chainName, "--force-conflicts", "--allow-quorum-loss", timeoutFlag())
+	r.awaitCommit()
+	r.must("start", chainName, "node1", "--wait", timeoutFlag())
+}
+
+// rotateMember checks that the peers refuse the old key.
+func rotateMember(r *run) {
+	r.must("run", "remove-validator", "node3")
+	r.rotateAndReuseKey("node3")
+	r.awaitVoters(r.voters - 1)
 	for range 2 {
 		r.sleep(15 * time.Second)
 		r.ask("node3", func(ctx context.Context, pod client.Pod) error {
