@@ -1,12 +1,13 @@
 //! An entry of `spec.schedules`: a task that a `CronJob` runs with this program.
 
+mod cron;
+
 use std::collections::BTreeMap;
 
-use croner::Cron;
-use croner::parser::{CronParser, Seconds, Year};
-use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+pub use self::cron::{is_cron, next_run};
 
 /// The label with the name of a schedule, on its `CronJob`, Jobs and pods.
 pub const LABEL: &str = "chain.dev/schedule";
@@ -143,36 +144,6 @@ pub fn object_name(chain: &str, schedule: &str) -> String {
     format!("{chain}-{schedule}")
 }
 
-/// Returns the first time after `after` that matches a cron expression in UTC. Returns `None` if the expression is invalid in
-/// Kubernetes, or never matches.
-pub fn next_run(cron: &str, after: Timestamp) -> Option<Timestamp> {
-    let after = chrono::DateTime::from_timestamp(after.as_second(), 0)?;
-    let next = parse_cron(cron)?.find_next_occurrence(&after, false).ok()?;
-    Timestamp::from_second(next.timestamp()).ok()
-}
-
-/// Whether a cron expression is valid and matches at least one time.
-pub fn is_cron(cron: &str) -> bool {
-    next_run(cron, Timestamp::UNIX_EPOCH).is_some()
-}
-
-fn parse_cron(cron: &str) -> Option<Cron> {
-    // Kubernetes lacks the parser's extensions, such as `L` for the last day and 7 for Sunday.
-    let plain = cron
-        .to_ascii_uppercase()
-        .replace("JUL", "7")
-        .replace("WED", "3");
-    let weekdays = plain.split_whitespace().nth(4).unwrap_or_default();
-    let is_extended = plain.contains(['L', 'W', '#', '+']) || weekdays.contains('7');
-    if !cron.is_ascii() || (is_extended && !cron.starts_with('@')) {
-        return None;
-    }
-    let parser = CronParser::builder()
-        .seconds(Seconds::Disallowed)
-        .year(Year::Disallowed);
-    parser.sloppy_ranges(true).build().parse(cron).ok()
-}
-
 /// Splits `s3://BUCKET/KEY` into the bucket and the key, which may be empty. Returns `None` for any other text.
 pub fn split_s3_url(url: &str) -> Option<(&str, &str)> {
     let rest = url.strip_prefix("s3://")?;
@@ -196,6 +167,14 @@ mod tests {
         for (cron, next) in [
             ("0 2 * * *", "2030-01-02T02:00:00Z"),
             ("5/20 * * * *", "2030-01-01T02:05:00Z"),
+            ("@midnight", "2030-01-02T00:00:00Z"),
+            ("@every 1.5h30m", "2030-01-01T04:00:00Z"),
+            ("*/90 ? * * *", "2030-01-01T03:00:00Z"),
+            ("0 0 * * */7", "2030-01-06T00:00:00Z"),
+            ("0 0 * * SAT,SUN,", "2030-01-05T00:00:00Z"),
+            ("0 0 */10 * fri", "2030-01-04T00:00:00Z"),
+            ("0 0 */1 * fri", "2030-01-04T00:00:00Z"),
+            ("0 0 1-31 * fri", "2030-01-02T00:00:00Z"),
             ("@weekly", "2030-01-06T00:00:00Z"),
             ("0 0 20 * wed", "2030-01-02T00:00:00Z"),
             ("0 0 1 JUL *", "2030-07-01T00:00:00Z"),
@@ -205,6 +184,16 @@ mod tests {
         for cron in [
             "",
             "daily",
+            "@DAILY",
+            " @daily",
+            "@every 1d",
+            "@every 5",
+            "0 2 * * SAT-SUN",
+            "0 22-2 * * *",
+            "0 0 * MON *",
+            "/5 * * * *",
+            "*/0 * * * *",
+            "TZ=UTC 0 2 * * *",
             "* * * * * *",
             "60 * * * *",
             "0 0 L * *",

@@ -48,7 +48,7 @@ pub(in crate::resolve) fn check<'a>(
         require(
             "/cron",
             is_cron(&schedule.cron),
-            "expected a cron expression with five fields, such as \"0 2 * * *\"",
+            "expected a cron expression with five fields, such as \"0 2 * * *\"; as in Kubernetes, ranges must ascend, and Sunday is 0",
         )?;
         require(
             "/deadlineMinutes",
