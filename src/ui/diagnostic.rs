@@ -10,6 +10,10 @@ use std::fmt;
 
 use super::{color, sanitize};
 
+/// Longer lines and messages lose their middle, so that no message repeats a large input.
+const MAX_LINE_CHARS: usize = 2000;
+const MAX_MESSAGE_CHARS: usize = 8000;
+
 /// How grave a message is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
@@ -129,15 +133,34 @@ impl Message {
             out.push_str(&sanitize::one_line(&place.to_string()));
             out.push_str(": ");
         }
-        out.push_str(sanitize::text(self.text.trim_end()).as_ref());
+        out.push_str(&shorten(&printable(&self.text, MAX_LINE_CHARS), MAX_MESSAGE_CHARS));
         if let Some(hint) = &self.hint {
             out.push('\n');
             out.push_str(&color::paint("hint:", color::CYAN, colored));
             out.push(' ');
-            out.push_str(sanitize::text(hint.trim_end()).as_ref());
+            // A hint can be a long command, which must stay complete.
+            out.push_str(&printable(hint, MAX_MESSAGE_CHARS));
         }
         out
     }
+}
+
+/// Removes control characters, and shortens each line that exceeds `limit`.
+fn printable(text: &str, limit: usize) -> String {
+    let text = sanitize::text(text.trim_end());
+    let lines: Vec<String> = text.lines().map(|line| shorten(line, limit)).collect();
+    lines.join("\n")
+}
+
+/// Keeps only both ends of a text with more than `limit` characters. The ends name the object and the problem.
+fn shorten(text: &str, limit: usize) -> String {
+    let (length, kept) = (text.chars().count(), limit / 8);
+    if length <= limit {
+        return text.to_owned();
+    }
+    let start: String = text.chars().take(kept).collect();
+    let end: String = text.chars().skip(length - kept).collect();
+    format!("{start}[{} characters omitted]{end}", length - 2 * kept)
 }
 
 /// Takes a last line `hint: …` off the text.
@@ -166,6 +189,16 @@ mod tests {
             Message::from_error(&Outer(Inner)).render(false),
             "error: cannot read chain test-chain: forbidden\nhint: kubectl chain get"
         );
+    }
+
+    #[test]
+    fn a_large_input_is_not_repeated() {
+        for (unit, limit) in [("é", 600), ("x\n", 2100)] {
+            let text = format!("name `{}` is too long", unit.repeat(50_000));
+            let shown = Message::new(Level::Error, text).render(false);
+            assert!(shown.starts_with("error: name `") && shown.ends_with("` is too long"));
+            assert!(shown.chars().count() < limit, "{shown}");
+        }
     }
 
     #[test]

@@ -7,6 +7,9 @@ use serde_json::Value;
 use super::{OptionFault, fault, is_secret, validator};
 use chain_runtime::nearest;
 
+/// The size of the largest value that a message repeats.
+const MAX_SHOWN_BYTES: usize = 256;
+
 /// All options that do not fit the schema. The value of a secret is never shown.
 pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
     let property = |pointer: &str| {
@@ -43,8 +46,10 @@ pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
 pub fn describe_violation(problem: &ValidationError<'_>, schema: &Value) -> String {
     let given = problem.instance();
     let shown = plain(given);
+    let summary = (shown.len() > MAX_SHOWN_BYTES).then(|| summarize(given));
+    let subject = summary.clone().unwrap_or_else(|| format!("`{shown}`"));
     let expected = match problem.kind() {
-        ValidationErrorKind::Enum { options } => return one_of(&shown, options),
+        ValidationErrorKind::Enum { options } => return one_of(&subject, &shown, options),
         ValidationErrorKind::Required { property } => {
             return format!("`{}` is missing", plain(property));
         }
@@ -67,14 +72,28 @@ pub fn describe_violation(problem: &ValidationError<'_>, schema: &Value) -> Stri
             "a non-empty value".to_owned()
         }
         ValidationErrorKind::Pattern { pattern } => format!("a string that matches {pattern}"),
-        _ => return problem.to_string(),
+        _ => {
+            return match summary {
+                Some(summary) => problem.masked_with(summary).to_string(),
+                None => problem.to_string(),
+            };
+        }
     };
     let example = example(schema, &problem.instance_path().to_string());
     let example = example.map(|it| format!(", e.g. {}", plain(it)));
     format!(
-        "`{shown}`: expected {expected}{}",
+        "{subject}: expected {expected}{}",
         example.unwrap_or_default()
     )
+}
+
+/// Describes a large value by its size.
+fn summarize(value: &Value) -> String {
+    match value {
+        Value::Array(items) => format!("a list of length {}", items.len()),
+        Value::Object(entries) => format!("a map of size {}", entries.len()),
+        _ => format!("a string of {} characters", plain(value).chars().count()),
+    }
 }
 
 /// The first example, or else the default, that a schema gives for a value.
@@ -101,13 +120,13 @@ fn noun(kind: JsonType) -> &'static str {
 }
 
 /// "`inof` is not one of error, warn, info; did you mean `info`?"
-fn one_of(given: &str, options: &Value) -> String {
+fn one_of(subject: &str, given: &str, options: &Value) -> String {
     let options = options.as_array().into_iter().flatten();
     let known: Vec<String> = options.map(plain).collect();
     let near = nearest(given, known.iter().map(String::as_str))
         .map(|near| format!("; did you mean `{near}`?"))
         .unwrap_or_default();
-    format!("`{given}` is not one of {}{near}", known.join(", "))
+    format!("{subject} is not one of {}{near}", known.join(", "))
 }
 
 fn plain(value: &Value) -> String {
@@ -121,6 +140,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_large_value_is_described_by_its_size() {
+        for (rule, value, expected) in [
+            (json!({"maxItems": 1000}), json!(vec![0; 1001]), "a list of length 1001 has more than 1000 items"),
+            (json!({"type": "array"}), json!({"a": "x".repeat(999)}), "a map of size 1: expected a list"),
+            (json!({"enum": ["a"]}), json!("x".repeat(999)), "a string of 999 characters is not one of a"),
+        ] {
+            let faults = violations(&json!({"properties": {"big": rule}}), &json!({"big": value}));
+            assert_eq!(faults[0].message, format!("option `big`: {expected}"));
+        }
+    }
 
     #[test]
     fn what_was_expected_is_said_with_an_example() {
