@@ -19,7 +19,7 @@ pub struct ChainFacts {
     /// Whether a signer whose account is locked is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signers_unlocked: Option<bool>,
-    /// The gas limit that flags must hold, because the genesis file sets it below the client's minimum.
+    /// The gas limit that flags must keep, because the client would move it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gas_limit: Option<u64>,
 }

@@ -29,6 +29,8 @@ pub struct GenesisInfo {
     pub chain_id: u64,
     /// Hash of block 0.
     pub hash: String,
+    /// The gas limit of block 0.
+    pub gas_limit: u64,
     /// Whether it says how often blocks are made.
     pub period_in_genesis: bool,
     /// Whether it has privacy enhancements.
@@ -100,6 +102,7 @@ pub fn read(
     Ok(GenesisInfo {
         chain_id,
         hash: file.hash.to_string(),
+        gas_limit: file.gas_limit,
         period_in_genesis: matches!(kind, Kind::Ibft | Kind::Qbft | Kind::Clique),
         enhanced: file.privacy_enhancements.is_some(),
         notes: remarks,

@@ -6,6 +6,7 @@ use quorum_formats::genesis::config::ChainConfig;
 use quorum_formats::genesis::{Allocation, Genesis};
 use quorum_formats::quantity::Quantity;
 use quorum_formats::version::Version;
+use quorum_service::bootnodes::joins_network;
 use quorum_service::facts::{
     self, ClientChain, ClientFacts, ConsensusFacts, ConsensusNode, PrivacyChain,
 };
@@ -16,7 +17,7 @@ use serde::Deserialize;
 use crate::chain_facts::ChainFacts;
 use crate::existing_genesis::GenesisInfo;
 use crate::options::Options;
-use crate::{consensus_config, existing_genesis, peers};
+use crate::{consensus_config, existing_genesis, kept_gas_limit, peers};
 
 /// The file.
 pub const FILE: &str = "genesis.json";
@@ -52,11 +53,19 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     let GenesisInfo {
         chain_id,
         hash,
+        gas_limit,
         period_in_genesis,
         enhanced,
-        notes,
+        mut notes,
     } = genesis_info;
-    let gas_limit = gas_limit::lowered_minimum(&text);
+    let minimum = gas_limit::lowered_minimum(&text);
+    // Keys from an earlier release must give their original pods.
+    let (gas_limit, note) = if gas_limit::has_previous_default(nodes, at) {
+        (minimum, None)
+    } else {
+        kept_gas_limit::select(gas_limit, minimum, &options, &version)
+    };
+    notes.extend(note.filter(|_| !joins_network(nodes, at.host)));
     let mut files = vec![Blob {
         name: FILE.to_owned(),
         bytes: text.into_bytes(),
@@ -188,6 +197,7 @@ fn generate(
     let genesis_info = GenesisInfo {
         chain_id,
         hash: genesis.block().hash().to_string(),
+        gas_limit,
         period_in_genesis: consensus_config::has_period_in_genesis(version),
         enhanced,
         notes: vec![compiler_note(options, version)],

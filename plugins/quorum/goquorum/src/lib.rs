@@ -9,6 +9,7 @@ mod discovery;
 mod existing_genesis;
 mod genesis;
 mod helpers;
+mod kept_gas_limit;
 mod keys;
 mod node;
 mod operations;

@@ -72,10 +72,10 @@ pub fn of_node(
 }
 
 /// The bounds of the client between which a gas limit has an effect, where its own are too narrow. With `initial`, the
-/// lowered limit of the genesis file, full blocks do not raise the limit.
+/// limit that the chain keeps, neither full nor empty blocks move the limit.
 pub fn arguments(all: &[Transition], initial: Option<u64>) -> Vec<String> {
     let limits = || all.iter().filter_map(|it| it.gas_limit).chain(initial);
-    let least = limits().min().filter(|it| *it < GOQUORUM_MINIMUM);
+    let least = limits().min().filter(|it| initial.is_some() || *it < GOQUORUM_MINIMUM);
     let most = limits()
         .max()
         .filter(|it| initial.is_some() || *it > MOST_GAS_LIMIT);
