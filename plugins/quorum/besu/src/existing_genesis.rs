@@ -17,9 +17,9 @@ use quorum_service::{Nodes, funded_account, gas_limit};
 use serde_json::Value;
 
 use crate::fork::Fork;
-use crate::header;
 use crate::options::Options;
 use crate::schedule::Schedule;
+use crate::{config_values, header};
 
 /// The path of the option.
 pub const PATH: &str = "/genesis";
@@ -58,6 +58,11 @@ pub fn read(
         ));
     }
     check_consensus(config, &consensus.kind)?;
+    config_values::check(config)?;
+    if block.gas_limit < 5000 || i64::try_from(block.gas_limit).is_err() {
+        let message = "the genesis file has an invalid `gasLimit`: Besu accepts only blocks with a limit from 5000 to 0x7fffffffffffffff";
+        return Err(refuse("genesis", PATH, message));
+    }
     check_periods(config, consensus)?;
     let mut warnings = ignored_options(at, options, config, &block)?;
     let later_fields = header::later_fields(&file, &block)?;

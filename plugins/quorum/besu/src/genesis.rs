@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 use crate::fork::{Fork, GAS_CAP};
 use crate::options::{CONTAINER, Options};
 use crate::schedule::{GenesisFork, Schedule, config_of};
-use crate::{contract_notes, existing_genesis, goquorum_genesis, header, transitions};
+use crate::{config_values, contract_notes, existing_genesis, goquorum_genesis, header, transitions};
 
 /// The file.
 pub const FILE: &str = "genesis.json";
@@ -83,6 +83,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     let times = at.options::<Schedule>()?.times();
     let config = config_of(&text);
     remarks.extend(contract_notes::of(&config, &times));
+    remarks.extend(config_values::short_timeout(&config));
     let methods = methods(&consensus.kind);
     let facts = ChainFacts {
         client: ClientChain {
@@ -183,6 +184,10 @@ fn generate(
     let chain_id = options.chain_id(&nodes.topology.chain);
     let version = Version::of_image(&at.image(CONTAINER)).ok();
     let mut settings = bft(consensus, version.as_ref())?;
+    // Keys from an earlier release must give their original genesis file.
+    if !gas_limit::has_previous_default(nodes, at) {
+        check_timeout(consensus)?;
+    }
     if fork >= Fork::Osaka {
         settings.insert(GAS_CAP.to_owned(), json!(0));
     }
@@ -237,6 +242,20 @@ fn generate(
     let block = Block::parse(&text).map_err(fault_at("genesis", ""))?;
     let hash = block.hash_with(header::later_fields(&genesis, &block)?);
     Ok((text, chain_id, hash.to_string()))
+}
+
+/// Refuses a request timeout with which every block of IBFT 2.0 needs a round change.
+fn check_timeout(consensus: &ConsensusFacts) -> Result<(), Diagnostics> {
+    let period = consensus.block_period_ms / 1000;
+    match consensus.request_timeout_ms.map(|millis| millis / 1000) {
+        Some(timeout) if consensus.kind == "ibft2" && timeout <= period => Err(refuse_with(
+            "request-timeout",
+            "",
+            config_values::short_timeout_message(timeout, period),
+            format!("use `--consensus-request-timeout {}`", period + 10),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// The name under which a release reads the period of empty blocks; the newest when the release is not known.

@@ -3,6 +3,7 @@
 //! It works with the consensus `qbft` and `ibft2`, whose facts become Besu's own configuration here. Besu keeps no accounts: who
 //! sends transactions signs them outside. Private transactions ended with Besu 25.6, so a privacy manager is refused.
 
+mod config_values;
 mod contract_notes;
 mod discovery;
 mod existing_genesis;

@@ -110,6 +110,9 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
         builder = builder.file(PERMISSIONS, text);
     }
     if let Some(text) = schedule::genesis_file(at)? {
+        if let Some(note) = crate::config_values::short_timeout(&schedule::config_of(&text)) {
+            builder = builder.note(note);
+        }
         builder = builder.file(WITH_TRANSITIONS, text);
     }
     let warnings = schedule::warnings(nodes, at)?;

@@ -116,3 +116,17 @@ fn each_option_that_the_file_overrides_has_a_warning() {
         ["/gasLimit", "/accounts", "/balance", "/fork"]
     );
 }
+
+#[test]
+fn values_that_besu_cannot_use_are_refused() {
+    assert!(taken(|file| file["config"]["qbft"]["epochlength"] = json!(0)).is_err());
+    assert!(taken(|file| file["gasLimit"] = json!("0x1000")).is_err());
+    let slow = |kind| ConsensusFacts {
+        block_period_ms: 15_000,
+        ..consensus(kind)
+    };
+    assert!(configured(&slow("qbft"), &json!({})).is_ok());
+    let errors = configured(&slow("ibft2"), &json!({})).unwrap_err();
+    let hint = "use `--consensus-request-timeout 25`";
+    assert_eq!(errors[0].hint.as_deref(), Some(hint));
+}
