@@ -37,8 +37,8 @@ use chain_runtime::{Catalog, is_file_name};
     version,
     max_term_width = 80,
     after_help = "Examples:
-  # Create a chain with the default settings, and wait until it is ready
-  kubectl chain create --wait
+  # Create a Besu network with four validators, and wait until it is ready
+  kubectl chain create --stack evm --nodes 4 --wait
 
   # Show its status, and follow the logs of a node
   kubectl chain status
@@ -257,7 +257,7 @@ fn stack_of(args: &[OsString], catalog: &Catalog) -> Option<String> {
         // The very same plugin may be installed: then it is in the catalog as such.
         named.cloned().or_else(|| catalog.clone().find(name).ok())
     } else {
-        catalog.stack(name).ok()
+        catalog.stack(&spec_flags::stack_name(name, catalog)).ok()
     };
     plugin.map(|plugin| plugin.descriptor.stack.clone())
 }

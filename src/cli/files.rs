@@ -97,6 +97,8 @@ pub fn read(
 ) -> anyhow::Result<ConvertedFile> {
     let catalog = &engine.catalog;
     let mut sorted = SortedDocuments::default();
+    let stack = stack.map(|typed| super::spec_flags::stack_name(typed, catalog));
+    let stack = stack.as_deref();
     let preferred = |reader| stack.map_or(reader, |it| convert::prefer_stack(reader, it, catalog));
     for Place { path, named } in places(files, catalog)? {
         let raw = RawFile::read(&path)?;

@@ -23,7 +23,7 @@ use anyhow::bail;
 use chain_plugin_sdk::descriptor::Descriptor;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
-pub use self::chosen::install_hint;
+pub use self::chosen::{install_hint, stack_name};
 use self::chosen::{plugin_of, single_service, stack_of};
 use self::environment::{from_environment, variable};
 use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
@@ -168,9 +168,12 @@ impl Overlay {
         loaded: &mut LoadedSpec,
         catalog: &mut Catalog,
     ) -> anyhow::Result<Vec<String>> {
-        loaded.file.spec.stack = self.own.stack.clone().or(loaded.file.spec.stack.take());
-        chain_render::resolve::yield_keys(&mut loaded.file.spec, catalog);
         let (mut own, mut values) = (self.own.clone(), self.of_plugins.clone());
+        if own.stack != loaded.file.spec.stack {
+            own.stack = own.stack.map(|typed| stack_name(&typed, catalog));
+        }
+        loaded.file.spec.stack = own.stack.clone().or(loaded.file.spec.stack.take());
+        chain_render::resolve::yield_keys(&mut loaded.file.spec, catalog);
         shared::return_to_host(&mut own, &mut values, &loaded.file.spec, catalog)?;
         own.overlay_flags(
             loaded,

@@ -10,6 +10,7 @@ use clap::Args;
 
 use self::field::Field;
 use super::Context;
+use crate::cli::spec_flags::stack_name;
 use crate::ui::schema_text::first_sentence;
 use crate::ui::{definitions, program};
 use chain_process::suggestion::suggest;
@@ -34,7 +35,7 @@ use chain_runtime::{Catalog, nearest};
   # Describe a key that all stacks have
   kubectl chain explain spec.storage")]
 pub struct Explain {
-    /// A stack or `spec`, then field names separated by dots (default: list the stacks)
+    /// A stack, an add-on or `spec`, then field names separated by dots (default: list the stacks)
     #[arg(value_name = "FIELD")]
     pub field: Option<String>,
     /// Load a plugin from a .wasm file; may be repeated
@@ -50,7 +51,9 @@ impl Explain {
         let text = match &self.field {
             Some(path) => {
                 let roots = field::roots(catalog);
-                let fields = find(&roots, path)?;
+                let root = path.split('.').next().unwrap_or_default();
+                let path = path.replacen(root, &stack_name(root, catalog), 1);
+                let fields = find(&roots, &path)?;
                 let texts: Vec<String> = fields.into_iter().map(describe).collect();
                 texts.join("\n---\n")
             }
@@ -118,7 +121,8 @@ fn unknown_field(name: &str, parent: &str, known: &[&Field]) -> String {
     let similar = similar.map_or_else(String::new, |it| format!("; did you mean `{it}`?"));
     if parent.is_empty() {
         let list = suggest!("explain");
-        format!("unknown stack `{name}`{similar}\nhint: to list the stacks, run: {list}")
+        let plugins = suggest!("plugin", "list");
+        format!("unknown stack or add-on `{name}`{similar}\nhint: to list the stacks, run: {list}\nhint: to list the installed plugins, run: {plugins}")
     } else {
         let list = suggest!("explain", parent);
         format!("`{parent}` has no field `{name}`{similar}\nhint: to list its fields, run: {list}")
@@ -162,4 +166,22 @@ fn describe(field: &Field) -> String {
         }
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use chain_runtime::{Plugin, builtin::Code};
+
+    use super::*;
+
+    #[test]
+    fn an_option_of_an_addon_has_its_flag_and_key() {
+        let descriptor = r#"{"name": "cache", "stack": "brook", "role": "addon", "options": {"properties": {"maxSize": {}}}}"#;
+        let mut catalog = Catalog::default();
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
+        let roots = field::roots(&catalog);
+        let option = find(&roots, "cache.max-size").unwrap()[0];
+        assert_eq!(option.flag, "--addon-option cache.maxSize=VALUE");
+        assert_eq!(option.key, "spec.addons[].options.maxSize");
+    }
 }

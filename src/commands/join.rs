@@ -10,7 +10,7 @@ use super::change::{self, Input, run_stored};
 use crate::cli::change::Settings;
 use crate::cli::change::{Change, DryRun};
 use crate::cli::files;
-use crate::cli::spec_flags::Overlay;
+use crate::cli::spec_flags::{Overlay, stack_name};
 use chain_cluster::Connection;
 use chain_engine::target::stored_file;
 use chain_engine::transaction::exclusive;
@@ -115,7 +115,9 @@ impl Join {
             settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
             return run_stored(file, &settings, context).await;
         }
-        if flags.stack.is_none() {
+        if let Some(typed) = flags.stack.as_mut().filter(|typed| **typed != bundle.spec.stack) {
+            *typed = stack_name(typed, &context.engine.catalog);
+        } else {
             // The other party's file says how its stack is installed.
             outside::stack(
                 &bundle.spec.stack,

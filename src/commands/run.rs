@@ -13,6 +13,7 @@ use clap::Args;
 
 use self::output::Output;
 use super::Context;
+use crate::cli::spec_flags::stack_name;
 use crate::cli::arguments::{arguments, positional};
 use crate::cli::format::{Format, Formats};
 use crate::ui::terminal::Stdio;
@@ -78,7 +79,8 @@ impl Run {
         context.engine.catalog.add_files(&self.plugins)?;
         let output = Output::new(self.output.clone(), context);
         if let Some(stack) = &self.stack {
-            return offline::run(&self, stack, &output, context).await;
+            let stack = stack_name(stack, &context.engine.catalog);
+            return offline::run(&self, &stack, &output, context).await;
         }
         let connection = Connection::open(&context.engine.connect).await?;
         let typed: Vec<String> = self.operation.iter().chain(&self.args).cloned().collect();

@@ -28,7 +28,7 @@ fn under_another_name_help_and_hints_say_what_is_typed() {
     let place = Place::new();
     for (line, wanted) in [
         ("--help", "Usage: kubectl blockchain [OPTIONS] <COMMAND>"),
-        ("--help", "\n  kubectl blockchain create --wait\n"),
+        ("--help", "\n  kubectl blockchain status\n"),
         ("create --help", "Usage: kubectl blockchain create"),
         ("plugin list --help", "\n  kubectl blockchain plugin list\n"),
         ("create --unknown", "Usage: kubectl blockchain create"),

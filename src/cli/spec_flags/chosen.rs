@@ -8,7 +8,7 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use chain_model::spec::{ChainSpec, Service, Services};
 use chain_process::suggestion::suggest;
 use chain_registry::index::PluginIndexes;
-use chain_render::resolve::{STACK_ROLE, outside};
+use chain_render::resolve::{STACK_ROLE, outside, release_hint};
 use chain_runtime::flags::kebab;
 use chain_runtime::{Catalog, PluginError, is_file_name};
 
@@ -61,6 +61,15 @@ pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Resul
     Ok(plugin.descriptor.clone())
 }
 
+/// The stack that a user means by `typed`. The name of a default plugin selects its stack, unless a stack in the catalog or in
+/// an index has that name. Names in files are never translated, because they may refer to a stack that is not installed.
+pub fn stack_name(typed: &str, catalog: &Catalog) -> String {
+    catalog
+        .stack_with_default(typed)
+        .filter(|_| catalog.stack(typed).is_err() && install_hint(typed).is_none())
+        .unwrap_or_else(|| typed.to_owned())
+}
+
 /// Returns how to install the stack `name`, if one of the user's indexes has it. Reads only local files.
 pub fn install_hint(name: &str) -> Option<String> {
     match PluginIndexes::of_user()?.stacks_named(name).as_slice() {
@@ -89,7 +98,7 @@ pub(super) fn plugin_of(
     if role == STACK_ROLE {
         return Ok(Some(stack.clone()));
     }
-    let name = plugin_name(spec, stack, role)?;
+    let name = plugin_name(spec, stack, role, catalog)?;
     if let Some(name) = name {
         return match catalog.find(&name) {
             Ok(plugin) => Ok(Some(plugin.descriptor.clone())),
@@ -112,6 +121,7 @@ pub(super) fn plugin_name(
     spec: &ChainSpec,
     stack: &Descriptor,
     role: &str,
+    catalog: &Catalog,
 ) -> anyhow::Result<Option<String>> {
     let chosen = spec
         .services
@@ -120,11 +130,10 @@ pub(super) fn plugin_name(
         .and_then(|service| service.plugin);
     let release = spec.release.as_ref().unwrap_or(&stack.default_release);
     let Some(known) = stack.releases.get(release) else {
-        let known: Vec<&str> = stack.releases.keys().map(String::as_str).collect();
         bail!(
-            "stack `{}` has no release `{release}`\nhint: known releases: {}",
+            "stack `{}` has no release `{release}`\nhint: {}",
             stack.stack,
-            known.join(", ")
+            release_hint(stack, release, catalog)
         );
     };
     let default = || {
@@ -133,4 +142,25 @@ pub(super) fn plugin_name(
     };
     let name = chosen.or_else(default);
     Ok(name.filter(|name| !name.is_empty() && name != "none"))
+}
+
+#[cfg(test)]
+mod tests {
+    use chain_runtime::{Plugin, builtin::Code};
+
+    use super::*;
+
+    #[test]
+    fn a_default_plugin_names_its_stack_unless_a_stack_has_that_name() {
+        let mut catalog = Catalog::built_in().unwrap();
+        for (typed, stack) in [("besu", "evm"), ("goquorum", "quorum"), ("evm", "evm"), ("tessera", "tessera"), ("", "")] {
+            assert_eq!(stack_name(typed, &catalog), stack);
+        }
+        let error = catalog.stack("besu").unwrap_err().to_string();
+        assert!(error.ends_with("did you mean `evm`?"), "{error}");
+
+        let descriptor = r#"{"name": "acme", "stack": "besu"}"#;
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
+        assert_eq!(stack_name("besu", &catalog), "besu");
+    }
 }

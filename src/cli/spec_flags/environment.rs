@@ -25,7 +25,7 @@ pub(super) fn from_environment(
         .map(|release| release.roles.iter().map(|role| role.name.clone()).collect())
         .unwrap_or_default();
     for role in roles {
-        let name = plugin_name(spec, stack, &role).ok().flatten();
+        let name = plugin_name(spec, stack, &role, catalog).ok().flatten();
         let Some(plugin) = name.and_then(|name| catalog.find(&name).ok()) else {
             continue;
         };

@@ -6,6 +6,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, Role};
 use serde_json::Value;
 
 use crate::ui::schema_text;
+use chain_model::spec::Addon;
 use chain_model::spec::schema::host_schema;
 use chain_render::options::{is_secret, properties};
 use chain_runtime::Catalog;
@@ -72,11 +73,33 @@ fn nested_properties<'a>(schema: &'a Value, found: &mut Vec<(&'a String, &'a Val
     }
 }
 
-/// The stacks, and the top-level keys of `chain.yaml`.
+/// The stacks, the add-ons, and the top-level keys of `chain.yaml`.
 pub(super) fn roots(catalog: &Catalog) -> Vec<Field> {
     let stacks = catalog.stacks().map(|it| stack(&it.descriptor, catalog));
     let file = Field::from_schema("", "", &host_schema());
-    stacks.chain(file.fields).collect()
+    let plugins = catalog.all().map(|plugin| &plugin.descriptor);
+    let addons = plugins.filter(|plugin| catalog.is_addon(plugin)).map(addon);
+    stacks.chain(addons).chain(file.fields).collect()
+}
+
+fn addon(plugin: &Descriptor) -> Field {
+    let instance = Addon::default().name_with(&plugin.name);
+    let options = properties(&plugin.options).map(|(name, schema)| {
+        let value = if is_secret(schema) { "File=PATH" } else { "=VALUE" };
+        Field {
+            flag: format!("--addon-option {instance}.{name}{value}"),
+            ..Field::from_schema("spec.addons[].options", name, schema)
+        }
+    });
+    Field {
+        name: plugin.name.clone(),
+        kind: "add-on".to_owned(),
+        description: plugin.summary.clone(),
+        flag: format!("--addon {}", plugin.name),
+        key: "spec.addons[].plugin".to_owned(),
+        fields: options.collect(),
+        ..Field::default()
+    }
 }
 
 fn stack(stack: &Descriptor, catalog: &Catalog) -> Field {

@@ -5,6 +5,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Format, document, print};
+use crate::cli::spec_flags::stack_name;
 use crate::commands::Context;
 use crate::ui::Table;
 use chain_runtime::Plugin;
@@ -38,7 +39,8 @@ pub struct List {
 
 impl List {
     /// Lists them.
-    pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+    pub fn run(mut self, context: &mut Context) -> anyhow::Result<bool> {
+        self.stack = self.stack.map(|typed| stack_name(&typed, &context.engine.catalog));
         if self.rebuild {
             let installed = InstalledPlugins::of_user()?;
             installed.rebuild()?;

@@ -6,6 +6,7 @@ use anyhow::bail;
 use chain_authoring::scaffold::{self, Files};
 use clap::{Args, ValueEnum};
 
+use crate::cli::spec_flags::stack_name;
 use crate::commands::Context;
 use crate::ui::{Level, Message};
 
@@ -82,7 +83,8 @@ pub enum Kind {
 
 impl New {
     /// Writes the project.
-    pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+    pub fn run(mut self, context: &mut Context) -> anyhow::Result<bool> {
+        self.stack = self.stack.map(|typed| stack_name(&typed, &context.engine.catalog));
         let stack = self
             .stack
             .as_ref()

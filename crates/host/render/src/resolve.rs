@@ -22,6 +22,8 @@ use super::exclusive::ChosenValues;
 use chain_model::spec::ascii_names::names_to_ascii;
 use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Service, Source, SpecError};
 use chain_model::state::{ClusterRecord, PluginPin};
+use chain_plugin_sdk::descriptor::Descriptor;
+use chain_runtime::flags::image_flag;
 use chain_runtime::{Catalog, PluginError, is_file_name, nearest};
 
 pub use chain_operate::service::{ResolvedService, service_key, split_key};
@@ -219,14 +221,13 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         .clone()
         .unwrap_or_else(|| descriptor.default_release.clone());
     let release = descriptor.releases.get(&release_name).ok_or_else(|| {
-        let known: Vec<&str> = descriptor.releases.keys().map(String::as_str).collect();
         loaded.refuse(
             "/spec/release",
             format!(
                 "stack `{}` has no release `{release_name}`",
                 descriptor.stack
             ),
-            Some(format!("known releases: {}", known.join(", "))),
+            Some(release_hint(&descriptor, &release_name, catalog)),
         )
     })?;
     check_kinds(&loaded, &descriptor.kinds, &spec, catalog)?;
@@ -389,6 +390,24 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         },
         accepted_plugins: loaded.accepted_plugins,
     })
+}
+
+/// The hint for an unknown release, which is often the version of a program that the stack runs.
+pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> String {
+    let known: Vec<&str> = stack.releases.keys().map(String::as_str).collect();
+    let images = catalog.default_plugins(stack).into_iter().filter_map(|plugin| {
+        let image = plugin.images.iter().find(|image| image.name == plugin.container)?;
+        Some((plugin, &image.default))
+    });
+    let example = images.min_by_key(|(_, image)| !image.ends_with(release));
+    let example = example.map_or_else(String::new, |(plugin, image)| {
+        format!(
+            "\nhint: to choose the version of {}, set its image, as in --{} {image}",
+            plugin.name,
+            image_flag(&plugin.role)
+        )
+    });
+    format!("known releases: {}{example}", known.join(", "))
 }
 
 /// Leaves the keys of a spec that its stack declares to the stack. An unknown stack is reported when the spec is resolved.

@@ -162,10 +162,28 @@ impl Catalog {
                 let known = || self.stacks().map(|plugin| plugin.descriptor.stack.as_str());
                 PluginError::UnknownStack {
                     name: name.to_owned(),
-                    suggestion: nearest(name, known()),
+                    suggestion: self.stack_with_default(name).or_else(|| nearest(name, known())),
                     known: known().map(ToOwned::to_owned).collect(),
                 }
             })
+    }
+
+    /// The name of the only built-in stack that uses `plugin` by default. Users often know a stack by the program that it runs.
+    pub fn stack_with_default(&self, plugin: &str) -> Option<String> {
+        let stacks = self.stacks().map(|stack| &stack.descriptor);
+        let mut matching = stacks.filter(|stack| {
+            self.built_in_named(&stack.name).is_some()
+                && self.default_plugins(stack).iter().any(|default| default.name == plugin)
+        });
+        let first = matching.next()?;
+        matching.next().is_none().then(|| first.stack.clone())
+    }
+
+    /// The default plugins of a stack's default release, in the order of its roles.
+    pub fn default_plugins(&self, stack: &Descriptor) -> Vec<&Descriptor> {
+        let release = stack.releases.get(&stack.default_release);
+        let roles = release.into_iter().flat_map(|release| &release.roles);
+        roles.filter_map(|role| Some(&self.plugins.get(&role.default)?.descriptor)).collect()
     }
 
     /// All of them, by name.
