@@ -1,5 +1,7 @@
-//! Suggestions for unknown flags. Those of clap may be wrong, since it knows neither the flags of other stacks nor that
+//! Suggestions for unknown commands and flags. Those of clap may be wrong, since it knows neither the flags of other stacks nor that
 //! a word was meant as the value of the flag before it.
+
+mod helm;
 
 use std::ffi::OsString;
 
@@ -9,7 +11,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::WITH_PLUGIN_FLAGS;
 use crate::cli::spec_flags;
-use chain_runtime::Catalog;
+use chain_runtime::{Catalog, nearest};
 
 /// Puts a better suggestion into an error, where there is one.
 pub(super) fn improve_suggestion(
@@ -19,6 +21,13 @@ pub(super) fn improve_suggestion(
     catalog: &Catalog,
 ) {
     let args: Vec<&str> = args.iter().filter_map(|it| it.to_str()).collect();
+    if fault.kind() == ErrorKind::InvalidSubcommand
+        && let Some(ContextValue::String(word)) = fault.get(ContextKind::InvalidSubcommand)
+        && let Some(tip) = helm::command_tip(parent_of(word, command, &args), word)
+    {
+        suggest(fault, tip.to_owned());
+        return;
+    }
     let verb = args.iter().find_map(|word| command.find_subcommand(word));
     let Some(verb) = verb else { return };
     let without_value = fault.kind() == ErrorKind::InvalidValue
@@ -36,22 +45,67 @@ pub(super) fn improve_suggestion(
     let Some(ContextValue::String(word)) = fault.get(ContextKind::InvalidArg) else {
         return;
     };
-    let flag = word.strip_prefix("--");
-    let other_stack = flag
+    let has_similar = matches!(
+        fault.get(ContextKind::SuggestedArg),
+        Some(ContextValue::String(known)) if is_similar(word, known)
+    );
+    let suggestion = word
+        .strip_prefix("--")
         .filter(|_| WITH_PLUGIN_FLAGS.contains(&verb.get_name()))
         .and_then(|flag| {
-            stack_to_install(&args, catalog).or_else(|| flag_of_other_stack(flag, catalog))
-        });
-    let has_similar = fault.get(ContextKind::SuggestedArg).is_some();
-    let suggestion =
-        other_stack.or_else(|| value_with_dash(word, verb, &args).filter(|_| !has_similar));
+            stack_to_install(&args, catalog)
+                .or_else(|| helm::flag_tip(flag).map(str::to_owned))
+                .or_else(|| flags_with_prefix(flag, verb))
+                .or_else(|| flag_of_other_stack(flag, catalog))
+        })
+        .or_else(|| value_with_dash(word, verb, &args).filter(|_| !has_similar));
     if let Some(suggestion) = suggestion {
         suggest(fault, suggestion);
+    } else if !has_similar {
+        remove_suggested_flag(fault);
+    }
+}
+
+/// The name of the command that has `word` as its subcommand, or `None` at the top level.
+fn parent_of<'a>(word: &str, root: &'a Command, args: &[&str]) -> Option<&'a str> {
+    let mut parent: Option<&Command> = None;
+    for name in args.iter().take_while(|name| **name != word) {
+        let nested = parent.unwrap_or(root).find_subcommand(name);
+        parent = nested.filter(|nested| nested.is_subcommand_required_set()).or(parent);
+    }
+    parent.map(Command::get_name)
+}
+
+/// Whether `typed` is a typo of the flag `known`, or a shorter or longer form. clap also suggests flags that only share letters.
+fn is_similar(typed: &str, known: &str) -> bool {
+    let [typed, known] = [typed, known].map(|flag| flag.trim_start_matches('-'));
+    known.starts_with(typed)
+        || (typed.starts_with(known) && (known.len() > 1 || typed.starts_with("verbos")))
+        || nearest(typed, std::iter::once(known)).is_some()
+}
+
+/// The suggestion for an option that was typed without its role, such as `--block-period`.
+fn flags_with_prefix(flag: &str, verb: &Command) -> Option<String> {
+    let suffix = format!("-{flag}");
+    let known = || verb.get_arguments().filter_map(clap::Arg::get_long);
+    // clap completes a flag that was cut short, such as `--file`.
+    if known().any(|name| name.starts_with(flag)) {
+        return None;
+    }
+    let matching: Vec<&str> = known().filter(|name| name.ends_with(&suffix)).collect();
+    (1..=6).contains(&matching.len()).then(|| format!("did you mean '--{}'?", matching.join("' or '--")))
+}
+
+/// Removes the flag that clap suggests, and the usage line that repeats the flag.
+fn remove_suggested_flag(fault: &mut clap::Error) {
+    if fault.remove(ContextKind::SuggestedArg).is_some() {
+        fault.remove(ContextKind::Usage);
     }
 }
 
 fn suggest(fault: &mut clap::Error, suggestion: String) {
-    fault.remove(ContextKind::SuggestedArg);
+    remove_suggested_flag(fault);
+    fault.remove(ContextKind::SuggestedSubcommand);
     let suggestion = vec![StyledStr::from(suggestion)];
     fault.insert(ContextKind::Suggested, ContextValue::StyledStrs(suggestion));
 }
@@ -100,4 +154,31 @@ fn value_with_dash(word: &str, verb: &Command, args: &[&str]) -> Option<String> 
     Some(format!(
         "to pass '{value}' as the value of {flag}, use '{flag}={value}'"
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tips_name_the_command_or_flag_that_was_meant() {
+        let catalog = Catalog::built_in().unwrap();
+        for (line, wanted, misleading) in [
+            ("install demo --set a=b", "'create'", "'list'"),
+            ("-n test upgrade", "'apply'", "similar"),
+            ("uninstall demo", "'delete'", "similar"),
+            ("rollout undo", "'rollback'", "similar"),
+            ("plugin uninstall x", "'plugin remove'", "'install'"),
+            ("create --set a=b", "'explain STACK'", "--user"),
+            ("apply --values=x.yaml", "'-f FILE'", "<LEVEL>"),
+            ("get --values x", "'--values'", "'--v'"),
+            ("create --block-period 3", "'--consensus-block-period'", "--locked"),
+            ("create --stack besu --chain-id 3", "'--client-chain-id'", "add --stack"),
+            ("create --ndoes 3", "'--nodes'", "did you mean"),
+        ] {
+            let words = std::iter::once("kubectl-chain").chain(line.split(' '));
+            let error = crate::app::parse(words, &catalog).unwrap_err().to_string();
+            assert!(error.contains(wanted) && !error.contains(misleading), "{line}: {error}");
+        }
+    }
 }

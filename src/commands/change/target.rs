@@ -44,16 +44,26 @@ pub(super) async fn find(
     if target.file.metadata.name.is_some() {
         return Ok(target);
     }
+    let preview = dry_run_flag(&engine.command, settings.dry_run);
     let Some(name) = name else {
-        return Err(name_needed(&target.others, &engine.command));
+        return Err(name_needed(&target.others, &engine.command, preview));
     };
     if !names_stack {
-        refuse_typo(name, &target.others, &place)?;
+        refuse_typo(name, &target.others, &place, preview)?;
         if target.is_stored == Some(false) {
             confirm_new_chain(name, &place, settings.dry_run, context).await?;
         }
     }
     Ok(target)
+}
+
+/// The flag that keeps a suggested command a dry run. Other commands that get here, such as `diff`, have no such flag.
+fn dry_run_flag(command: &str, dry_run: DryRun) -> Option<&'static str> {
+    match (command, dry_run) {
+        ("apply", DryRun::Client) => Some("--dry-run=client"),
+        ("apply", DryRun::Server) => Some("--dry-run=server"),
+        _ => None,
+    }
 }
 
 /// Guards against a forgotten `-n` when `apply` would create a chain of the default stack.
@@ -72,7 +82,7 @@ async fn confirm_new_chain(
             bail!(
                 "{missing}, but exists in `{}`\nhint: add `-n {first}` to your command, as in: {}\nhint: to create a second chain with this name, add `-n {}`",
                 namespaces.join("`, `"),
-                suggest!(command, name).in_namespace(first),
+                suggest!(command, name).with(dry_run_flag(command, dry_run)).in_namespace(first),
                 connection.namespace
             );
         }
@@ -119,29 +129,30 @@ async fn find_if_reachable(
 }
 
 /// The error of `apply` and `diff` without a name and a file.
-fn name_needed(others: &[String], command: &str) -> anyhow::Error {
+fn name_needed(others: &[String], command: &str, preview: Option<&str>) -> anyhow::Error {
     let existing = match others {
         [one] => suggest!(command, one),
         _ => suggest!(command, "NAME"),
-    };
+    }
+    .with(preview);
     let chains = match others {
         [_, _, ..] => format!(" ({})", others.join(", ")),
         _ => String::new(),
     };
     anyhow!(
         "{command} needs a chain name, or a file with -f\nhint: for an existing chain{chains}, run: {existing}\nhint: to create a chain, run: {}",
-        suggest!("create", "NAME")
+        suggest!("create", "NAME").with(preview)
     )
 }
 
 /// Refuses a name that is one typo away from an existing chain's name.
-fn refuse_typo(name: &str, others: &[String], place: &str) -> anyhow::Result<()> {
+fn refuse_typo(name: &str, others: &[String], place: &str, preview: Option<&str>) -> anyhow::Result<()> {
     let is_near = |other: &&String| strsim::damerau_levenshtein(name, other) == 1;
     if let Some(near) = others.iter().find(is_near) {
         bail!(
             "chain `{name}` does not exist in {place}; did you mean `{near}`?\nhint: to change that chain, run: {}\nhint: to create a new chain, run: {}",
-            suggest!("apply", near),
-            suggest!("create", name)
+            suggest!("apply", near).with(preview),
+            suggest!("create", name).with(preview)
         );
     }
     Ok(())
@@ -155,7 +166,7 @@ mod tests {
     fn an_added_removed_changed_or_swapped_letter_is_a_typo() {
         let here = ["shop".to_owned()];
         for name in ["shpo", "sho", "shopp", "ship"] {
-            let message = refuse_typo(name, &here, "x").unwrap_err().to_string();
+            let message = refuse_typo(name, &here, "x", None).unwrap_err().to_string();
             let commands = [
                 "kubectl chain apply shop".to_owned(),
                 format!("kubectl chain create {name}"),
@@ -166,13 +177,21 @@ mod tests {
             );
         }
         for name in ["store", "shop-eu", "s"] {
-            assert!(refuse_typo(name, &here, "x").is_ok(), "{name}");
+            assert!(refuse_typo(name, &here, "x", None).is_ok(), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_hints_of_a_dry_run_are_dry_runs() {
+        let (here, preview) = (["shop".to_owned()], dry_run_flag("apply", DryRun::Server));
+        for error in [name_needed(&here, "apply", preview), refuse_typo("ship", &here, "x", preview).unwrap_err()] {
+            assert_eq!(error.to_string().matches("--dry-run=server").count(), 2, "{error}");
         }
     }
 
     #[test]
     fn a_missing_name_suggests_apply_and_create() {
-        let message = name_needed(&["shop".to_owned()], "apply").to_string();
+        let message = name_needed(&["shop".to_owned()], "apply", None).to_string();
         assert!(message.contains("kubectl chain apply shop"), "{message}");
         assert!(message.contains("kubectl chain create NAME"), "{message}");
     }
