@@ -45,6 +45,7 @@ fn a_flag_whose_value_no_cluster_takes_is_named_with_what_is_expected() {
             "--storage-size 0",
             "--storage-size: storage.size: `0`: expected a volume size, such as 10Gi",
         ),
+        ("--storage-size 10", "a number without a unit means bytes"),
         ("--storage-size -5", "--storage-size: storage.size: `-5`"),
         (
             "--kms-image r.example/Kms:1",

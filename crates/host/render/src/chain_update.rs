@@ -17,6 +17,7 @@ mod hosts;
 mod known;
 mod own_secrets;
 mod returning;
+pub(crate) mod volume_sizes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -182,6 +183,7 @@ pub async fn prepare_from<S: Store>(
         resolved, &public,
     )?);
     check_verb(verb, resolved, before.as_ref(), last.as_ref())?;
+    volume_sizes::check(&resolved.spec, last.as_ref().map(|last| &last.spec))?;
     if let Some(last) = &last {
         check_record(resolved, last)?;
         check_fixed(resolved, last)?;

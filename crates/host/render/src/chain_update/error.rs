@@ -79,7 +79,7 @@ pub enum ChainUpdateError {
         /// What to do.
         hint: String,
     },
-    /// An option that cannot change once the chain exists.
+    /// An option that cannot change once the chain exists, or a value that only an existing chain may keep.
     #[error("{message}\nhint: {hint}")]
     Fixed {
         /// What was asked.

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 
 use plugin_yaml::json_pointer;
 
+use crate::chain_update::volume_sizes::is_too_small;
 use chain_model::spec::host::invalid_host;
 use chain_model::spec::image::{invalid_image_prefix, invalid_image_reference};
 use chain_model::spec::labels::{invalid_label_key, invalid_label_value};
@@ -182,10 +183,13 @@ impl ExplicitValues<'_> {
 
     fn storage(&self, pointer: &str, storage: &Storage) -> Result<(), SpecError> {
         if let Some(size) = &storage.size {
-            self.refuse_value(&format!("{pointer}/size"), size, || {
+            let pointer = format!("{pointer}/size");
+            self.refuse_value(&pointer, size, || {
                 // Text that is not a quantity has been refused before.
                 let bytes = quantity(size)?;
-                (bytes < 1.0).then(|| "expected a volume size, such as 10Gi".to_owned())
+                // A file may repeat the size of an existing chain, so `volume_sizes` checks files later.
+                let lacks_unit = self.0.flags.contains_key(&pointer) && is_too_small(size);
+                (bytes < 1.0 || lacks_unit).then(|| "expected a volume size, such as 10Gi; a number without a unit means bytes".to_owned())
             })?;
         }
         self.annotations(&format!("{pointer}/annotations"), &storage.annotations)

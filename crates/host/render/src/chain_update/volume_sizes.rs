@@ -1,0 +1,56 @@
+//! Refuses a volume size that lacks its unit. Some provisioners ignore sizes, so an existing chain may keep such a size.
+
+use chain_model::spec::ChainSpec;
+use chain_model::spec::names::quantity;
+use serde_json::Value;
+
+use super::ChainUpdateError;
+
+/// Whether a size is below one megabyte, as `10` (bytes) and `500m` (half a byte) are.
+pub(crate) fn is_too_small(size: &str) -> bool {
+    quantity(size).is_some_and(|bytes| bytes < 1e6)
+}
+
+fn small_sizes(spec: &ChainSpec) -> Vec<String> {
+    let nodes = spec.node_entries();
+    std::iter::once(&spec.storage)
+        .chain(spec.storage.by_kind.values())
+        .chain(spec.addons.iter().map(|addon| &addon.storage))
+        .chain(nodes.iter().map(|node| &node.storage))
+        .filter_map(|storage| storage.size.clone())
+        .filter(|size| is_too_small(size))
+        .collect()
+}
+
+/// Fails if `spec` has a size that is too small, and that the `stored` spec does not have.
+pub(super) fn check(spec: &ChainSpec, stored: Option<&Value>) -> Result<(), ChainUpdateError> {
+    for size in small_sizes(spec) {
+        let stored = stored.and_then(|stored| serde_json::from_value::<ChainSpec>(stored.clone()).ok());
+        if stored.is_none_or(|stored| !small_sizes(&stored).contains(&size)) {
+            return Err(ChainUpdateError::Fixed {
+                message: format!("storage.size: `{size}` is less than one megabyte"),
+                hint: "use a size with a unit, such as 10Gi".to_owned(),
+            });
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_an_existing_chain_keeps_a_size_without_a_unit() {
+        for (size, is_valid) in [("10", false), ("10Ki", false), ("1Mi", true), ("10737418240", true)] {
+            let storage = json!({"storage": {"size": size}});
+            for stored in [json!({"nodes": [storage]}), json!({"addons": [storage]}), storage] {
+                let spec: ChainSpec = serde_json::from_value(stored.clone()).unwrap();
+                assert_eq!(check(&spec, None).is_ok(), is_valid, "{stored}");
+                assert!(check(&spec, Some(&stored)).is_ok(), "{stored}");
+            }
+        }
+    }
+}
