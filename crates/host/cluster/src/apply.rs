@@ -27,6 +27,7 @@ use super::error::ClusterError;
 use super::live::LiveObjects;
 use super::rollout;
 use super::stop_order::{StopOrder, wait_for_earlier};
+use super::watch::wait_ready;
 use chain_model::state::ObjectId;
 
 pub(super) use applier::{Applier, wait_gone};
@@ -243,5 +244,11 @@ pub async fn restart<H: Hooks>(
     for outcome in rollout::update_groups(&applier, groups).await? {
         total.count(outcome);
     }
+    // Deployments outside of groups are rolled by their own controller.
+    let rolling: Vec<ObjectId> = at_once.iter().map(|item| item.id.clone()).collect();
+    for id in &rolling {
+        hooks.waiting(id, "its pods are restarting");
+    }
+    Box::pin(wait_ready(connection, plan.chain, &rolling, plan.options.timeout, |_| {})).await?;
     Ok(total)
 }

@@ -22,6 +22,17 @@ pub use client::ClientError;
 pub use conflict::FieldConflict;
 pub use denial::Denial;
 
+/// The group of the workloads that belong to no disruption group, such as those of add-ons.
+pub(crate) const NO_GROUP: &str = "(no group)";
+
+fn update_of(group: &str) -> String {
+    if group == NO_GROUP {
+        "the update".to_owned()
+    } else {
+        format!("update of group {group:?}")
+    }
+}
+
 /// An error of talking to, or working on, a cluster.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
@@ -315,7 +326,7 @@ pub enum ClusterError {
         what: String,
     },
     /// An update stopped because too many members of a disruption group are down.
-    #[error("update of group {group:?} stopped before {member}: {reason}")]
+    #[error("{} stopped before {member}: {reason}", update_of(group))]
     GroupStopped {
         group: String,
         /// The member that was to be next, or that did not come up.
@@ -323,7 +334,7 @@ pub enum ClusterError {
         reason: String,
     },
     /// A plugin's health gate failed.
-    #[error("update of group {group:?} stopped after {member}: the health check failed")]
+    #[error("{} stopped after {member}: the health check failed", update_of(group))]
     HealthGate {
         group: String,
         /// The member that was just updated.
@@ -333,7 +344,8 @@ pub enum ClusterError {
     },
     /// A plugin could not tell the order of an update, or how many members may be down.
     #[error(
-        "update of group {group:?} stopped: the plugin cannot determine which members to update next"
+        "{} stopped: the plugin cannot determine which members to update next",
+        update_of(group)
     )]
     UpdateOrder {
         group: String,

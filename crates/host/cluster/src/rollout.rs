@@ -100,7 +100,7 @@ pub(super) async fn split_by_restart<'a, H: Hooks>(
             .groups
             .iter()
             .find(|group| group.members.contains(&item.id));
-        let name = group.map_or("(no group)", |group| group.name.as_str());
+        let name = group.map_or(crate::error::NO_GROUP, |group| group.name.as_str());
         let update = updates
             .entry(name.to_owned())
             .or_insert_with(|| GroupUpdate {
