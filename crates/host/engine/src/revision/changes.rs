@@ -2,24 +2,49 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use chain_model::spec::changes::changes;
 use chain_model::state::Revision;
 
-/// The differences: first those of the chain's file, then other builds of plugins, then what neither of them shows.
+/// The differences, with the likely purpose of the revision first: a restore, a third-party plugin's upgrade, or a change of the spec.
 pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
-    let mut lines = changes(&before.spec, &after.spec);
+    let spec = without_replaced_pins(before, after);
+    let mut lines = changes(&spec, &without_replaced_pins(after, before));
     if let (Some(was), Some(is)) = (&before.metadata, &after.metadata) {
         lines.extend(changes(&json!(was), &json!(is)));
     }
-    lines.extend(plugins(before, after));
+    if spec == before.spec {
+        lines.extend(plugins(before, after));
+    } else {
+        lines = [plugins(before, after), lines].concat();
+    }
+    if after.command.as_ref().is_some_and(|command| command.name == "restore") {
+        lines.insert(0, "restored from a backup".to_owned());
+    }
     if lines.is_empty() && before.public != after.public {
         lines.push("plugin data, such as certificates".to_owned());
     } else if lines.is_empty() && before.inventory != after.inventory {
         lines.push("objects".to_owned());
     }
     lines
+}
+
+/// The spec of `revision` without the pins of builds that `other` replaces, because [`plugins`] describes those by version.
+fn without_replaced_pins(revision: &Revision, other: &Revision) -> Value {
+    let is_replaced = |digest: &str| {
+        revision.lock.iter().any(|(role, own)| {
+            let theirs = other.lock.get(role);
+            own.digest == digest && theirs.is_some_and(|theirs| theirs.plugin == own.plugin && theirs.digest != digest)
+        })
+    };
+    let mut spec = revision.spec.clone();
+    for key in ["plugins", "chain.dev/plugins"] {
+        if let Some(Value::Array(pins)) = spec.get_mut(key) {
+            pins.retain(|pin| !pin.get("digest").and_then(Value::as_str).is_some_and(is_replaced));
+        }
+    }
+    spec
 }
 
 /// Plugins of which the later revision has another build.
@@ -42,8 +67,6 @@ pub(super) fn plugins(before: &Revision, after: &Revision) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
-
     use super::*;
 
     fn revision(spec: Value, digest: &str, public: &str) -> Revision {
@@ -52,6 +75,21 @@ mod tests {
             "lock": {"kms": {"plugin": "kms_sm", "version": "0.1.0", "digest": digest}}, "inventory": []
         }))
         .unwrap()
+    }
+
+    #[test]
+    fn an_upgrade_and_a_restore_are_named_first() {
+        let pinned = |digest: &str| {
+            let spec = json!({"image": digest, "plugins": [{"name": "kms_sm", "digest": digest}]});
+            revision(spec, digest, "p")
+        };
+        let mut upgraded = pinned("b");
+        upgraded.lock.get_mut("kms").unwrap().version = "0.2.0".to_owned();
+        assert_eq!(between(&pinned("a"), &upgraded), ["plugin kms_sm: 0.1.0 -> 0.2.0", "image: a -> b"]);
+
+        let mut restored = pinned("a");
+        restored.command.get_or_insert_default().name = "restore".to_owned();
+        assert_eq!(between(&pinned("a"), &restored), ["restored from a backup"]);
     }
 
     #[test]
