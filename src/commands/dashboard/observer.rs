@@ -20,7 +20,7 @@ use super::turns::{PAUSE, Turns, pause_for};
 use crate::commands::Context;
 use chain_cluster::Connection;
 use chain_cluster::changes::{Change, watch_changes};
-use chain_cluster::status::ChainStatus;
+use chain_cluster::status::{ChainStatus, ScheduleStatus};
 use chain_engine::finding::Code;
 use chain_engine::network_graph::{NetworkGraph, Observations, SeenTransaction};
 use chain_engine::operate::observed_chain::ObservedChain;
@@ -90,6 +90,9 @@ struct State<'s> {
 struct ShownChain {
     #[serde(flatten)]
     graph: NetworkGraph,
+    /// The number of blockchain nodes. The remaining nodes of the graph are add-ons.
+    node_count: usize,
+    schedules: Vec<ScheduleStatus>,
     events: Vec<ShownEvent>,
     endpoints: Vec<ShownEndpoint>,
     connect_command: String,
@@ -230,11 +233,16 @@ impl<'a> Observer<'a> {
             let transactions =
                 known.and_then(|known| Some(known.nodes.as_ref()?.transactions().to_vec()));
             let command = suggest!("connect", chain.name).in_namespace(&chain.namespace);
+            let node_count = chain.nodes.iter().filter(|node| !node.is_addon).count();
+            let mut graph = graph(chain, head.map(|(_, head)| head), observed);
+            graph.fill_ring_with(node_count);
             chains.push(ShownChain {
                 endpoints: endpoints.unwrap_or_default(),
                 connect_command: command.to_string(),
                 transactions: transactions.unwrap_or_default(),
-                graph: graph(chain, head.map(|(_, head)| head), observed),
+                graph,
+                node_count,
+                schedules: chain.schedules.clone(),
                 events: self.events.of(chain, &names),
             });
         }

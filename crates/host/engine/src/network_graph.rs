@@ -41,7 +41,7 @@ pub struct NetworkGraph {
     pub ledger_word: String,
     /// The owners of nodes, in the order of the nodes.
     pub groups: Vec<Group>,
-    /// The nodes, group by group.
+    /// The nodes, group by group, and then the pods of add-ons.
     pub nodes: Vec<Node>,
     /// Indexes of nodes that are connected with each other, the lower one first.
     pub links: BTreeSet<(usize, usize)>,
@@ -158,7 +158,7 @@ impl NetworkGraph {
             .collect();
         // Stable: within a group nodes keep the order of `status`.
         let order = group_order(&members);
-        members.sort_by_key(|(group, _)| order.get(group).copied());
+        members.sort_by_key(|(group, node)| (node.is_addon, order.get(group).copied()));
         let mut groups: Vec<Group> = Vec::new();
         for (name, _) in &members {
             match groups.last_mut().filter(|last| last.name == *name) {
@@ -205,6 +205,16 @@ impl NetworkGraph {
             ledgers: ledgers(&nodes, seen),
             groups,
             nodes,
+        }
+    }
+
+    /// Spreads the first `count` nodes over the whole ring, for a drawing that omits the add-ons.
+    pub fn fill_ring_with(&mut self, count: usize) {
+        let drawn = self.nodes.get(..count).unwrap_or_default();
+        let groups = drawn.chunk_by(|left, right| left.group == right.group);
+        let sizes: Vec<usize> = groups.map(<[Node]>::len).collect();
+        for (node, place) in self.nodes.iter_mut().zip(layout::ring(&sizes)) {
+            node.place = place;
         }
     }
 }

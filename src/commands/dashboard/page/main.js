@@ -92,6 +92,20 @@ function showFaults(faults) {
   );
 }
 
+/** @param {Chain["schedules"]} schedules */
+function showSchedules(schedules) {
+  list(
+    byId("schedules"),
+    schedules,
+    (schedule) => schedule.name,
+    () => element("p"),
+    (line, { name, cron, status, lastSuccess }) => {
+      const last = lastSuccess ? new Date(lastSuccess).toLocaleString() : "never";
+      write(line, `schedule ${name} (${cron}) · ${status} · last success: ${last}`);
+    },
+  );
+}
+
 function show() {
   if (!known) {
     return;
@@ -103,6 +117,7 @@ function show() {
   toggle(byId("chain"), chain !== undefined);
   showChains(chains);
   showFaults(chain?.faults ?? []);
+  showSchedules(chain?.schedules ?? []);
   if (!chain) {
     return;
   }

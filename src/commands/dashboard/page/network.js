@@ -105,14 +105,15 @@ function create(open) {
  * @param {(id: string) => void} open
  */
 export function showNetwork(chain, open) {
-  links(chain);
-  const count = chain.nodes.length;
+  const count = chain.nodeCount;
+  const nodes = chain.nodes.slice(0, count);
+  links({ ...chain, nodes });
   const spokes = count >= SPOKES;
   const size = count > 60 ? 8 : spokes ? 11 : 17;
   byId("ring").setAttribute("viewBox", spokes ? AROUND : BESIDE);
   byId("ring").classList.toggle("spokes", spokes);
   byId("ring").classList.toggle("crowd", count >= CROWD);
-  list(byId("ring-nodes"), chain.nodes, (node) => node.id, create(open), (drawn, node) => {
+  list(byId("ring-nodes"), nodes, (node) => node.id, create(open), (drawn, node) => {
     const leads = node.ledgers.some((it) => it.leads);
     drawn.setAttribute("class", `ring-node ${node.health}${leads ? " leads" : ""}`);
     const [title, halo, body, text] = drawn.children;
@@ -141,9 +142,9 @@ export function showNetwork(chain, open) {
     }
     text.setAttribute("y", y.toFixed(1));
   });
-  const addons = chain.nodes.filter((node) => node.kind.split(".")[0] === "addon");
+  const addons = chain.nodes.slice(count);
   const readyAddons = addons.filter((node) => node.health === "ready").length;
-  const summary = [`${chain.ready - readyAddons} of ${counted(count - addons.length, "node")} ready`];
+  const summary = [`${chain.ready - readyAddons} of ${counted(count, "node")} ready`];
   if (addons.length > 0) {
     summary.push(`${readyAddons} of ${counted(addons.length, "add-on pod")} ready`);
   }

@@ -122,6 +122,7 @@ function update(row, node) {
  * @param {(id: string) => void} open
  */
 export function showNodes(chain, filter, open) {
+  write(byId("nodes-title"), chain.nodes.length > chain.nodeCount ? "Nodes and add-ons" : "Nodes");
   toggle(byId("filter-label"), chain.nodes.length > MANY || filter !== "");
   const nodes = chain.nodes.filter((node) => matches(node, filter));
   list(byId("nodes"), nodes, (node) => node.id, create(open), update);

@@ -25,7 +25,8 @@
  *   name: string, namespace: string, stack: string, activity: string | null, faults: Fault[], ready: number,
  *   ledgerWord: string, groups: {name: string, size: number}[], nodes: ChainNode[], links: [number, number][],
  *   ledgers: Ledger[], events: ChainEvent[], transactions: Transaction[], connectCommand: string,
- *   endpoints: {name: string, url: string, outside: string}[],
+ *   endpoints: {name: string, url: string, outside: string}[], nodeCount: number,
+ *   schedules: {name: string, cron: string, status: string, lastSuccess?: string}[],
  * }} Chain
  * @typedef {{version: number, namespace: string, context: string, problem: string | null, chains: Chain[]}} State
  */

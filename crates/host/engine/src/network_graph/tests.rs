@@ -117,3 +117,16 @@ fn one_end_of_a_connection_is_enough_and_who_is_down_has_none() {
     assert_eq!(graph.ledgers[0].leader.as_deref(), Some("b"));
     assert_eq!(graph.ledger_word, "pool");
 }
+
+#[test]
+fn addons_come_last_and_leave_no_gap_in_the_ring() {
+    let addon = |name: &str| NodeStatus {
+        is_addon: true,
+        ..node("addon", name, "Running", true)
+    };
+    let status = status(vec![addon("cache"), addon("db"), node("stone", "a", "Running", true)]);
+    let mut graph = NetworkGraph::new(&status, None, &Observations::default());
+    graph.fill_ring_with(1);
+    assert_eq!(graph.nodes[0].name, "a");
+    assert_eq!(graph.nodes[0].place, layout::ring(&[1])[0]);
+}
