@@ -31,6 +31,12 @@ pub const HOST_FEATURE: &str = "folders";
 /// The role in a reference to a folder. The name in the reference is the folder's digest.
 pub const ROLE: &str = ":folder";
 
+/// The file that the host adds to a folder, and to [`Folder::files`], if it packs a Go package with its surroundings (`x-chain-go`).
+///
+/// Its lines are the package's folder, the folder of its workspace or module, and the value for `GOWORK`. Each folder is empty or
+/// ends with `/`.
+pub const GO_LAYOUT: &str = ".chain-go";
+
 /// A folder that the host has packed. As the type of an option, it has the schema `{"format": "folder"}`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Folder {

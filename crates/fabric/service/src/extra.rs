@@ -157,6 +157,9 @@ pub enum Language {
     Go,
     /// JavaScript or TypeScript.
     Node,
+    /// Go, packed with the modules around the package.
+    #[serde(rename = "go-project")]
+    GoProject,
 }
 
 /// A collection of private data, by the names of the file that `--collections-config` of `peer` reads.

@@ -1,6 +1,8 @@
 //! Packs a local folder into a gzip-compressed tar archive that depends only on the names, content and execute bits of its files.
 
+mod aliases;
 pub(crate) mod embedded_keys;
+mod go;
 mod ignore;
 #[cfg(test)]
 mod tests;
@@ -16,7 +18,7 @@ use cap_std::fs::Dir;
 use chain_model::spec::text::decode_unicode;
 use chain_model::state::store::digest_of;
 use chain_model::state::{Head, ItemAddress, PublicData, Store, StoreError};
-use chain_plugin_sdk::folder::{Folder, PathKey, ROLE};
+use chain_plugin_sdk::folder::{Folder, GO_LAYOUT, PathKey, ROLE};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use tar::{EntryType, Header};
@@ -71,6 +73,11 @@ pub(crate) enum PackError {
     Link(String),
     #[error("`{0}` contains private keys, and folders are stored in ConfigMaps")]
     PrivateKey(String),
+    #[error(
+        "go.mod or go.work in {} refers to `{target}`, which is not a relative path to a folder with go.mod",
+        base.display()
+    )]
+    GoModule { base: PathBuf, target: String },
     #[error("the folder has no files, or all of them are ignored")]
     Empty,
     #[error("the folder exceeds the limit of {MAX_ENTRIES} entries or {MAX_DEPTH} levels")]
@@ -91,6 +98,9 @@ pub(crate) enum PackError {
 impl PackError {
     /// Returns how to proceed, if ignoring files helps.
     pub(crate) fn hint(&self) -> Option<String> {
+        if matches!(self, Self::GoModule { .. }) {
+            return Some("correct the `replace` or `use` directive, or run `go mod vendor` in the module".to_owned());
+        }
         let helps = !matches!(self, Self::Io(_) | Self::Pattern { .. } | Self::Empty);
         helps.then(|| format!("to leave files out, list them in the folder's {IGNORE_FILE}"))
     }
@@ -152,11 +162,46 @@ pub async fn load_stored<S: Store>(
 
 /// Packs the folder at `path`, and returns the value that replaces the path in the spec.
 pub(crate) fn pack(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder), PackError> {
-    // A `Dir` cannot open anything outside the folder, even if a file is replaced with a link during the walk.
+    pack_as(path, declared, false)
+}
+
+/// Like [`pack`], but packs a Go package with the local modules that it needs.
+pub(crate) fn pack_go(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder), PackError> {
+    pack_as(path, declared, true)
+}
+
+/// Opens the root of the archive. A `Dir` cannot open anything outside it, even if a file is replaced with a link during the walk.
+fn open_root(path: &Path, ignore: &[String], is_go: bool) -> Result<(Dir, IgnoreRules, Option<go::Project>), PackError> {
+    let project = if is_go { go::Project::locate(path)? } else { None };
+    let path = project.as_ref().map_or(path, |found| found.root.as_path());
     let root = Dir::open_ambient_dir(path, ambient_authority())?;
-    let entries = walk(&root, &IgnoreRules::load(&root, &declared.ignore)?)?;
-    let files = read_text(&root, &entries, &declared.read, 1)?;
-    let archive = archive(&root, &entries).map_err(|error| match error {
+    let rules = match &project {
+        Some(project) => project.rules(&root, ignore)?,
+        None => IgnoreRules::load(&root, ignore)?,
+    };
+    Ok((root, rules, project))
+}
+
+fn pack_as(path: &Path, declared: &PathKey, is_go: bool) -> Result<(Folder, PackedFolder), PackError> {
+    let (root, rules, project) = open_root(path, &declared.ignore, is_go)?;
+    let entries = walk(&root, &rules)?;
+    let bases = match &project {
+        Some(found) => go::program_folders(&root, &entries, &found.prefix(&found.module), &found.prefix(&found.package)),
+        None if is_go && root.is_file("go.mod") => go::program_folders(&root, &entries, "", ""),
+        None => BTreeSet::from([String::new()]),
+    };
+    let (mut patterns, mut prefixes) = (Vec::new(), Vec::new());
+    for base in &bases {
+        for text in &declared.read {
+            patterns.push(format!("{}{text}", glob::Pattern::escape(base)));
+            let literal = text.split(['*', '?', '[']).next().filter(|start| start.contains('/'));
+            prefixes.extend(literal.map(|start| format!("{base}{start}")));
+        }
+    }
+    let mut files = read_text(&root, &aliases::with_aliases(&entries, &prefixes)?, &patterns, 1)?;
+    let layout = project.as_ref().map(go::Project::layout);
+    files.extend(layout.clone().map(|text| (GO_LAYOUT.to_owned(), text)));
+    let archive = archive(&root, &entries, layout.as_deref()).map_err(|error| match error {
         PackError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => {
             PackError::ArchiveTooLarge
         }
@@ -218,14 +263,15 @@ fn read_text(
     Ok(files)
 }
 
-fn archive(root: &Dir, entries: &[Entry]) -> Result<Vec<u8>, PackError> {
+fn archive(root: &Dir, entries: &[Entry], go_layout: Option<&str>) -> Result<Vec<u8>, PackError> {
     let encoder = GzEncoder::new(LimitedBuffer(Vec::new()), Compression::default());
     let mut builder = tar::Builder::new(encoder);
+    let mut template = Header::new_gnu();
+    template.set_mtime(MODIFIED);
+    template.set_uid(0);
+    template.set_gid(0);
     for Entry { name, kind } in entries {
-        let mut header = Header::new_gnu();
-        header.set_mtime(MODIFIED);
-        header.set_uid(0);
-        header.set_gid(0);
+        let mut header = template.clone();
         match kind {
             EntryKind::File { size, executable } => {
                 let bytes = read(root, name, *size)?;
@@ -245,6 +291,12 @@ fn archive(root: &Dir, entries: &[Entry]) -> Result<Vec<u8>, PackError> {
                 builder.append_link(&mut header, name, format!("{up}{target}"))?;
             }
         }
+    }
+    if let Some(text) = go_layout {
+        template.set_entry_type(EntryType::Regular);
+        template.set_mode(0o644);
+        template.set_size(text.len() as u64);
+        builder.append_data(&mut template, GO_LAYOUT, text.as_bytes())?;
     }
     Ok(builder.into_inner()?.finish()?.0)
 }

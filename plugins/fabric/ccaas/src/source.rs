@@ -39,6 +39,12 @@ const GO: Toolchain = Toolchain {
     command: &["/build/chaincode"],
 };
 
+/// This has its own script, because a change to `go.sh` restarts existing servers.
+const GO_PROJECT: Toolchain = Toolchain {
+    script: ("go-project.sh", include_str!("source/go-project.sh")),
+    ..GO
+};
+
 const NODE: Toolchain = Toolchain {
     image: "node",
     default_image: "node:22.22.1-alpine3.23",
@@ -58,6 +64,7 @@ const NODE: Toolchain = Toolchain {
 const fn toolchain(language: Language) -> &'static Toolchain {
     match language {
         Language::Go => &GO,
+        Language::GoProject => &GO_PROJECT,
         Language::Node => &NODE,
     }
 }
@@ -79,7 +86,7 @@ pub fn image(at: &CallContext<'_>, source: &Source) -> String {
 /// The variables from which Go's contract API, which starts its own server, reads the TLS settings.
 pub fn tls_variables(source: &Source) -> Vec<(&str, String)> {
     match source.language {
-        Language::Go => vec![
+        Language::Go | Language::GoProject => vec![
             ("CORE_PEER_TLS_ENABLED", "true".to_owned()),
             ("CORE_TLS_CLIENT_CERT_FILE", TLS_CERTIFICATE.to_owned()),
             ("CORE_TLS_CLIENT_KEY_FILE", TLS_KEY.to_owned()),

@@ -311,6 +311,7 @@ fn source_is_built_and_run_with_the_image_of_its_language() {
     let call = TestHost::call(SERVER, role::CHAINCODE, &json!({}), &images);
     for (language, image, program) in [
         (Language::Go, "mirror/go:1", "/build/chaincode"),
+        (Language::GoProject, "mirror/go:1", "/build/chaincode"),
         (Language::Node, "mirror/node:1", "npm"),
     ] {
         let topology = network(|server| {

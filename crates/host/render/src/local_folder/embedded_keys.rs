@@ -4,15 +4,14 @@ use std::io::Read as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use cap_std::ambient_authority;
-use cap_std::fs::Dir;
+use chain_plugin_sdk::folder::GO_LAYOUT;
 use chain_model::state::PublicData;
 use chain_runtime::PluginError;
 use chain_runtime::contract::{Diagnostic, Severity};
 use flate2::read::GzDecoder;
 
-use super::ignore::{IGNORE_FILE, IgnoreRules};
-use super::{PackError, PackedFolder};
+use super::ignore::IGNORE_FILE;
+use super::{PackError, PackedFolder, open_root};
 use crate::resolve::Resolved;
 use crate::run::PipelineError;
 
@@ -54,11 +53,12 @@ pub(super) fn inspect(
     folder: &PackedFolder,
     is_stored: bool,
 ) -> Result<Option<Diagnostic>, PackError> {
-    let mut names = Vec::new();
+    let (mut names, mut is_go) = (Vec::new(), false);
     let mut archive = tar::Archive::new(GzDecoder::new(&*folder.archive));
     for entry in archive.entries()? {
         let (mut entry, mut bytes) = (entry?, Vec::new());
         entry.read_to_end(&mut bytes)?;
+        is_go |= entry.path_bytes() == GO_LAYOUT.as_bytes();
         if has_key(&bytes) {
             names.push(String::from_utf8_lossy(&entry.path_bytes()).into_owned());
         }
@@ -66,8 +66,8 @@ pub(super) fn inspect(
     if names.is_empty() {
         return Ok(None);
     }
-    let root = Dir::open_ambient_dir(&folder.path, ambient_authority())?;
-    let rules = IgnoreRules::load(&root, &[])?;
+    let (_, rules, project) = open_root(&folder.path, &[], is_go)?;
+    let root = project.as_ref().map_or(&folder.path, |found| &found.root);
     let is_refused = |name: &String| !is_stored && !rules.includes_by_path(name);
     let (severity, verb, advice) = if names.iter().any(is_refused) {
         names.retain(is_refused);
@@ -87,7 +87,7 @@ pub(super) fn inspect(
     );
     let hint = format!(
         "to leave files out, list them in {}; {advice}",
-        folder.path.join(IGNORE_FILE).display()
+        root.join(IGNORE_FILE).display()
     );
     Ok(Some(diagnostic(severity, message, Some(hint))))
 }

@@ -31,6 +31,8 @@ pub(super) fn matches(pattern: &Pattern, name: &str) -> bool {
 }
 
 struct Rule {
+    /// The prefix of the paths to which the rule applies.
+    base: String,
     pattern: Pattern,
     /// The line starts with `!`.
     includes: bool,
@@ -41,7 +43,11 @@ struct Rule {
 }
 
 /// The defaults, the plugin's patterns and the user's patterns. The last matching one decides.
-pub(super) struct IgnoreRules(Vec<Rule>);
+pub(super) struct IgnoreRules {
+    rules: Vec<Rule>,
+    /// The paths outside of which everything is ignored, with `/` after each name.
+    parts: Vec<String>,
+}
 
 impl IgnoreRules {
     pub(super) fn load(root: &Dir, of_plugin: &[String]) -> Result<Self, PackError> {
@@ -67,26 +73,47 @@ impl IgnoreRules {
         let rules = lines.map(|line| {
             let body = line.strip_prefix('!').unwrap_or(line).trim_end_matches('/');
             Ok(Rule {
+                base: String::new(),
                 pattern: pattern(body.trim_start_matches('/'))?,
                 includes: line.starts_with('!'),
                 only_directories: line.ends_with('/'),
                 anchored: body.contains('/'),
             })
         });
-        rules.collect::<Result<_, _>>().map(Self)
+        Ok(Self {
+            rules: rules.collect::<Result<_, PackError>>()?,
+            parts: vec![String::new()],
+        })
+    }
+
+    /// Like `load`, but includes only `parts`. Each part that is a folder can have its own ignore file.
+    pub(super) fn load_parts(root: &Dir, of_plugin: &[String], parts: Vec<String>) -> Result<Self, PackError> {
+        let mut rules = Self::load(root, of_plugin)?.rules;
+        for part in parts.iter().filter(|part| !part.is_empty() && root.is_dir(part)) {
+            let own = Self::load(&root.open_dir(part)?, &[])?.rules.into_iter();
+            rules.extend(own.skip(DEFAULTS.len()).map(|rule| Rule { base: part.clone(), ..rule }));
+        }
+        Ok(Self { rules, parts })
     }
 
     /// Whether a line with `!` has exactly this path.
     pub(super) fn includes_by_path(&self, path: &str) -> bool {
-        let mut rules = self.0.iter();
-        rules.any(|rule| rule.includes && rule.pattern.as_str() == path)
+        let mut rules = self.rules.iter();
+        rules.any(|rule| rule.includes && path.strip_prefix(&rule.base) == Some(rule.pattern.as_str()))
     }
 
     pub(super) fn ignores(&self, path: &str, is_directory: bool) -> bool {
+        let prefix = format!("{path}/");
+        if self.parts.iter().any(|part| part.starts_with(&prefix)) {
+            return false;
+        }
+        if !self.parts.iter().any(|part| prefix.starts_with(part)) {
+            return true;
+        }
         let name = path.rsplit('/').next().unwrap_or(path);
-        let decisive = self.0.iter().rfind(|rule| {
+        let decisive = self.rules.iter().rfind(|rule| {
             (is_directory || !rule.only_directories)
-                && matches(&rule.pattern, if rule.anchored { path } else { name })
+                && path.strip_prefix(&rule.base).is_some_and(|path| matches(&rule.pattern, if rule.anchored { path } else { name }))
         });
         decisive.is_some_and(|rule| !rule.includes)
     }

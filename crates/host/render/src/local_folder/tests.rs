@@ -1,3 +1,5 @@
+mod go;
+
 use std::fs;
 
 use flate2::read::GzDecoder;
@@ -168,4 +170,15 @@ fn an_embedded_key_is_refused_unless_it_is_stored_or_included_by_path() {
         let found = embedded_keys::inspect(&packed, is_stored).unwrap();
         assert_eq!(found.map(|note| note.severity), expected, "{rules}");
     }
+}
+
+#[cfg(unix)]
+#[test]
+fn patterns_match_files_behind_links_to_directories() {
+    let root = folder(&[("meta/other", ""), ("shared/a", "text")]);
+    for (target, name) in [("meta", "conf"), ("../shared", "meta/db"), (".", "shared/loop")] {
+        std::os::unix::fs::symlink(target, root.path().join(name)).unwrap();
+    }
+    let (packed, _) = pack(root.path(), &PathKey::default().read(&["conf/db/**"])).unwrap();
+    assert_eq!(packed.files.keys().collect::<Vec<_>>(), ["conf/db/a"]);
 }

@@ -10,11 +10,13 @@ pub(super) const MAX_DEPTH: usize = 64;
 pub(super) const MAX_UNPACKED_BYTES: u64 = 256 << 20;
 
 /// A file or link, by its path from the root with `/` as the separator.
+#[derive(Clone)]
 pub(super) struct Entry {
     pub(super) name: String,
     pub(super) kind: EntryKind,
 }
 
+#[derive(Clone)]
 pub(super) enum EntryKind {
     File {
         size: u64,

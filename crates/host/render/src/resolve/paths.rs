@@ -8,11 +8,13 @@ use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use chain_plugin_sdk::folder::{Folder, KindPaths, PathKey};
 use serde_json::{Map, Value, json};
 
-use crate::local_folder::{PackedFolder, pack};
+use crate::local_folder::{PackedFolder, pack, pack_go};
 use crate::options::{is_folder, is_key_folder, locate, properties, read_base64, read_text};
 
 /// The keyword of a stack's schema that lists, for each kind, the keys whose files are not text.
 const BINARY: &str = "x-chain-binary";
+/// The keyword that lists, for each kind, the keys whose folders may be Go packages.
+const GO: &str = "x-chain-go";
 const PATH_NOT_ALLOWED: &str = "a path is allowed only in a chain file or a flag";
 
 /// The folders that a spec refers to.
@@ -60,16 +62,14 @@ impl SpecFolders {
             single => std::slice::from_mut(single),
         };
         let paths = KindPaths::of(stack, &kind.key);
-        let binary = stack
-            .options
-            .get(BINARY)
-            .and_then(|kinds| kinds.get(&kind.key)?.as_array());
         for (index, entry) in entries.iter_mut().enumerate() {
             for declared in &paths.keys {
                 if let Some(value) = entry.get_mut(&declared.key) {
                     let pointer = format!("{pointer}/{index}/{}", declared.key);
-                    let is_binary = binary.is_some_and(|keys| keys.contains(&json!(declared.key)));
-                    self.replace(loaded, declared, is_binary, value, &pointer)?;
+                    let keyword = if declared.folder { GO } else { BINARY };
+                    let keys = stack.options.get(keyword).and_then(|kinds| kinds.get(&kind.key)?.as_array());
+                    let is_listed = keys.is_some_and(|keys| keys.contains(&json!(declared.key)));
+                    self.replace(loaded, declared, is_listed, value, &pointer)?;
                 }
             }
             for inner in stack.kinds.iter().filter(|inner| inner.within == kind.name) {
@@ -117,11 +117,12 @@ impl SpecFolders {
         Ok(())
     }
 
+    /// `is_listed` is true for a folder under [`GO`], and for a file under [`BINARY`].
     fn replace(
         &mut self,
         loaded: &LoadedSpec,
         declared: &PathKey,
-        is_binary: bool,
+        is_listed: bool,
         value: &mut Value,
         pointer: &str,
     ) -> Result<(), SpecError> {
@@ -150,13 +151,14 @@ impl SpecFolders {
         }
         let local = locate(path, &loaded.folder());
         if declared.folder {
-            let (folder, packed) = pack(&local, declared)
+            let read = if is_listed { pack_go } else { pack };
+            let (folder, packed) = read(&local, declared)
                 .map_err(|error| refuse(format!("cannot pack `{path}`: {error}"), error.hint()))?;
             *value = json!(folder);
             self.packed.insert(folder.digest.clone(), packed);
             self.digests.insert(folder.digest);
         } else {
-            let read = if is_binary { read_base64 } else { read_text };
+            let read = if is_listed { read_base64 } else { read_text };
             let text = read(&local)
                 .map_err(|cause| refuse(format!("cannot read `{path}`: {cause}"), None))?;
             *value = text.into();

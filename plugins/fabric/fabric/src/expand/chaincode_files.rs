@@ -1,7 +1,9 @@
 //! Reads the local files that a chaincode's entry refers to: its source, `collections_config.json` and `META-INF`.
 
+use std::collections::BTreeSet;
+
 use chain_plugin_sdk::Diagnostics;
-use chain_plugin_sdk::folder::{Folder, KindPaths, PathKey};
+use chain_plugin_sdk::folder::{Folder, GO_LAYOUT, KindPaths, PathKey};
 use fabric_service::extra::{Chaincode, Collection, Language, Source};
 use fabric_service::fault::{refuse, refuse_with};
 use fabric_transaction::package::check_index;
@@ -56,10 +58,35 @@ pub fn read(
     match (&entry.meta_inf, &entry.source) {
         (Some(folder), _) => read_indexes(folder, "", chaincode, &format!("{path}/{META_INF}")),
         (None, Some(folder)) => {
-            read_indexes(folder, "META-INF/", chaincode, &format!("{path}/{SOURCE}"))
+            read_source_indexes(folder, chaincode, &format!("{path}/{SOURCE}"))
         }
         (None, None) => Ok(()),
     }
+}
+
+/// The prefix of the files in the folder that the user named. The host may have packed the Go modules around that folder.
+fn named_prefix(folder: &Folder) -> &str {
+    let layout = folder.files.get(GO_LAYOUT);
+    layout.and_then(|text| text.lines().next()).unwrap_or_default()
+}
+
+/// Adds the indexes of the named folder, and of the main package below it. A main package without indexes uses those of its module.
+fn read_source_indexes(folder: &Folder, chaincode: &mut Chaincode, path: &str) -> Result<(), Diagnostics> {
+    let named = named_prefix(folder);
+    let files = folder.files.keys();
+    let mut bases: BTreeSet<&str> = files.filter_map(|file| Some(file.split_once("META-INF/statedb/")?.0)).collect();
+    if bases.contains(named) {
+        bases.retain(|base| base.starts_with(named));
+    }
+    let mut others = bases.iter().filter(|base| **base != named);
+    if let (Some(first), Some(second)) = (others.next(), others.next()) {
+        let message = format!("chaincode {}: {first}META-INF and {second}META-INF belong to different main packages", chaincode.name);
+        return Err(refuse_with(SOURCE, path, message, "set `source` to the folder of one main package"));
+    }
+    for base in bases {
+        read_indexes(folder, &format!("{base}META-INF/"), chaincode, path)?;
+    }
+    Ok(())
 }
 
 /// The part of the entry that cannot be derived from the chaincode, for amendments. The host knows folders by their digests.
@@ -86,7 +113,9 @@ fn source(entry: &input::Chaincode, folder: &Folder, path: &str) -> Result<Sourc
         return Err(refuse_with(SOURCE, &path, message, hint));
     }
     // Go chaincode may have a package.json for its tools.
-    let language = if folder.files.contains_key(GO_MANIFEST) {
+    let language = if folder.files.contains_key(GO_LAYOUT) {
+        Language::GoProject
+    } else if folder.files.contains_key(GO_MANIFEST) {
         Language::Go
     } else if folder.files.contains_key(NODE_MANIFEST) {
         Language::Node
@@ -94,7 +123,7 @@ fn source(entry: &input::Chaincode, folder: &Folder, path: &str) -> Result<Sourc
         let message = format!(
             "chaincode {name}: the source folder has neither {GO_MANIFEST} nor {NODE_MANIFEST}"
         );
-        let hint = "name the root folder of a Go module or an npm package; for other languages, build an image";
+        let hint = "name a Go module, a main package in a Go module, or an npm package; for other languages, build an image";
         return Err(refuse_with(SOURCE, &path, message, hint));
     };
     Ok(Source {
@@ -110,7 +139,7 @@ fn read_collections(
 ) -> Result<(), Diagnostics> {
     let name = &entry.name;
     let source = entry.source.as_ref();
-    let in_source = source.and_then(|folder| folder.files.get(COLLECTIONS_CONFIG));
+    let in_source = source.and_then(|folder| folder.files.get(&format!("{}{COLLECTIONS_CONFIG}", named_prefix(folder))));
     let (key, file, text) = match (&entry.collections, &entry.collections_file, in_source) {
         (Some(_), Some(_), _) => {
             let message =

@@ -151,3 +151,22 @@ fn an_error_names_the_key_and_the_file() {
         assert!(error.message.contains(text), "{}", error.message);
     }
 }
+
+#[test]
+fn indexes_beside_the_main_package_are_used() {
+    let mut files = json!({
+        "go.mod": "",
+        "META-INF/statedb/couchdb/indexes/module.json": INDEX,
+        "cmd/META-INF/statedb/couchdb/indexes/main.json": INDEX,
+        "cmd/collections_config.json": COLLECTIONS,
+    });
+    let module = chaincode(&json!({"source": folder(&files)}));
+    assert_eq!(index_paths(&module), ["/main.json", "/module.json"]);
+    assert!(module.collections.is_empty());
+
+    files[".chain-go"] = json!("cmd/\n\noff\n");
+    let package = chaincode(&json!({"source": folder(&files)}));
+    assert_eq!(index_paths(&package), ["/main.json"]);
+    assert_eq!(package.collections.len(), 1);
+    assert_eq!(package.source.unwrap().language, Language::GoProject);
+}
