@@ -3,6 +3,7 @@
 mod chaincodes;
 mod channels;
 mod orgs;
+mod variables;
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::{Release, STACK, role};
@@ -198,9 +199,10 @@ fn services(
     ] {
         let mut service = Map::from_iter([("plugin".to_owned(), json!(plugin))]);
         if let Some(images) = &images
-            && let Some((image, _)) = notes.text(images, name)?
+            && let Some((image, place)) = notes.text(images, name)?
         {
-            service.insert("image".to_owned(), json!(tagged(image, tag)));
+            let image = variables::expand(image, &place, global, notes)?;
+            service.insert("image".to_owned(), json!(tagged(&image, tag)));
         }
         if let Some((level, _)) = level.as_ref().filter(|_| name != role::CA) {
             service.insert("options".to_owned(), json!({"logging": level}));

@@ -7,13 +7,15 @@ use serde_json::{Value, json};
 
 use super::channels::Channel;
 use super::orgs::Org;
-use super::{Global, choice, required, unsupported};
+use super::{Global, choice, required, unsupported, variables};
 use crate::convert::notes::Notes;
 use crate::convert::place::Place;
 use crate::input::Chaincode;
 
 /// The port that Fablo dials. Images that are built for Fablo often ignore `CHAINCODE_SERVER_ADDRESS`.
 const SERVER_PORT: u16 = 7052;
+/// Images that have a toolchain but no chaincode. Fablo runs the code from `chaincodeMountPath` in them.
+const TOOLCHAINS: [&str; 4] = ["fabric-nodeenv", "fabric-ccenv", "node", "golang"];
 
 /// Reads the chaincodes as entries of the chain.
 pub fn read(
@@ -40,19 +42,29 @@ pub fn read(
         }
         let mut chaincode = definition(&entry, global, channels, notes)?;
         let (directory, unused): (_, &[&str]) = if language == "ccaas" {
-            server(&entry, global, &mut chaincode, notes)?;
-            (None, &["directory", "chaincodeMountPath"])
+            let (image, place) = required(&entry, "image", notes)?;
+            let image = variables::expand(image, &place, global, notes)?;
+            if let Some(folder) = mounted_source(&entry, &image, global, notes)? {
+                (Some(folder), &["directory", "image", "chaincodeStartCommand"])
+            } else {
+                chaincode.image = Some(image);
+                server(&entry, global, &mut chaincode, notes)?;
+                (None, &["directory", "chaincodeMountPath"])
+            }
         } else {
-            // Fablo does not read the folder's collections_config.json.
-            chaincode.collections.get_or_insert_default();
             let (directory, _) = required(&entry, "directory", notes)?;
             (
-                Some(directory),
+                Some(directory.to_owned()),
                 &["image", "chaincodeMountPath", "chaincodeStartCommand"],
             )
         };
+        if directory.is_some() {
+            // Fablo does not read the folder's collections_config.json.
+            chaincode.collections.get_or_insert_default();
+        }
         for place in unused.iter().filter_map(|key| entry.get(key)) {
             let reason = match directory {
+                Some(_) if language == "ccaas" => "ignored: the chaincode is built from `chaincodeMountPath`",
                 Some(_) => "ignored: the chaincode is built from `directory`",
                 None => {
                     "ignored: the chaincode runs from `image`, and local folders are not mounted"
@@ -115,20 +127,34 @@ fn definition(
     })
 }
 
+/// The folder that Fablo mounts, if `image` has no chaincode of its own.
+fn mounted_source(entry: &Place<'_>, image: &str, global: &Global<'_>, notes: &mut Notes) -> Result<Option<String>, Diagnostics> {
+    let name = image.rsplit('/').next().unwrap_or(image);
+    let is_toolchain = TOOLCHAINS.contains(&name.split([':', '@']).next().unwrap_or(name));
+    let mount = notes.text(entry, "chaincodeMountPath")?;
+    let Some((text, place)) = mount.filter(|(text, _)| is_toolchain && !text.is_empty()) else {
+        return Ok(None);
+    };
+    // A relative path starts at the Compose file, which is in fablo-target/fabric-docker.
+    let text = text.strip_prefix("../../").map_or_else(|| text.to_owned(), |rest| format!("./{rest}"));
+    variables::expand(&text, &place, global, notes).map(Some)
+}
+
 fn server(
     entry: &Place<'_>,
     global: &Global<'_>,
     chaincode: &mut Chaincode,
     notes: &mut Notes,
 ) -> Result<(), Diagnostics> {
-    chaincode.image = Some(required(entry, "image", notes)?.0.to_owned());
     chaincode.port = Some(SERVER_PORT);
     chaincode.tls = global.tls;
     if let Some((command, _)) = notes
         .text(entry, "chaincodeStartCommand")?
         .filter(|(text, _)| !text.is_empty())
     {
-        chaincode.command = ["sh", "-c", command].map(str::to_owned).into();
+        // Docker Compose reads `$$` as `$`.
+        let command = command.replace("$$", "$");
+        chaincode.command = ["sh", "-c", command.as_str()].map(str::to_owned).into();
     }
     Ok(())
 }

@@ -184,3 +184,32 @@ fn invalid_files_are_refused_with_the_place() {
         assert!(errors[0].message.contains(expected), "{errors:?}");
     }
 }
+
+#[test]
+fn variables_in_an_image_are_expanded_as_in_compose() {
+    for (tag, expected) in [
+        ("${TAG:-3}", Some("3")),
+        ("${TAG-${OTHER:-a}b}c", Some("abc")),
+        ("$FABRIC_VERSION-x", Some("2.5.16-x")),
+        ("${FABRIC_NODEENV_VERSION:-9}", Some("2.5")),
+        ("1${TAG:+a}${FABRIC_VERSION+b}", Some("1b")),
+        ("$TAG", None),
+        ("${TAG:?required}", None),
+        ("${TAG:-3", None),
+    ] {
+        let server = format!("lang: ccaas, image: 'sacks:{tag}'");
+        let read = convert(&[("lang: node, directory: ./sacks", &server)]).ok();
+        let image = read.map(|read| read.spec["chaincodes"][0]["image"].clone());
+        assert_eq!(image, expected.map(|tag| json!(format!("sacks:{tag}"))));
+    }
+}
+
+#[test]
+fn code_that_is_mounted_into_a_toolchain_is_built_from_source() {
+    for base in ["$CHAINCODES_BASE_DIR", "../.."] {
+        let server = format!("lang: ccaas, image: 'hyperledger/fabric-nodeenv:2.5', chaincodeMountPath: '{base}/sacks'");
+        let read = convert(&[("lang: node, directory: ./sacks", &server)]).unwrap();
+        assert_eq!(read.spec, convert(&[]).unwrap().spec);
+        read.must_say(&["built from `chaincodeMountPath`"]);
+    }
+}
