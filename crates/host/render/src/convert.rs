@@ -180,6 +180,7 @@ pub fn convert(
         let name = raw.path.file_name().unwrap_or(raw.path.as_os_str());
         name.to_string_lossy().into_owned()
     };
+    let listing = beside::listing((plugin, format), &path, &files)?;
     let mut blobs: Vec<Blob> = files
         .into_iter()
         .map(|raw| Blob {
@@ -187,9 +188,7 @@ pub fn convert(
             bytes: raw.text.into_bytes(),
         })
         .collect();
-    if let Some(beside) = beside::listing((plugin, format), &path, &blobs)? {
-        blobs.push(beside);
-    }
+    blobs.extend(listing);
     let refused = |source| ConvertError::Plugin {
         file: file.clone(),
         source,

@@ -247,7 +247,7 @@ fn spec(
     if let Some(keys) = keys {
         services.insert(
             role::MSP.to_owned(),
-            json!({"options": {"import": format!("./{}", keys.name)}}),
+            json!({"options": {"import": keys.path}}),
         );
     }
     if let Some(ordering) = &tx.ordering {

@@ -2,6 +2,7 @@
 //! content is only read where an option names such a file, never by `convert`.
 
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::fs;
 use std::io::{Error, ErrorKind, Result};
 use std::path::{Component, Path};
@@ -10,13 +11,15 @@ use chain_plugin_sdk::companion_files::{LISTING_NAME, LocationListing};
 use chain_plugin_sdk::descriptor::Descriptor;
 use plugin_yaml::Node;
 
-use super::{Reader, SpecError};
+use super::{RawFile, Reader, SpecError};
 use chain_runtime::contract::Blob;
 
 /// Most files that are listed for one folder.
 const MOST: usize = 50_000;
 /// How many levels of folders are searched.
 const DEEPEST: usize = 5;
+/// The prefix of a location `**/PARENT/NAME`, which is searched for if no other location has files.
+const SEARCH: &str = "**/";
 
 /// The listing, as a file for the plugin; none for a format without such folders. The first of `files` is the one that is
 /// converted. Locations are relative to the folder of `path`.
@@ -26,24 +29,18 @@ const DEEPEST: usize = 5;
 pub fn listing(
     (plugin, format): Reader<'_>,
     path: &Path,
-    files: &[Blob],
+    files: &[RawFile],
 ) -> std::result::Result<Option<Blob>, SpecError> {
-    let text = files
-        .first()
-        .map(|file| String::from_utf8_lossy(&file.bytes));
-    let listing = of(
-        &plugin.descriptor,
-        &format.name,
-        path,
-        &text.unwrap_or_default(),
-    );
+    let sources: Vec<_> = files.iter().map(|file| (file.path.as_path(), file.text.as_str())).collect();
+    let listing = of(&plugin.descriptor, &format.name, path, &sources);
     listing.map_err(|source| SpecError::Read {
         path: path.display().to_string(),
         source,
     })
 }
 
-fn of(descriptor: &Descriptor, format: &str, file: &Path, text: &str) -> Result<Option<Blob>> {
+fn of(descriptor: &Descriptor, format: &str, file: &Path, sources: &[(&Path, &str)]) -> Result<Option<Blob>> {
+    let text = sources.first().map_or("", |source| source.1);
     let places = descriptor.beside.iter().filter(|it| it.format == format);
     let places: Vec<_> = places.collect();
     if places.is_empty() {
@@ -53,7 +50,7 @@ fn of(descriptor: &Descriptor, format: &str, file: &Path, text: &str) -> Result<
     let tree = has_pointers.then(|| Node::parse(text).ok()).flatten();
     let folder = file.parent().unwrap_or(Path::new(""));
     let mut found = Vec::with_capacity(places.len());
-    for place in places {
+    for place in places.iter().filter(|place| !place.usual.starts_with(SEARCH)) {
         let said = place
             .named
             .iter()
@@ -71,10 +68,37 @@ fn of(descriptor: &Descriptor, format: &str, file: &Path, text: &str) -> Result<
             files,
         });
     }
+    if found.iter().all(|listing| listing.files.as_ref().is_none_or(BTreeMap::is_empty)) {
+        for path in places.iter().filter_map(|place| search(&place.usual, sources)) {
+            let files = list_files(Path::new(&path))?;
+            found.push(LocationListing { path, named: true, files });
+        }
+    }
     Ok(Some(Blob {
         name: LISTING_NAME.to_owned(),
         bytes: serde_json::to_vec(&found).map_err(Error::other)?,
     }))
+}
+
+/// Returns the absolute path of a location `**/PARENT/NAME`. The user's files must lead there: either a path in a file passes
+/// through `NAME`, or a file is in `PARENT` or in one of its direct subfolders.
+fn search(location: &str, sources: &[(&Path, &str)]) -> Option<String> {
+    let (parent, name) = location.strip_prefix(SEARCH)?.split_once('/')?;
+    let (mut named, mut enclosing) = (Vec::new(), Vec::new());
+    for (file, text) in sources {
+        let folder = file.parent()?.join(".").canonicalize().ok()?;
+        let lines = text.lines().filter_map(|line| line.split('#').next());
+        let values = lines.flat_map(|line| line.split(": ")).flat_map(|part| part.split(['"', '\'', ',', '}']));
+        named.extend(values.filter_map(|value| {
+            let path = Path::new(value.trim()).ancestors().find(|path| path.ends_with(name))?;
+            Some(folder.join(path.parent()?))
+        }));
+        let above = folder.ancestors().take(2).find(|path| path.file_name() == Some(OsStr::new(parent)));
+        enclosing.extend(above.map(Path::to_path_buf));
+    }
+    let is_name = Path::new(name).file_name() == Some(OsStr::new(name));
+    let root = named.iter().chain(&enclosing).find(|root| is_name && root.join(name).is_dir())?;
+    Some(format!("{}/{name}", root.canonicalize().ok()?.to_str()?))
 }
 
 /// The text under a pointer, when there is one.
@@ -195,8 +219,8 @@ mod tests {
             ..Descriptor::default()
         };
         let file = folder.join("old.yaml");
-        assert!(of(&descriptor, "other", &file, text).unwrap().is_none());
-        let blob = of(&descriptor, "old", &file, text).unwrap().unwrap();
+        assert!(of(&descriptor, "other", &file, &[]).unwrap().is_none());
+        let blob = of(&descriptor, "old", &file, &[(file.as_path(), text)]).unwrap().unwrap();
         assert_eq!(blob.name, LISTING_NAME);
         let mut all: Vec<LocationListing> = serde_json::from_slice(&blob.bytes).unwrap();
         all.remove(0)
@@ -230,6 +254,12 @@ mod tests {
         let (home, other) = (folder.path().join("home"), folder.path().join("other"));
         fs::create_dir_all(&home).unwrap();
         fs::create_dir_all(&other).unwrap();
+        let file = home.join("old.yaml");
+        let is_found = |location: &str, text: &str| search(location, &[(file.as_path(), text)]).is_some();
+        assert!(is_found("**/keys/other", "dir: ../other/msp"));
+        for location in ["**/keys/other", "**//other", "**/home/../other", "**/home/.."] {
+            assert!(!is_found(location, "# dir: ../other/msp"), "{location}");
+        }
         for path in ["../other", other.to_str().unwrap()] {
             assert_eq!(found(&home, path, "").files, None, "{path}");
             let said = found(&home, "none", &format!("keys: {path}\n"));

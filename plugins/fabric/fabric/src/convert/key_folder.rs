@@ -1,4 +1,4 @@
-//! The folder `crypto-config` or `organizations` beside the converted files. Only its file names are known here.
+//! The folder with the keys of the converted files: beside them, above them, or at their `MSPDir`. Only its file names are known here.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use super::{CONFIGTX, CRYPTO_CONFIG};
 pub fn locations() -> Vec<CompanionLocation> {
     let mut locations = Vec::new();
     for format in [CRYPTO_CONFIG, CONFIGTX] {
-        for folder in ["crypto-config", "organizations"] {
+        for folder in ["crypto-config", "organizations", "**/organizations"] {
             locations.extend([kind::ORDERER, kind::PEER].map(|group| CompanionLocation {
                 format: format.to_owned(),
                 named: Vec::new(),
@@ -33,6 +33,8 @@ pub fn locations() -> Vec<CompanionLocation> {
 pub struct KeyFolder {
     /// The name of the folder.
     pub name: String,
+    /// The value of the option `import`.
+    pub path: String,
     /// The paths of its files.
     files: BTreeSet<String>,
 }
@@ -42,13 +44,18 @@ impl KeyFolder {
     pub fn find(listings: Vec<LocationListing>) -> Result<Option<Self>, Diagnostics> {
         let mut found: Option<Self> = None;
         for listing in listings {
-            let (name, group) = listing.path.split_once('/').unwrap_or_default();
+            let (name, group) = listing.path.rsplit_once('/').unwrap_or_default();
             for file in listing.files.unwrap_or_default().keys() {
                 let folder = found.get_or_insert_with(|| Self {
                     name: name.to_owned(),
+                    path: if listing.named { name.to_owned() } else { format!("./{name}") },
                     files: BTreeSet::new(),
                 });
                 if folder.name != name {
+                    if listing.named {
+                        // The MSP plugin warns about each organization that the first folder lacks.
+                        break;
+                    }
                     let message = "both crypto-config/ and organizations/ contain keys";
                     return Err(refuse_with(
                         "convert",
@@ -96,7 +103,11 @@ impl KeyFolder {
                     continue;
                 };
                 org.node_ous = self.files.contains(&format!("{path}/msp/config.yaml"));
-                add_nodes(&mut org.peers, self.members(&format!("{path}/peers")));
+                let mut peers = self.members(&format!("{path}/peers"));
+                for name in org.orderers.iter().flatten().flat_map(|node| &node.known) {
+                    peers.remove(name.as_str());
+                }
+                add_nodes(&mut org.peers, peers);
                 if org.ordering {
                     add_nodes(&mut org.orderers, self.members(&format!("{path}/orderers")));
                 }

@@ -12,7 +12,7 @@ use super::naming::{Named, Naming};
 use super::notes::Notes;
 use super::ordering::Consenter;
 use super::org::{Node, Org};
-use super::peers::{USERS, anchors, usual_peers};
+use super::peers::{USERS, anchors, take_from_peers, usual_peers};
 use super::place::Place;
 
 /// Where orderers listen.
@@ -135,16 +135,24 @@ impl<'a> Builder<'a> {
             );
             notes.inform(&at, &message);
         }
-        let made = self.nodes(&org.members, &namespace, &org.place, notes);
-        let other = orderers.map(|it| self.nodes(&it.members, &namespace, &it.place, notes));
+        let mut members = org.members.clone();
+        let mut other = orderers.map(|it| self.nodes(&it.members, &namespace, &it.place, notes));
+        if let Some(tx) = tx.filter(|tx| tx.orders && !org.ordering && other.is_none()) {
+            other = self.orderers(tx, &namespace, &org.domain, notes);
+            for orderer in other.iter_mut().flatten() {
+                take_from_peers(orderer, &mut members);
+            }
+        }
+        let made = self.nodes(&members, &namespace, &org.place, notes);
         let orders = org.ordering || tx.is_some_and(|it| it.orders);
-        let (mut orderers, peers) = if org.ordering {
+        let (orderers, peers) = if org.ordering {
             (Some(made), None)
         } else {
             (other, Some(made))
         };
-        if let Some(tx) = tx.filter(|tx| tx.orders && orderers.is_none()) {
-            orderers = self.orderers(tx, &namespace, &org.domain, notes);
+        for peer in peers.iter().flatten().filter(|peer| peer.name.starts_with("orderer")) {
+            let reason = format!("{} becomes a peer, because no converted profile of configtx.yaml has it as an orderer", peer.name);
+            notes.warn(&org.place, &reason, "");
         }
         self.orgs.push(Org {
             name,
@@ -302,7 +310,9 @@ impl<'a> Builder<'a> {
             let hostname = if number {
                 format!("orderer{}", members.len())
             } else {
-                short.split('.').next().unwrap_or(short).to_owned()
+                let first = short.split('.').next().unwrap_or(short);
+                let is_taken = members.iter().any(|other| other.hostname == first && other.common_name != host);
+                String::from(if is_taken { short } else { first })
             };
             if !members.iter().any(|it| it.hostname == hostname) {
                 members.push(Member {

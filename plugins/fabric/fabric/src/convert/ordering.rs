@@ -443,10 +443,10 @@ fn consenters<'a>(
 fn of_tree(path: &str) -> Option<(&str, &str)> {
     let mut parts = path
         .split('/')
-        .skip_while(|part| *part != "ordererOrganizations");
+        .skip_while(|part| !["ordererOrganizations", "peerOrganizations"].contains(part));
     parts.next()?;
     let domain = parts.next()?;
-    (parts.next()? == "orderers").then_some(())?;
+    matches!(parts.next()?, "orderers" | "peers").then_some(())?;
     Some((parts.next()?, domain))
 }
 

@@ -1,6 +1,7 @@
 //! Peers that only configtx.yaml mentions, and anchor peers.
 
 use super::configtx::{Configtx, TxOrg};
+use super::crypto::Member;
 use super::notes::Notes;
 use super::org::{Node, Org};
 use super::place::Place;
@@ -13,6 +14,21 @@ const MOST_PEERS: u32 = 1000;
 const PEERS: u32 = 2;
 /// How many users such an organisation has beside its Admin.
 pub const USERS: u64 = 1;
+
+/// Removes an orderer from the nodes under `PeerOrgs`, where Fablo lists it. The orderer keeps the names of that entry.
+pub fn take_from_peers(orderer: &mut Node, peers: &mut Vec<Member>) {
+    let position = orderer.known.first().and_then(|name| {
+        peers.iter().position(|peer| peer.common_name == *name || peer.hostname == *name)
+    });
+    let Some(position) = position else { return };
+    let member = peers.remove(position);
+    orderer.known.push(member.common_name.clone());
+    for name in std::iter::once(member.common_name).chain(member.sans) {
+        if !name.is_empty() && !orderer.sans.contains(&name) {
+            orderer.sans.push(name);
+        }
+    }
+}
 
 /// Marks the anchor peers.
 pub fn anchors(tx: &Configtx<'_>, orgs: &mut [Org<'_>], notes: &mut Notes) {
