@@ -1,6 +1,8 @@
 //! Fabric organizations with existing keys or their own CAs, and channels that another tool created.
 
 mod authority;
+mod constraints;
+mod layouts;
 
 use std::fs;
 use std::path::PathBuf;

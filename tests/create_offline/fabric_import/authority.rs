@@ -37,8 +37,14 @@ fn parameters(name: &str, unit: Option<&str>) -> CertificateParams {
 impl Authority {
     /// Creates a root CA, or an intermediate CA below `parent`.
     pub fn new(name: &str, parent: Option<&Self>) -> Self {
+        Self::edited(name, parent, |_| ())
+    }
+
+    /// Creates a CA whose certificate `edit` changes.
+    pub fn edited(name: &str, parent: Option<&Self>, edit: fn(&mut CertificateParams)) -> Self {
         let (mut parameters, key) = (parameters(name, None), KeyPair::generate().unwrap());
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        edit(&mut parameters);
         let certificate = match parent {
             Some(parent) => parameters.signed_by(&key, &parent.issuer),
             None => parameters.self_signed(&key),

@@ -210,6 +210,10 @@ impl Certificate {
         self.signed == other.signed
     }
 
+    pub(crate) fn signature_algorithm(&self) -> &[u8] {
+        &self.algorithm
+    }
+
     /// Whether it is signed by ECDSA, over whatever hash.
     #[must_use]
     pub fn is_ecdsa_signed(&self) -> bool {

@@ -19,6 +19,7 @@ pub mod key;
 pub mod msp;
 pub mod name;
 pub mod oid;
+pub mod path_validation;
 pub mod pem;
 pub mod request;
 pub mod revocation;

@@ -29,6 +29,8 @@ pub const KEY_USAGE: &[u8] = rfc5280::ID_CE_KEY_USAGE.as_bytes();
 pub const SUBJECT_ALT_NAME: &[u8] = rfc5280::ID_CE_SUBJECT_ALT_NAME.as_bytes();
 /// Extension: whether the certificate is an authority's.
 pub const BASIC_CONSTRAINTS: &[u8] = rfc5280::ID_CE_BASIC_CONSTRAINTS.as_bytes();
+/// Extension: the names that a CA may certify.
+pub const NAME_CONSTRAINTS: &[u8] = rfc5280::ID_CE_NAME_CONSTRAINTS.as_bytes();
 /// Extension: the key identifier of the issuer.
 pub const AUTHORITY_KEY_IDENTIFIER: &[u8] = rfc5280::ID_CE_AUTHORITY_KEY_IDENTIFIER.as_bytes();
 /// Extension: purposes beyond the key usage.

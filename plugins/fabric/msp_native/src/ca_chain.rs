@@ -2,7 +2,7 @@
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_identity::certificate::{Certificate, IssuerError};
-use fabric_identity::check;
+use fabric_identity::{check, path_validation};
 use fabric_service::facts::OrgIdentity;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use fabric_service::{extra, kind};
@@ -36,11 +36,17 @@ impl CaChain {
                 None => ca.is_self_issued(),
             });
             let Some(next) = next.cloned() else {
+                if let Some(parent) = chain.last()
+                    && let Some(child) = unsorted.iter().find(|ca| !ca.is_self_issued() && ca.issuer() == parent.subject())
+                {
+                    path_validation::signature_algorithm(child).map_err(rejected(folder))?;
+                    verify(child, parent).map_err(|error| refuse("ca", "", format!("{folder}: {error}")))?;
+                }
                 let message = format!(
                     "{folder}: the CA `{}` is not part of a single chain from a root CA",
                     stray.subject()
                 );
-                let hint = "provide one root CA, and each intermediate CA between the root and the issuing CA";
+                let hint = "provide one root CA, and each intermediate CA between the root and the issuing CA, as PEM files";
                 return Err(refuse_with("ca", "", message, hint));
             };
             check::authority(&next)
@@ -49,6 +55,16 @@ impl CaChain {
             chain.push(next);
         }
         Ok(Self(chain))
+    }
+
+    /// Refuses CAs from `folder` that Fabric would reject.
+    pub fn check_authorities(&self, folder: &str, usage: CertificateUse) -> Result<(), Diagnostics> {
+        path_validation::authorities(&self.0, usage == CertificateUse::Tls).map_err(rejected(folder))
+    }
+
+    /// Refuses a new certificate of `holder` that the constraints of the CAs forbid.
+    pub fn check_issued(&self, holder: &str, certificate: &Certificate, usage: CertificateUse) -> Result<(), Diagnostics> {
+        path_validation::leaf(certificate, &self.0, usage == CertificateUse::Tls).map_err(rejected(holder))
     }
 
     /// Returns the CA that issues certificates.
@@ -83,6 +99,9 @@ impl CaChain {
                 format!("{file}: invalid certificate for {}: {why}", holder.name),
             ))
         };
+        if let Err(error) = path_validation::leaf(certificate, &self.0, usage == CertificateUse::Tls) {
+            return invalid(&error.to_string());
+        }
         if let Err(error) = verify(certificate, self.issuer()?) {
             return invalid(&error.to_string());
         }
@@ -100,9 +119,10 @@ impl CaChain {
             return invalid("its validity starts before the validity of its CA");
         }
         let expected = certificate_names(holder, org)?.role;
-        // A user other than Admin may have any role.
-        let has_role = check::role(certificate)
-            .is_ok_and(|role| role.unit() == expected || expected == "client");
+        // A user other than Admin may have any role. cryptogen gives OU=peer to an orderer under `PeerOrgs`.
+        let has_role = check::role(certificate).is_ok_and(|role| {
+            role.unit() == expected || expected == "client" || (holder.kind == kind::ORDERER && role == check::Role::Peer)
+        });
         if org.node_ous && !has_role {
             return invalid(&format!(
                 "the subject must have OU={expected}, unless the organization has `nodeOus: false`"
@@ -110,6 +130,10 @@ impl CaChain {
         }
         Ok(())
     }
+}
+
+fn rejected(origin: &str) -> impl Fn(path_validation::Rejection) -> Diagnostics + '_ {
+    move |error| refuse_with("ca", "", format!("{origin}: {error}"), "have the CA certificate reissued, or use another CA")
 }
 
 /// Checks that `ca` issued a certificate. If the CA's key is not P-256, only names and key identifiers are compared.

@@ -2,12 +2,14 @@
 //!
 //! The tools name their files differently, so a key is matched to its certificate by the public key.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::fmt;
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_identity::{Certificate, PrivateKey};
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
-use fabric_service::{extra, kind};
+use fabric_service::{Network, extra, kind};
 
 use crate::ca_chain::CaChain;
 use crate::issue::CertificateUse;
@@ -28,8 +30,21 @@ pub const FILES: [&str; 12] = [
     "fabric-ca/**/*key.pem",
 ];
 
-/// The text of each file, by its path in the folder.
-pub struct KeyFolder(BTreeMap<String, String>);
+/// The import folder. A session parses it once.
+pub struct KeyFolder {
+    /// The text of each file, by its path in the folder.
+    files: BTreeMap<String, String>,
+    /// The names of the nodes that match a folder, by organization, kind of node and path.
+    owners: BTreeMap<[String; 3], Vec<String>>,
+    /// Whether the folder has the CA that an organization uses, by the organization's ID. This is a cache.
+    pub same_ca: RefCell<BTreeMap<String, bool>>,
+}
+
+impl fmt::Debug for KeyFolder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("KeyFolder").finish_non_exhaustive()
+    }
+}
 
 /// A certificate with its key.
 pub struct Imported {
@@ -43,15 +58,38 @@ pub struct Imported {
 
 impl KeyFolder {
     /// Parses the option `import`.
-    pub fn parse(option: &str) -> Result<Self, Diagnostics> {
-        serde_json::from_str(option)
-            .map(Self)
-            .map_err(fault_at("import", "/import"))
+    pub fn parse(option: &str, network: &Network) -> Result<Self, Diagnostics> {
+        let mut folder = Self {
+            files: serde_json::from_str(option).map_err(fault_at("import", "/import"))?,
+            owners: BTreeMap::new(),
+            same_ca: RefCell::default(),
+        };
+        let nodes = network.of_kind(kind::ORDERER).chain(network.of_kind(kind::PEER));
+        for node in nodes.filter(|node| !node.foreign) {
+            let org = network.parent(node)?;
+            if let Some(path) = folder.member(node, &extra::of(org)?)? {
+                let key = [org.id.clone(), node.kind.clone(), path];
+                folder.owners.entry(key).or_default().push(node.name.clone());
+            }
+        }
+        Ok(folder)
+    }
+
+    /// Returns the names of an organization's orderers or peers that match the folder at `path`.
+    pub fn owners(&self, org: &str, of_kind: &str, path: &str) -> &[String] {
+        let key = [org, of_kind, path].map(str::to_owned);
+        self.owners.get(&key).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    fn has_folder(&self, path: &str) -> bool {
+        let prefix = format!("{path}/");
+        let first = self.files.range(prefix.clone()..).next();
+        first.is_some_and(|(file, _)| file.starts_with(&prefix))
     }
 
     /// Returns the paths that start with `prefix`, each with the file's text.
     pub fn files<'a>(&'a self, prefix: &str) -> Vec<(&'a String, &'a String)> {
-        self.0
+        self.files
             .range(prefix.to_owned()..)
             .take_while(|(path, _)| path.starts_with(prefix))
             .collect()
@@ -66,7 +104,7 @@ impl KeyFolder {
         let mut paths = groups
             .into_iter()
             .map(|group| format!("{group}Organizations/{}", org.domain));
-        paths.find(|path| !self.files(&format!("{path}/")).is_empty())
+        paths.find(|path| self.has_folder(path))
     }
 
     /// Returns the CAs in an organization's folder. Without a TLS CA, the identity CA also issues TLS certificates.
@@ -95,7 +133,7 @@ impl KeyFolder {
             (true, CertificateUse::Signing) => Err(refuse(
                 "import",
                 "/import",
-                format!("{org} has no CA certificate in ca/ or msp/cacerts/"),
+                format!("{org} has no PEM CA certificate in ca/ or msp/cacerts/"),
             )),
         }
     }
@@ -127,13 +165,12 @@ impl KeyFolder {
             names.extend(extra::of::<extra::Node>(subject)?.sans);
             format!("{of_kind}Organizations/{domain}")
         };
-        let parents = [parent, self.org(org).unwrap_or_default()];
-        let mut paths = names.iter().flat_map(|name| {
-            parents
-                .iter()
-                .map(move |parent| format!("{parent}/{of_kind}s/{name}"))
-        });
-        Ok(paths.find(|path| !self.files(&format!("{path}/")).is_empty()))
+        let org_path = self.org(org).unwrap_or_default();
+        let parents = [&parent, &org_path];
+        let usual = names.iter().flat_map(|name| parents.map(|parent| format!("{parent}/{of_kind}s/{name}")));
+        // Fablo generates orderers under `PeerOrgs`.
+        let among_peers = names.iter().filter(|_| of_kind == kind::ORDERER).map(|name| format!("{org_path}/peers/{name}"));
+        Ok(usual.chain(among_peers).find(|path| self.has_folder(path)))
     }
 
     /// Returns the newest certificate in a member's folder. Fails if the certificate or its key is missing, unless the member
@@ -161,7 +198,7 @@ impl KeyFolder {
             )
         });
         let (file, certificate) = newest
-            .ok_or_else(|| refuse("import", "/import", format!("{prefix} has no certificate")))?;
+            .ok_or_else(|| refuse("import", "/import", format!("{prefix} has no PEM certificate")))?;
         let key = self.key(&prefix, &certificate).ok_or_else(|| {
             let hint = format!("put the unencrypted P-256 key in {prefix}keystore/priv_sk");
             refuse_with(

@@ -25,6 +25,7 @@ use crate::organization;
 pub struct Authority {
     chain: CaChain,
     key: PrivateKey,
+    usage: CertificateUse,
 }
 
 impl Authority {
@@ -75,6 +76,7 @@ impl Authorities {
             .kept(&at.own_of(&org.id, key_item))
             .ok_or_else(|| missing_item(&org.id, key_item))?;
         let authority = Authority {
+            usage,
             chain: CaChain::of(&organization::stored(at, org)?, usage)?,
             key: PrivateKey::parse_pem(&String::from_utf8_lossy(&key))
                 .map_err(fault_at("ca", ""))?,
@@ -313,7 +315,11 @@ pub fn new_identity(
             issuer.tls(&profile, key.public(), validity, &serial)
         }
     };
-    Ok((made.map_err(fault_at("certificate", ""))?, key))
+    let certificate = made.map_err(fault_at("certificate", ""))?;
+    if let Some(authority) = authority {
+        authority.chain.check_issued(&subject.id, &certificate, usage)?;
+    }
+    Ok((certificate, key))
 }
 
 /// Returns the subject alternative names that the spec gives a certificate.
@@ -355,5 +361,7 @@ pub fn renew_certificate(
     } else {
         issuer.renew_for(old, hosts, validity, &serial(at)?)
     };
-    Ok(renewed.map_err(fault_at("certificate", ""))?.to_pem())
+    let renewed = renewed.map_err(fault_at("certificate", ""))?;
+    authority.chain.check_issued(&at.call.subject, &renewed, authority.usage)?;
+    Ok(renewed.to_pem())
 }

@@ -13,6 +13,8 @@ mod member;
 mod organization;
 mod rotation;
 
+use std::cell::RefCell;
+
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
@@ -36,6 +38,7 @@ use crate::member::Member;
 pub struct Msp {
     network: Network,
     authorities: Authorities,
+    folder: RefCell<Option<KeyFolder>>,
 }
 
 /// The user's options.
@@ -54,7 +57,7 @@ struct Options {
     #[schemars(pattern("^[1-9][0-9]{0,5}[smh]$"))]
     validity: Option<String>,
     /// folder with existing CAs and identities, such as crypto-config or organizations
-    #[schemars(extend("format" = "folder", "x-chain-keys" = import::FILES))]
+    #[schemars(extend("format" = "folder", "x-chain-keys" = import::FILES, "x-chain-cached" = true))]
     import: Option<String>,
 }
 
@@ -149,6 +152,7 @@ impl Plugin for Msp {
         Ok(Self {
             network: Network::new(topology)?,
             authorities: Authorities::default(),
+            folder: RefCell::default(),
         })
     }
 
@@ -157,14 +161,16 @@ impl Plugin for Msp {
         let options: Options =
             serde_json::from_str(&at.call.options).map_err(fault_at("options", ""))?;
         let validity = options.validity()?;
-        let folder = options
-            .import
-            .as_deref()
-            .filter(|_| at.call.renew.is_empty())
-            .map(KeyFolder::parse)
-            .transpose()?;
+        let mut cached = self.folder.borrow_mut();
+        match options.import.as_deref() {
+            // The host does not repeat the folder of the previous call.
+            Some("") if cached.is_some() => {}
+            Some(files) => *cached = Some(KeyFolder::parse(files, &self.network)?),
+            None => *cached = None,
+        }
+        let folder = cached.as_ref().filter(|_| at.call.renew.is_empty());
         if subject.kind == kind::ORG {
-            return organization::provision(at, &self.network, subject, folder.as_ref(), validity);
+            return organization::provision(at, &self.network, subject, folder, validity);
         }
         if subject.kind == kind::SERVER
             && (Network::replica_of(subject).is_some() || !extra::of::<extra::Server>(subject)?.tls)
@@ -180,7 +186,7 @@ impl Plugin for Msp {
             at,
             network: &self.network,
             authorities: &self.authorities,
-            folder: folder.as_ref(),
+            folder,
             subject,
             org,
             msp: organization::stored(at, org)?,

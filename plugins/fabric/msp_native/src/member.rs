@@ -1,5 +1,7 @@
 //! Provisions the certificates of a node or user: imports, issues or renews them.
 
+use std::collections::btree_map::Entry;
+
 use chain_plugin_sdk::{CallContext, Diagnostic, Diagnostics, Item, Subject, warning};
 use fabric_identity::Certificate;
 use fabric_service::descriptor::{IDENTITIES, text_item};
@@ -194,20 +196,17 @@ impl Member<'_> {
         else {
             return Ok(None);
         };
-        if !organization::has_same_ca(folder, &org_path, &self.msp)? {
+        let has_same_ca = match folder.same_ca.borrow_mut().entry(self.org.id.clone()) {
+            Entry::Occupied(entry) => *entry.get(),
+            Entry::Vacant(entry) => *entry.insert(organization::has_same_ca(folder, &org_path, &self.msp)?),
+        };
+        let belongs_to_peer = self.subject.kind == kind::ORDERER && !folder.owners(&self.org.id, kind::PEER, &path).is_empty();
+        if !has_same_ca || belongs_to_peer {
             return Ok(None);
         }
-        let siblings = self.network.children(&self.org.id, &self.subject.kind);
-        for other in
-            siblings.filter(|other| other.kind != kind::USER && other.id != self.subject.id)
-        {
-            if folder.member(other, &about)?.as_ref() == Some(&path) {
-                let message = format!(
-                    "{path} matches both {} and {}; remove the folder's name from the `sans` of one node",
-                    self.subject.name, other.name
-                );
-                return Err(refuse("import", "/import", message));
-            }
+        if let [first, second, ..] = folder.owners(&self.org.id, &self.subject.kind, &path) {
+            let message = format!("{path} matches both {first} and {second}; remove the folder's name from the `sans` of one node");
+            return Err(refuse("import", "/import", message));
         }
         folder.identity(&path, usage)
     }

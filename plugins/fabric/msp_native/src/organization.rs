@@ -1,9 +1,10 @@
 //! Provisions the CAs of an organization: generates them, or imports them.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Item, Provisioned, Subject, warning};
-use fabric_identity::Certificate;
 use fabric_identity::pem::split_certificates;
 use fabric_identity::revocation::RevocationList;
+use fabric_identity::validity::ValidityState;
+use fabric_identity::{Certificate, oid};
 use fabric_service::descriptor::text_item;
 use fabric_service::facts::{self, OrgIdentity};
 use fabric_service::fault::{refuse, refuse_with};
@@ -99,7 +100,7 @@ pub fn provision(
         }
         Vec::new()
     } else if let Some((folder, path)) = &source {
-        import(folder, path, &mut notes)?
+        import(folder, path, issue::unix_seconds(at.call.now_ms), &mut notes)?
     } else {
         if let Some(folder) = folder {
             let message = format!(
@@ -140,11 +141,17 @@ pub fn provision(
 fn import(
     folder: &KeyFolder,
     path: &str,
+    now: i64,
     notes: &mut Diagnostics,
 ) -> Result<Vec<Item>, Diagnostics> {
     let (mut keep, mut external) = (Vec::new(), Vec::new());
     for usage in CertificateUse::ALL {
         let chain = folder.authorities(path, usage)?;
+        chain.check_authorities(path, usage)?;
+        if let Some(ca) = chain.0.iter().find(|ca| ca.validity().at(now) != ValidityState::Valid) {
+            let message = format!("{path}: the CA `{}` has expired or is not valid yet, so Fabric rejects new certificates", ca.subject());
+            notes.push(warning("import", "/import", message));
+        }
         let (certificate_item, key_item) = usage.authority();
         let mut certificates = chain.0.iter().map(Certificate::to_pem);
         // An MSP reads one certificate per file, and a TLS client reads a bundle.
@@ -167,6 +174,10 @@ fn import(
             keep.push(text_item(key_item, &key.to_pem(), true));
         } else {
             external.push(usage.items().0);
+            if chain.0.iter().any(|ca| ca.extension(oid::NAME_CONSTRAINTS).is_some()) {
+                let message = format!("{path}: a CA has name constraints, so each certificate of a node needs subject alternative names that the CA permits");
+                notes.push(warning("import", "/import", message));
+            }
             let message = format!(
                 "{path} has no unencrypted P-256 key for `{}`, so this CA is external and must sign CSRs",
                 issuer.subject()
@@ -175,6 +186,10 @@ fn import(
         }
     }
     keep.push(text_item(EXTERNAL, &facts::text(&external), false));
+    let files = folder.files(&format!("{path}/"));
+    if let Some((file, _)) = files.iter().find(|(_, text)| text.is_empty()) {
+        notes.push(warning("import", "/import", format!("files that are not PEM are skipped, such as {file}")));
+    }
     let mut lists = Vec::new();
     for (file, text) in folder.files(&format!("{path}/msp/crls/")) {
         match RevocationList::parse_pem(text) {
@@ -195,6 +210,8 @@ fn import(
         );
         notes.push(warning("import", "/import", message));
     }
+    // One CA may issue both kinds of certificates.
+    notes.sort_by(|a, b| a.message.cmp(&b.message));
     notes.dedup();
     Ok(keep)
 }

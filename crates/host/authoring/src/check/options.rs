@@ -12,10 +12,11 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 19] = [
+const KEYS: [&str; 20] = [
     chain_render::options::ALIASES,
     "x-chain-allow-empty",
     "x-chain-bulk",
+    "x-chain-cached",
     "x-chain-secret",
     "x-chain-fixed",
     "x-chain-scope",

@@ -25,12 +25,30 @@ impl Run<'_> {
     }
 
     pub(super) fn call(&self, service: &ResolvedService, subject: &Subject, phase: Phase) -> Call {
+        self.call_with(service, subject, phase, service.options.for_call(phase, &subject.kind))
+    }
+
+    /// A `provision` call for a session that already has the service's options. Options with `x-chain-cached` are empty.
+    pub(super) fn repeated_provision(&self, service: &ResolvedService, subject: &Subject) -> Call {
+        let mut options = service.options.to_value(false, subject.kind == "chain");
+        let schema = &service.plugin.descriptor.options;
+        if let Some(options) = options.as_object_mut() {
+            for (name, secret) in &service.options.secret {
+                let is_cached = schema.pointer(&format!("/properties/{name}/x-chain-cached")) == Some(&Value::Bool(true));
+                let text = if is_cached { "" } else { secret.0.as_str() };
+                options.insert(name.clone(), text.into());
+            }
+        }
+        self.call_with(service, subject, Phase::Provision, options.to_string())
+    }
+
+    fn call_with(&self, service: &ResolvedService, subject: &Subject, phase: Phase, options: String) -> Call {
         let provisioning = phase == Phase::Provision;
         Call {
             subject: subject.id.clone(),
             role: service.role.clone(),
             instance: service.instance.clone(),
-            options: service.options.for_call(phase, &subject.kind),
+            options,
             images: service.images.clone(),
             now_ms: if provisioning {
                 self.run_inputs.now_ms

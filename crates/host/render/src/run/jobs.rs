@@ -104,6 +104,8 @@ impl Run<'_> {
         };
         let mut parts = Vec::new();
         let mut open: Option<(&ResolvedService, Arc<ServiceView>, Session)> = None;
+        // The service of the last `provision` call in the open session.
+        let mut provisioned: Option<&ResolvedService> = None;
         for index in &job.subjects {
             let Some(subject) = self.topology.subjects.get(*index) else {
                 continue;
@@ -123,12 +125,17 @@ impl Run<'_> {
                 }
                 let (view, session) = self.open(service, job.phase)?;
                 open = Some((service, view, session));
+                provisioned = None;
             }
             let Some((_, view, session)) = &mut open else {
                 continue;
             };
             view.about(&subject.id);
-            let call = self.call(service, subject, job.phase);
+            let call = if provisioned.is_some_and(|last| std::ptr::eq(last, service)) {
+                self.repeated_provision(service, subject)
+            } else {
+                self.call(service, subject, job.phase)
+            };
             match job.phase {
                 Phase::Provision => {
                     self.replace_keys(service, subject, view, session)?;
@@ -140,6 +147,7 @@ impl Run<'_> {
                     );
                     view.set_overlay(self.renewal_secrets(service, subject, &call.renew));
                     let given = session.provision(&call, stream)?;
+                    provisioned = Some(service);
                     self.store_provisioned(service, subject, given)?;
                 }
                 Phase::Configure => {
