@@ -4,6 +4,7 @@ mod aliases;
 pub(crate) mod embedded_keys;
 mod go;
 mod ignore;
+mod keys;
 #[cfg(test)]
 mod tests;
 mod walk;
@@ -24,6 +25,7 @@ use flate2::write::GzEncoder;
 use tar::{EntryType, Header};
 
 use self::ignore::{IGNORE_FILE, IgnoreRules, matches, pattern};
+pub(crate) use self::keys::read_keys;
 use self::walk::{Entry, EntryKind, MAX_DEPTH, MAX_ENTRIES, MAX_UNPACKED_BYTES, walk};
 use crate::chain_update::ChainUpdateError;
 use crate::manifest::input::ChainLayout;
@@ -35,8 +37,6 @@ pub const MAX_BYTES: usize = 40 << 20;
 /// The maximum total size of the files that a plugin reads. They are stored in the spec.
 const MAX_READ_BYTES: usize = 1 << 20;
 const MAX_READ_FILES: usize = 1000;
-/// How many times larger these two limits are for a folder with keys, which is not stored.
-const KEY_FOLDER_FACTOR: usize = 8;
 /// The modification time of all entries: 2000-01-01. GNU tar warns about 0.
 const MODIFIED: u64 = 946_684_800;
 
@@ -198,7 +198,7 @@ fn pack_as(path: &Path, declared: &PathKey, is_go: bool) -> Result<(Folder, Pack
             prefixes.extend(literal.map(|start| format!("{base}{start}")));
         }
     }
-    let mut files = read_text(&root, &aliases::with_aliases(&entries, &prefixes)?, &patterns, 1)?;
+    let mut files = read_text(&root, &aliases::with_aliases(&entries, &prefixes)?, &patterns)?;
     let layout = project.as_ref().map(go::Project::layout);
     files.extend(layout.clone().map(|text| (GO_LAYOUT.to_owned(), text)));
     let archive = archive(&root, &entries, layout.as_deref()).map_err(|error| match error {
@@ -215,16 +215,6 @@ fn pack_as(path: &Path, declared: &PathKey, is_go: bool) -> Result<(Folder, Pack
     Ok((Folder { digest, files }, packed))
 }
 
-/// Returns the text of the files that match `patterns`, by their paths in the folder. The files may contain private keys.
-pub(crate) fn read_keys(
-    path: &Path,
-    patterns: &[String],
-) -> Result<BTreeMap<String, String>, PackError> {
-    let root = Dir::open_ambient_dir(path, ambient_authority())?;
-    let entries = walk(&root, &IgnoreRules::load(&root, &[])?)?;
-    read_text(&root, &entries, patterns, KEY_FOLDER_FACTOR)
-}
-
 fn read(root: &Dir, name: &str, limit: u64) -> Result<Vec<u8>, PackError> {
     let mut bytes = Vec::new();
     let file = root.open(name);
@@ -233,12 +223,11 @@ fn read(root: &Dir, name: &str, limit: u64) -> Result<Vec<u8>, PackError> {
     Ok(bytes)
 }
 
-/// Returns the text of the files that match one of `patterns`. `factor` multiplies the limits.
+/// Returns the text of the files that match one of `patterns`.
 fn read_text(
     root: &Dir,
     entries: &[Entry],
     patterns: &[String],
-    factor: usize,
 ) -> Result<BTreeMap<String, String>, PackError> {
     let patterns = patterns.iter().map(|text| pattern(text));
     let patterns: Vec<_> = patterns.collect::<Result<_, _>>()?;
@@ -247,12 +236,12 @@ fn read_text(
         if !patterns.iter().any(|wanted| matches(wanted, name)) || !root.is_file(name) {
             continue;
         }
-        let bytes = read(root, name, (factor * MAX_READ_BYTES) as u64 + 1)?;
+        let bytes = read(root, name, MAX_READ_BYTES as u64 + 1)?;
         total += bytes.len();
-        if total > factor * MAX_READ_BYTES || files.len() == factor * MAX_READ_FILES {
+        if total > MAX_READ_BYTES || files.len() == MAX_READ_FILES {
             return Err(PackError::TooMuchText {
                 name: name.clone(),
-                factor,
+                factor: 1,
             });
         }
         let Ok(Ok(text)) = decode_unicode(bytes) else {
