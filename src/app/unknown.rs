@@ -71,7 +71,9 @@ fn parent_of<'a>(word: &str, root: &'a Command, args: &[&str]) -> Option<&'a str
     let mut parent: Option<&Command> = None;
     for name in args.iter().take_while(|name| **name != word) {
         let nested = parent.unwrap_or(root).find_subcommand(name);
-        parent = nested.filter(|nested| nested.is_subcommand_required_set()).or(parent);
+        parent = nested
+            .filter(|nested| nested.is_subcommand_required_set())
+            .or(parent);
     }
     parent.map(Command::get_name)
 }
@@ -93,7 +95,9 @@ fn flags_with_prefix(flag: &str, verb: &Command) -> Option<String> {
         return None;
     }
     let matching: Vec<&str> = known().filter(|name| name.ends_with(&suffix)).collect();
-    (1..=6).contains(&matching.len()).then(|| format!("did you mean '--{}'?", matching.join("' or '--")))
+    (1..=6)
+        .contains(&matching.len())
+        .then(|| format!("did you mean '--{}'?", matching.join("' or '--")))
 }
 
 /// Removes the flag that clap suggests, and the usage line that repeats the flag.
@@ -172,13 +176,24 @@ mod tests {
             ("create --set a=b", "'explain STACK'", "--user"),
             ("apply --values=x.yaml", "'-f FILE'", "<LEVEL>"),
             ("get --values x", "'--values'", "'--v'"),
-            ("create --block-period 3", "'--consensus-block-period'", "--locked"),
-            ("create --stack besu --chain-id 3", "'--client-chain-id'", "add --stack"),
+            (
+                "create --block-period 3",
+                "'--consensus-block-period'",
+                "--locked",
+            ),
+            (
+                "create --stack besu --chain-id 3",
+                "'--client-chain-id'",
+                "add --stack",
+            ),
             ("create --ndoes 3", "'--nodes'", "did you mean"),
         ] {
             let words = std::iter::once("kubectl-chain").chain(line.split(' '));
             let error = crate::app::parse(words, &catalog).unwrap_err().to_string();
-            assert!(error.contains(wanted) && !error.contains(misleading), "{line}: {error}");
+            assert!(
+                error.contains(wanted) && !error.contains(misleading),
+                "{line}: {error}"
+            );
         }
     }
 }

@@ -122,7 +122,9 @@ fn unknown_field(name: &str, parent: &str, known: &[&Field]) -> String {
     if parent.is_empty() {
         let list = suggest!("explain");
         let plugins = suggest!("plugin", "list");
-        format!("unknown stack or add-on `{name}`{similar}\nhint: to list the stacks, run: {list}\nhint: to list the installed plugins, run: {plugins}")
+        format!(
+            "unknown stack or add-on `{name}`{similar}\nhint: to list the stacks, run: {list}\nhint: to list the installed plugins, run: {plugins}"
+        )
     } else {
         let list = suggest!("explain", parent);
         format!("`{parent}` has no field `{name}`{similar}\nhint: to list its fields, run: {list}")

@@ -115,7 +115,11 @@ impl Join {
             settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
             return run_stored(file, &settings, context).await;
         }
-        if let Some(typed) = flags.stack.as_mut().filter(|typed| **typed != bundle.spec.stack) {
+        if let Some(typed) = flags
+            .stack
+            .as_mut()
+            .filter(|typed| **typed != bundle.spec.stack)
+        {
             *typed = stack_name(typed, &context.engine.catalog);
         } else {
             // The other party's file says how its stack is installed.

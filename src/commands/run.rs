@@ -13,9 +13,9 @@ use clap::Args;
 
 use self::output::Output;
 use super::Context;
-use crate::cli::spec_flags::stack_name;
 use crate::cli::arguments::{arguments, positional};
 use crate::cli::format::{Format, Formats};
+use crate::cli::spec_flags::stack_name;
 use crate::ui::terminal::Stdio;
 use crate::ui::{Printer, Table, program, sanitize};
 use chain_cluster::Connection;

@@ -133,7 +133,10 @@ impl Message {
             out.push_str(&sanitize::one_line(&place.to_string()));
             out.push_str(": ");
         }
-        out.push_str(&shorten(&printable(&self.text, MAX_LINE_CHARS), MAX_MESSAGE_CHARS));
+        out.push_str(&shorten(
+            &printable(&self.text, MAX_LINE_CHARS),
+            MAX_MESSAGE_CHARS,
+        ));
         if let Some(hint) = &self.hint {
             out.push('\n');
             out.push_str(&color::paint("hint:", color::CYAN, colored));

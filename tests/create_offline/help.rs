@@ -145,11 +145,18 @@ fn internal_hooks_are_not_offered_as_operations() {
 fn a_stack_is_selected_by_the_name_of_its_client() {
     let place = Place::new();
     for (client, stack) in [("besu", "evm"), ("goquorum", "quorum")] {
-        for line in ["create --dry-run=client -o spec --stack", "plugin list --stack", "explain"] {
+        for line in [
+            "create --dry-run=client -o spec --stack",
+            "plugin list --stack",
+            "explain",
+        ] {
             let run = |name: &str| place.run(&format!("{line} {name}"));
             assert_eq!(run(client), run(stack), "{line}");
         }
     }
     let error = place.refused("create --stack besu --release 26.8.0 --dry-run=client", 1);
-    assert_contains(&error, &["known releases: v1", "--client-image hyperledger/besu:"]);
+    assert_contains(
+        &error,
+        &["known releases: v1", "--client-image hyperledger/besu:"],
+    );
 }

@@ -153,7 +153,13 @@ mod tests {
     #[test]
     fn a_default_plugin_names_its_stack_unless_a_stack_has_that_name() {
         let mut catalog = Catalog::built_in().unwrap();
-        for (typed, stack) in [("besu", "evm"), ("goquorum", "quorum"), ("evm", "evm"), ("tessera", "tessera"), ("", "")] {
+        for (typed, stack) in [
+            ("besu", "evm"),
+            ("goquorum", "quorum"),
+            ("evm", "evm"),
+            ("tessera", "tessera"),
+            ("", ""),
+        ] {
             assert_eq!(stack_name(typed, &catalog), stack);
         }
         let error = catalog.stack("besu").unwrap_err().to_string();

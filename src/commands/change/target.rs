@@ -82,7 +82,9 @@ async fn confirm_new_chain(
             bail!(
                 "{missing}, but exists in `{}`\nhint: add `-n {first}` to your command, as in: {}\nhint: to create a second chain with this name, add `-n {}`",
                 namespaces.join("`, `"),
-                suggest!(command, name).with(dry_run_flag(command, dry_run)).in_namespace(first),
+                suggest!(command, name)
+                    .with(dry_run_flag(command, dry_run))
+                    .in_namespace(first),
                 connection.namespace
             );
         }
@@ -146,7 +148,12 @@ fn name_needed(others: &[String], command: &str, preview: Option<&str>) -> anyho
 }
 
 /// Refuses a name that is one typo away from an existing chain's name.
-fn refuse_typo(name: &str, others: &[String], place: &str, preview: Option<&str>) -> anyhow::Result<()> {
+fn refuse_typo(
+    name: &str,
+    others: &[String],
+    place: &str,
+    preview: Option<&str>,
+) -> anyhow::Result<()> {
     let is_near = |other: &&String| strsim::damerau_levenshtein(name, other) == 1;
     if let Some(near) = others.iter().find(is_near) {
         bail!(
@@ -184,8 +191,15 @@ mod tests {
     #[test]
     fn the_hints_of_a_dry_run_are_dry_runs() {
         let (here, preview) = (["shop".to_owned()], dry_run_flag("apply", DryRun::Server));
-        for error in [name_needed(&here, "apply", preview), refuse_typo("ship", &here, "x", preview).unwrap_err()] {
-            assert_eq!(error.to_string().matches("--dry-run=server").count(), 2, "{error}");
+        for error in [
+            name_needed(&here, "apply", preview),
+            refuse_typo("ship", &here, "x", preview).unwrap_err(),
+        ] {
+            assert_eq!(
+                error.to_string().matches("--dry-run=server").count(),
+                2,
+                "{error}"
+            );
         }
     }
 

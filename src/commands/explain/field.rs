@@ -85,7 +85,11 @@ pub(super) fn roots(catalog: &Catalog) -> Vec<Field> {
 fn addon(plugin: &Descriptor) -> Field {
     let instance = Addon::default().name_with(&plugin.name);
     let options = properties(&plugin.options).map(|(name, schema)| {
-        let value = if is_secret(schema) { "File=PATH" } else { "=VALUE" };
+        let value = if is_secret(schema) {
+            "File=PATH"
+        } else {
+            "=VALUE"
+        };
         Field {
             flag: format!("--addon-option {instance}.{name}{value}"),
             ..Field::from_schema("spec.addons[].options", name, schema)

@@ -40,7 +40,9 @@ pub struct List {
 impl List {
     /// Lists them.
     pub fn run(mut self, context: &mut Context) -> anyhow::Result<bool> {
-        self.stack = self.stack.map(|typed| stack_name(&typed, &context.engine.catalog));
+        self.stack = self
+            .stack
+            .map(|typed| stack_name(&typed, &context.engine.catalog));
         if self.rebuild {
             let installed = InstalledPlugins::of_user()?;
             installed.rebuild()?;

@@ -84,7 +84,9 @@ pub enum Kind {
 impl New {
     /// Writes the project.
     pub fn run(mut self, context: &mut Context) -> anyhow::Result<bool> {
-        self.stack = self.stack.map(|typed| stack_name(&typed, &context.engine.catalog));
+        self.stack = self
+            .stack
+            .map(|typed| stack_name(&typed, &context.engine.catalog));
         let stack = self
             .stack
             .as_ref()

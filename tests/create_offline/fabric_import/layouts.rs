@@ -33,7 +33,10 @@ fn keys_are_found_above_the_files_and_a_consenter_is_not_a_peer() {
         // A peer and an orderer that are both named `extra` would be refused.
         place.run(&format!("create demo -f {files} --output-dir out"));
         let output = place.path().join("out/fabric/demo/mill");
-        for (old, new) in [(PEER, "peer0.mill"), ("peers/extra.mill.example", "extra.mill")] {
+        for (old, new) in [
+            (PEER, "peer0.mill"),
+            ("peers/extra.mill.example", "extra.mill"),
+        ] {
             let [old, new] = [org.join(old), output.join(new)]
                 .map(|node| fs::read_to_string(node.join("msp/signcerts/cert.pem")).unwrap());
             assert_eq!(old, new, "{files}");

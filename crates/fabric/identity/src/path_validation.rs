@@ -61,7 +61,10 @@ pub struct Rejection {
 }
 
 fn reject(certificate: &Certificate, reason: impl Into<String>) -> Result<(), Rejection> {
-    Err(Rejection { subject: certificate.subject().to_string(), reason: reason.into() })
+    Err(Rejection {
+        subject: certificate.subject().to_string(),
+        reason: reason.into(),
+    })
 }
 
 /// Checks an organization's CAs for identities, or for TLS.
@@ -75,34 +78,65 @@ pub fn authorities(chain: &[Certificate], is_tls: bool) -> Result<(), Rejection>
         extensions(ca, parents)?;
         msp_rules(ca, parents)?;
         if is_tls && !ca.allows(oid::CLIENT_AUTH) {
-            return reject(ca, "the extended key usage of a TLS CA must include clientAuth");
+            return reject(
+                ca,
+                "the extended key usage of a TLS CA must include clientAuth",
+            );
         }
-        if ca.key_usage().is_some_and(|usage| !usage.contains(KeyUsage::KEY_CERT_SIGN)) {
+        if ca
+            .key_usage()
+            .is_some_and(|usage| !usage.contains(KeyUsage::KEY_CERT_SIGN))
+        {
             return reject(ca, "the key usage of a CA must include keyCertSign");
         }
         let key = ca.subject_public_key_info();
-        if !KEY_TYPES.iter().any(|id| key.windows(id.len()).any(|bytes| bytes == *id)) {
-            return reject(ca, "unsupported key type: expected a named NIST curve, or RSA");
+        if !KEY_TYPES
+            .iter()
+            .any(|id| key.windows(id.len()).any(|bytes| bytes == *id))
+        {
+            return reject(
+                ca,
+                "unsupported key type: expected a named NIST curve, or RSA",
+            );
         }
         let below = chain.len() - index - 1;
         if let Some(limit) = ca.basic_constraints().and_then(|basic| basic.path_length)
             && usize::try_from(limit).is_ok_and(|limit| below > limit)
         {
-            return reject(ca, format!("its path length constraint allows {limit} CAs below it, but the chain has {below}"));
+            return reject(
+                ca,
+                format!(
+                    "its path length constraint allows {limit} CAs below it, but the chain has {below}"
+                ),
+            );
         }
         let start = ca.validity().not_before.saturating_add(1);
-        if parents.iter().any(|parent| parent.validity().at(start) != ValidityState::Valid) {
-            return reject(ca, "its validity starts outside the validity of a parent CA");
+        if parents
+            .iter()
+            .any(|parent| parent.validity().at(start) != ValidityState::Valid)
+        {
+            return reject(
+                ca,
+                "its validity starts outside the validity of a parent CA",
+            );
         }
     }
     Ok(())
 }
 
 /// Checks the identity or TLS certificate of a node or user against the CAs above it.
-pub fn leaf(certificate: &Certificate, chain: &[Certificate], is_tls: bool) -> Result<(), Rejection> {
+pub fn leaf(
+    certificate: &Certificate,
+    chain: &[Certificate],
+    is_tls: bool,
+) -> Result<(), Rejection> {
     signature_algorithm(certificate)?;
     extensions(certificate, chain)?;
-    if is_tls { Ok(()) } else { msp_rules(certificate, chain) }
+    if is_tls {
+        Ok(())
+    } else {
+        msp_rules(certificate, chain)
+    }
 }
 
 /// Fails if Go does not verify signatures with the certificate's algorithm.
@@ -112,68 +146,141 @@ pub fn signature_algorithm(certificate: &Certificate) -> Result<(), Rejection> {
         return Ok(());
     }
     let algorithm = oid::dotted(algorithm);
-    reject(certificate, format!("unsupported signature algorithm {algorithm}: expected SHA-256, SHA-384 or SHA-512, not SHA-1 or MD5"))
+    reject(
+        certificate,
+        format!(
+            "unsupported signature algorithm {algorithm}: expected SHA-256, SHA-384 or SHA-512, not SHA-1 or MD5"
+        ),
+    )
 }
 
 /// The rules for every certificate that an MSP validates: identities and all CAs.
 fn msp_rules(certificate: &Certificate, parents: &[Certificate]) -> Result<(), Rejection> {
     // An MSP requests no key usage, and Go then defaults to serverAuth.
     if !certificate.allows(oid::SERVER_AUTH) {
-        return reject(certificate, "the extended key usage must be absent or include serverAuth");
+        return reject(
+            certificate,
+            "the extended key usage must be absent or include serverAuth",
+        );
     }
     // See `verifyLegacyNameConstraints` in Fabric.
-    if let Some(ca) = parents.iter().find(|ca| ca.extension(oid::NAME_CONSTRAINTS).is_some())
+    if let Some(ca) = parents
+        .iter()
+        .find(|ca| ca.extension(oid::NAME_CONSTRAINTS).is_some())
         && certificate.extension(oid::SUBJECT_ALT_NAME).is_none()
-        && certificate.subject().common_name().is_some_and(is_host_name)
+        && certificate
+            .subject()
+            .common_name()
+            .is_some_and(is_host_name)
     {
-        return reject(certificate, format!("the CA `{}` has name constraints, which forbid a host name as the common name without subject alternative names", ca.subject()));
+        return reject(
+            certificate,
+            format!(
+                "the CA `{}` has name constraints, which forbid a host name as the common name without subject alternative names",
+                ca.subject()
+            ),
+        );
     }
     Ok(())
 }
 
 fn is_host_name(name: &str) -> bool {
     let name = name.strip_prefix("*.").unwrap_or(name);
-    name.strip_suffix('.').unwrap_or(name).split('.').all(|label| {
-        !label.is_empty() && !label.starts_with('-') && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_:".contains(c))
-    })
+    name.strip_suffix('.')
+        .unwrap_or(name)
+        .split('.')
+        .all(|label| {
+            !label.is_empty()
+                && !label.starts_with('-')
+                && label
+                    .chars()
+                    .all(|c| c.is_ascii_alphanumeric() || "-_:".contains(c))
+        })
 }
 
 /// Checks a certificate's critical extensions, and the constraints of its parents.
 fn extensions(certificate: &Certificate, parents: &[Certificate]) -> Result<(), Rejection> {
-    for extension in certificate.extensions().iter().filter(|extension| extension.critical) {
+    for extension in certificate
+        .extensions()
+        .iter()
+        .filter(|extension| extension.critical)
+    {
         if !EXTENSIONS.contains(&extension.kind.as_slice()) {
-            return reject(certificate, format!("unsupported critical extension {}", oid::dotted(&extension.kind)));
+            return reject(
+                certificate,
+                format!(
+                    "unsupported critical extension {}",
+                    oid::dotted(&extension.kind)
+                ),
+            );
         }
         if extension.kind == oid::NAME_CONSTRAINTS
-            && !name_constraints(certificate).is_some_and(|lists| lists.iter().flatten().all(is_supported))
+            && !name_constraints(certificate)
+                .is_some_and(|lists| lists.iter().flatten().all(is_supported))
         {
-            return reject(certificate, "critical name constraints may only have DNS names, IP ranges, email addresses and URIs");
+            return reject(
+                certificate,
+                "critical name constraints may only have DNS names, IP ranges, email addresses and URIs",
+            );
         }
     }
     for ca in parents {
         if let Some(name) = forbidden_name(certificate, ca) {
-            return reject(certificate, format!("the name constraints of the CA `{}` do not permit {name}", ca.subject()));
+            return reject(
+                certificate,
+                format!(
+                    "the name constraints of the CA `{}` do not permit {name}",
+                    ca.subject()
+                ),
+            );
         }
     }
     // Go ignores the policy constraints of a root.
     for (ca, distance) in parents.iter().skip(1).rev().zip(1_u32..) {
-        let skipped = ca.extension(POLICY_CONSTRAINTS).and_then(|extension| PolicyConstraints::from_der(&extension.value).ok()?.require_explicit_policy);
-        if skipped.is_some_and(|skipped| skipped <= distance) && certificate.extension(POLICIES).is_none() {
-            return reject(certificate, format!("the policy constraints of the CA `{}` require a certificate policy", ca.subject()));
+        let skipped = ca.extension(POLICY_CONSTRAINTS).and_then(|extension| {
+            PolicyConstraints::from_der(&extension.value)
+                .ok()?
+                .require_explicit_policy
+        });
+        if skipped.is_some_and(|skipped| skipped <= distance)
+            && certificate.extension(POLICIES).is_none()
+        {
+            return reject(
+                certificate,
+                format!(
+                    "the policy constraints of the CA `{}` require a certificate policy",
+                    ca.subject()
+                ),
+            );
         }
     }
     Ok(())
 }
 
 fn is_supported(constraint: &GeneralName) -> bool {
-    matches!(constraint, GeneralName::DnsName(_) | GeneralName::IpAddress(_) | GeneralName::Rfc822Name(_) | GeneralName::UniformResourceIdentifier(_))
+    matches!(
+        constraint,
+        GeneralName::DnsName(_)
+            | GeneralName::IpAddress(_)
+            | GeneralName::Rfc822Name(_)
+            | GeneralName::UniformResourceIdentifier(_)
+    )
 }
 
 /// Returns the permitted names and the excluded names.
 fn name_constraints(ca: &Certificate) -> Option<[Vec<GeneralName>; 2]> {
-    let constraints = NameConstraints::from_der(&ca.extension(oid::NAME_CONSTRAINTS)?.value).ok()?;
-    let lists = [constraints.permitted_subtrees, constraints.excluded_subtrees];
-    Some(lists.map(|list| list.into_iter().flatten().map(|subtree| subtree.base).collect()))
+    let constraints =
+        NameConstraints::from_der(&ca.extension(oid::NAME_CONSTRAINTS)?.value).ok()?;
+    let lists = [
+        constraints.permitted_subtrees,
+        constraints.excluded_subtrees,
+    ];
+    Some(lists.map(|list| {
+        list.into_iter()
+            .flatten()
+            .map(|subtree| subtree.base)
+            .collect()
+    }))
 }
 
 /// Returns a DNS name or IP address of the certificate that violates the name constraints of `ca`.
@@ -181,7 +288,8 @@ fn forbidden_name(certificate: &Certificate, ca: &Certificate) -> Option<String>
     let [permitted, excluded] = name_constraints(ca)?;
     // `covers` returns `None` for a constraint on another type of name.
     let is_forbidden = |covers: &dyn Fn(&GeneralName) -> Option<bool>| {
-        permitted.iter().filter_map(covers).max() == Some(false) || excluded.iter().filter_map(covers).max() == Some(true)
+        permitted.iter().filter_map(covers).max() == Some(false)
+            || excluded.iter().filter_map(covers).max() == Some(true)
     };
     let host = certificate.dns_names().iter().find(|host| {
         is_forbidden(&|constraint: &GeneralName| match constraint {
@@ -200,7 +308,9 @@ fn forbidden_name(certificate: &Certificate, ca: &Certificate) -> Option<String>
 
 fn is_in_domain(host: &str, domain: &str) -> bool {
     let (host, domain) = (host.to_ascii_lowercase(), domain.to_ascii_lowercase());
-    domain.is_empty() || host == domain || host.ends_with(&format!(".{}", domain.trim_start_matches('.')))
+    domain.is_empty()
+        || host == domain
+        || host.ends_with(&format!(".{}", domain.trim_start_matches('.')))
 }
 
 /// `range` is an address followed by a mask.
@@ -210,7 +320,12 @@ fn is_in_range(address: IpAddr, range: &[u8]) -> bool {
         IpAddr::V6(address) => address.octets().to_vec(),
     };
     let (network, mask) = range.split_at(range.len() / 2);
-    octets.len() == network.len() && octets.iter().zip(network).zip(mask).all(|((octet, network), mask)| (octet ^ network) & mask == 0)
+    octets.len() == network.len()
+        && octets
+            .iter()
+            .zip(network)
+            .zip(mask)
+            .all(|((octet, network), mask)| (octet ^ network) & mask == 0)
 }
 
 #[cfg(test)]
@@ -236,6 +351,11 @@ mod tests {
         let der = hex::decode(der.replace("2a8648ce3d040302", "2a8648ce3d040301")).unwrap();
         let chain = [Certificate::parse_der(&der).unwrap()];
         assert_eq!(authorities(&chain, true), Ok(()));
-        assert!(authorities(&chain, false).unwrap_err().reason.contains("1.2.840.10045.4.3.1"));
+        assert!(
+            authorities(&chain, false)
+                .unwrap_err()
+                .reason
+                .contains("1.2.840.10045.4.3.1")
+        );
     }
 }

@@ -249,6 +249,13 @@ pub async fn restart<H: Hooks>(
     for id in &rolling {
         hooks.waiting(id, "its pods are restarting");
     }
-    Box::pin(wait_ready(connection, plan.chain, &rolling, plan.options.timeout, |_| {})).await?;
+    Box::pin(wait_ready(
+        connection,
+        plan.chain,
+        &rolling,
+        plan.options.timeout,
+        |_| {},
+    ))
+    .await?;
     Ok(total)
 }

@@ -99,7 +99,10 @@ impl PackError {
     /// Returns how to proceed, if ignoring files helps.
     pub(crate) fn hint(&self) -> Option<String> {
         if matches!(self, Self::GoModule { .. }) {
-            return Some("correct the `replace` or `use` directive, or run `go mod vendor` in the module".to_owned());
+            return Some(
+                "correct the `replace` or `use` directive, or run `go mod vendor` in the module"
+                    .to_owned(),
+            );
         }
         let helps = !matches!(self, Self::Io(_) | Self::Pattern { .. } | Self::Empty);
         helps.then(|| format!("to leave files out, list them in the folder's {IGNORE_FILE}"))
@@ -166,13 +169,24 @@ pub(crate) fn pack(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFol
 }
 
 /// Like [`pack`], but packs a Go package with the local modules that it needs.
-pub(crate) fn pack_go(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder), PackError> {
+pub(crate) fn pack_go(
+    path: &Path,
+    declared: &PathKey,
+) -> Result<(Folder, PackedFolder), PackError> {
     pack_as(path, declared, true)
 }
 
 /// Opens the root of the archive. A `Dir` cannot open anything outside it, even if a file is replaced with a link during the walk.
-fn open_root(path: &Path, ignore: &[String], is_go: bool) -> Result<(Dir, IgnoreRules, Option<go::Project>), PackError> {
-    let project = if is_go { go::Project::locate(path)? } else { None };
+fn open_root(
+    path: &Path,
+    ignore: &[String],
+    is_go: bool,
+) -> Result<(Dir, IgnoreRules, Option<go::Project>), PackError> {
+    let project = if is_go {
+        go::Project::locate(path)?
+    } else {
+        None
+    };
     let path = project.as_ref().map_or(path, |found| found.root.as_path());
     let root = Dir::open_ambient_dir(path, ambient_authority())?;
     let rules = match &project {
@@ -182,11 +196,20 @@ fn open_root(path: &Path, ignore: &[String], is_go: bool) -> Result<(Dir, Ignore
     Ok((root, rules, project))
 }
 
-fn pack_as(path: &Path, declared: &PathKey, is_go: bool) -> Result<(Folder, PackedFolder), PackError> {
+fn pack_as(
+    path: &Path,
+    declared: &PathKey,
+    is_go: bool,
+) -> Result<(Folder, PackedFolder), PackError> {
     let (root, rules, project) = open_root(path, &declared.ignore, is_go)?;
     let entries = walk(&root, &rules)?;
     let bases = match &project {
-        Some(found) => go::program_folders(&root, &entries, &found.prefix(&found.module), &found.prefix(&found.package)),
+        Some(found) => go::program_folders(
+            &root,
+            &entries,
+            &found.prefix(&found.module),
+            &found.prefix(&found.package),
+        ),
         None if is_go && root.is_file("go.mod") => go::program_folders(&root, &entries, "", ""),
         None => BTreeSet::from([String::new()]),
     };
@@ -194,11 +217,18 @@ fn pack_as(path: &Path, declared: &PathKey, is_go: bool) -> Result<(Folder, Pack
     for base in &bases {
         for text in &declared.read {
             patterns.push(format!("{}{text}", glob::Pattern::escape(base)));
-            let literal = text.split(['*', '?', '[']).next().filter(|start| start.contains('/'));
+            let literal = text
+                .split(['*', '?', '['])
+                .next()
+                .filter(|start| start.contains('/'));
             prefixes.extend(literal.map(|start| format!("{base}{start}")));
         }
     }
-    let mut files = read_text(&root, &aliases::with_aliases(&entries, &prefixes)?, &patterns)?;
+    let mut files = read_text(
+        &root,
+        &aliases::with_aliases(&entries, &prefixes)?,
+        &patterns,
+    )?;
     let layout = project.as_ref().map(go::Project::layout);
     files.extend(layout.clone().map(|text| (GO_LAYOUT.to_owned(), text)));
     let archive = archive(&root, &entries, layout.as_deref()).map_err(|error| match error {

@@ -395,10 +395,16 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
 /// The hint for an unknown release, which is often the version of a program that the stack runs.
 pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> String {
     let known: Vec<&str> = stack.releases.keys().map(String::as_str).collect();
-    let images = catalog.default_plugins(stack).into_iter().filter_map(|plugin| {
-        let image = plugin.images.iter().find(|image| image.name == plugin.container)?;
-        Some((plugin, &image.default))
-    });
+    let images = catalog
+        .default_plugins(stack)
+        .into_iter()
+        .filter_map(|plugin| {
+            let image = plugin
+                .images
+                .iter()
+                .find(|image| image.name == plugin.container)?;
+            Some((plugin, &image.default))
+        });
     let example = images.min_by_key(|(_, image)| !image.ends_with(release));
     let example = example.map_or_else(String::new, |(plugin, image)| {
         format!(

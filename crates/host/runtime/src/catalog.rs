@@ -162,7 +162,9 @@ impl Catalog {
                 let known = || self.stacks().map(|plugin| plugin.descriptor.stack.as_str());
                 PluginError::UnknownStack {
                     name: name.to_owned(),
-                    suggestion: self.stack_with_default(name).or_else(|| nearest(name, known())),
+                    suggestion: self
+                        .stack_with_default(name)
+                        .or_else(|| nearest(name, known())),
                     known: known().map(ToOwned::to_owned).collect(),
                 }
             })
@@ -173,7 +175,10 @@ impl Catalog {
         let stacks = self.stacks().map(|stack| &stack.descriptor);
         let mut matching = stacks.filter(|stack| {
             self.built_in_named(&stack.name).is_some()
-                && self.default_plugins(stack).iter().any(|default| default.name == plugin)
+                && self
+                    .default_plugins(stack)
+                    .iter()
+                    .any(|default| default.name == plugin)
         });
         let first = matching.next()?;
         matching.next().is_none().then(|| first.stack.clone())
@@ -183,7 +188,9 @@ impl Catalog {
     pub fn default_plugins(&self, stack: &Descriptor) -> Vec<&Descriptor> {
         let release = stack.releases.get(&stack.default_release);
         let roles = release.into_iter().flat_map(|release| &release.roles);
-        roles.filter_map(|role| Some(&self.plugins.get(&role.default)?.descriptor)).collect()
+        roles
+            .filter_map(|role| Some(&self.plugins.get(&role.default)?.descriptor))
+            .collect()
     }
 
     /// All of them, by name.

@@ -49,7 +49,10 @@ fn options_schema() -> Value {
             "x-chain-binary".to_owned(),
             json!({(key::CHANNELS): ["block"]}),
         );
-        keywords.insert("x-chain-go".to_owned(), json!({(key::CHAINCODES): [chaincode_files::SOURCE]}));
+        keywords.insert(
+            "x-chain-go".to_owned(),
+            json!({(key::CHAINCODES): [chaincode_files::SOURCE]}),
+        );
         let scalars = serde_json::json!({(key::CHAINCODES): {
             "json": ["indexes"],
             "text": ["version", "committedVersion", "initArgs", "command", "env"],

@@ -37,10 +37,13 @@ impl CaChain {
             });
             let Some(next) = next.cloned() else {
                 if let Some(parent) = chain.last()
-                    && let Some(child) = unsorted.iter().find(|ca| !ca.is_self_issued() && ca.issuer() == parent.subject())
+                    && let Some(child) = unsorted
+                        .iter()
+                        .find(|ca| !ca.is_self_issued() && ca.issuer() == parent.subject())
                 {
                     path_validation::signature_algorithm(child).map_err(rejected(folder))?;
-                    verify(child, parent).map_err(|error| refuse("ca", "", format!("{folder}: {error}")))?;
+                    verify(child, parent)
+                        .map_err(|error| refuse("ca", "", format!("{folder}: {error}")))?;
                 }
                 let message = format!(
                     "{folder}: the CA `{}` is not part of a single chain from a root CA",
@@ -58,13 +61,24 @@ impl CaChain {
     }
 
     /// Refuses CAs from `folder` that Fabric would reject.
-    pub fn check_authorities(&self, folder: &str, usage: CertificateUse) -> Result<(), Diagnostics> {
-        path_validation::authorities(&self.0, usage == CertificateUse::Tls).map_err(rejected(folder))
+    pub fn check_authorities(
+        &self,
+        folder: &str,
+        usage: CertificateUse,
+    ) -> Result<(), Diagnostics> {
+        path_validation::authorities(&self.0, usage == CertificateUse::Tls)
+            .map_err(rejected(folder))
     }
 
     /// Refuses a new certificate of `holder` that the constraints of the CAs forbid.
-    pub fn check_issued(&self, holder: &str, certificate: &Certificate, usage: CertificateUse) -> Result<(), Diagnostics> {
-        path_validation::leaf(certificate, &self.0, usage == CertificateUse::Tls).map_err(rejected(holder))
+    pub fn check_issued(
+        &self,
+        holder: &str,
+        certificate: &Certificate,
+        usage: CertificateUse,
+    ) -> Result<(), Diagnostics> {
+        path_validation::leaf(certificate, &self.0, usage == CertificateUse::Tls)
+            .map_err(rejected(holder))
     }
 
     /// Returns the CA that issues certificates.
@@ -99,7 +113,9 @@ impl CaChain {
                 format!("{file}: invalid certificate for {}: {why}", holder.name),
             ))
         };
-        if let Err(error) = path_validation::leaf(certificate, &self.0, usage == CertificateUse::Tls) {
+        if let Err(error) =
+            path_validation::leaf(certificate, &self.0, usage == CertificateUse::Tls)
+        {
             return invalid(&error.to_string());
         }
         if let Err(error) = verify(certificate, self.issuer()?) {
@@ -121,7 +137,9 @@ impl CaChain {
         let expected = certificate_names(holder, org)?.role;
         // A user other than Admin may have any role. cryptogen gives OU=peer to an orderer under `PeerOrgs`.
         let has_role = check::role(certificate).is_ok_and(|role| {
-            role.unit() == expected || expected == "client" || (holder.kind == kind::ORDERER && role == check::Role::Peer)
+            role.unit() == expected
+                || expected == "client"
+                || (holder.kind == kind::ORDERER && role == check::Role::Peer)
         });
         if org.node_ous && !has_role {
             return invalid(&format!(
@@ -133,7 +151,14 @@ impl CaChain {
 }
 
 fn rejected(origin: &str) -> impl Fn(path_validation::Rejection) -> Diagnostics + '_ {
-    move |error| refuse_with("ca", "", format!("{origin}: {error}"), "have the CA certificate reissued, or use another CA")
+    move |error| {
+        refuse_with(
+            "ca",
+            "",
+            format!("{origin}: {error}"),
+            "have the CA certificate reissued, or use another CA",
+        )
+    }
 }
 
 /// Checks that `ca` issued a certificate. If the CA's key is not P-256, only names and key identifiers are compared.

@@ -64,12 +64,18 @@ impl KeyFolder {
             owners: BTreeMap::new(),
             same_ca: RefCell::default(),
         };
-        let nodes = network.of_kind(kind::ORDERER).chain(network.of_kind(kind::PEER));
+        let nodes = network
+            .of_kind(kind::ORDERER)
+            .chain(network.of_kind(kind::PEER));
         for node in nodes.filter(|node| !node.foreign) {
             let org = network.parent(node)?;
             if let Some(path) = folder.member(node, &extra::of(org)?)? {
                 let key = [org.id.clone(), node.kind.clone(), path];
-                folder.owners.entry(key).or_default().push(node.name.clone());
+                folder
+                    .owners
+                    .entry(key)
+                    .or_default()
+                    .push(node.name.clone());
             }
         }
         Ok(folder)
@@ -167,9 +173,14 @@ impl KeyFolder {
         };
         let org_path = self.org(org).unwrap_or_default();
         let parents = [&parent, &org_path];
-        let usual = names.iter().flat_map(|name| parents.map(|parent| format!("{parent}/{of_kind}s/{name}")));
+        let usual = names
+            .iter()
+            .flat_map(|name| parents.map(|parent| format!("{parent}/{of_kind}s/{name}")));
         // Fablo generates orderers under `PeerOrgs`.
-        let among_peers = names.iter().filter(|_| of_kind == kind::ORDERER).map(|name| format!("{org_path}/peers/{name}"));
+        let among_peers = names
+            .iter()
+            .filter(|_| of_kind == kind::ORDERER)
+            .map(|name| format!("{org_path}/peers/{name}"));
         Ok(usual.chain(among_peers).find(|path| self.has_folder(path)))
     }
 
@@ -197,8 +208,13 @@ impl KeyFolder {
                 certificate.validity().not_before,
             )
         });
-        let (file, certificate) = newest
-            .ok_or_else(|| refuse("import", "/import", format!("{prefix} has no PEM certificate")))?;
+        let (file, certificate) = newest.ok_or_else(|| {
+            refuse(
+                "import",
+                "/import",
+                format!("{prefix} has no PEM certificate"),
+            )
+        })?;
         let key = self.key(&prefix, &certificate).ok_or_else(|| {
             let hint = format!("put the unencrypted P-256 key in {prefix}keystore/priv_sk");
             refuse_with(

@@ -317,7 +317,9 @@ pub fn new_identity(
     };
     let certificate = made.map_err(fault_at("certificate", ""))?;
     if let Some(authority) = authority {
-        authority.chain.check_issued(&subject.id, &certificate, usage)?;
+        authority
+            .chain
+            .check_issued(&subject.id, &certificate, usage)?;
     }
     Ok((certificate, key))
 }
@@ -362,6 +364,8 @@ pub fn renew_certificate(
         issuer.renew_for(old, hosts, validity, &serial(at)?)
     };
     let renewed = renewed.map_err(fault_at("certificate", ""))?;
-    authority.chain.check_issued(&at.call.subject, &renewed, authority.usage)?;
+    authority
+        .chain
+        .check_issued(&at.call.subject, &renewed, authority.usage)?;
     Ok(renewed.to_pem())
 }

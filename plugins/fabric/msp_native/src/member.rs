@@ -198,14 +198,19 @@ impl Member<'_> {
         };
         let has_same_ca = match folder.same_ca.borrow_mut().entry(self.org.id.clone()) {
             Entry::Occupied(entry) => *entry.get(),
-            Entry::Vacant(entry) => *entry.insert(organization::has_same_ca(folder, &org_path, &self.msp)?),
+            Entry::Vacant(entry) => {
+                *entry.insert(organization::has_same_ca(folder, &org_path, &self.msp)?)
+            }
         };
-        let belongs_to_peer = self.subject.kind == kind::ORDERER && !folder.owners(&self.org.id, kind::PEER, &path).is_empty();
+        let belongs_to_peer = self.subject.kind == kind::ORDERER
+            && !folder.owners(&self.org.id, kind::PEER, &path).is_empty();
         if !has_same_ca || belongs_to_peer {
             return Ok(None);
         }
         if let [first, second, ..] = folder.owners(&self.org.id, &self.subject.kind, &path) {
-            let message = format!("{path} matches both {first} and {second}; remove the folder's name from the `sans` of one node");
+            let message = format!(
+                "{path} matches both {first} and {second}; remove the folder's name from the `sans` of one node"
+            );
             return Err(refuse("import", "/import", message));
         }
         folder.identity(&path, usage)

@@ -100,7 +100,12 @@ pub fn provision(
         }
         Vec::new()
     } else if let Some((folder, path)) = &source {
-        import(folder, path, issue::unix_seconds(at.call.now_ms), &mut notes)?
+        import(
+            folder,
+            path,
+            issue::unix_seconds(at.call.now_ms),
+            &mut notes,
+        )?
     } else {
         if let Some(folder) = folder {
             let message = format!(
@@ -148,8 +153,15 @@ fn import(
     for usage in CertificateUse::ALL {
         let chain = folder.authorities(path, usage)?;
         chain.check_authorities(path, usage)?;
-        if let Some(ca) = chain.0.iter().find(|ca| ca.validity().at(now) != ValidityState::Valid) {
-            let message = format!("{path}: the CA `{}` has expired or is not valid yet, so Fabric rejects new certificates", ca.subject());
+        if let Some(ca) = chain
+            .0
+            .iter()
+            .find(|ca| ca.validity().at(now) != ValidityState::Valid)
+        {
+            let message = format!(
+                "{path}: the CA `{}` has expired or is not valid yet, so Fabric rejects new certificates",
+                ca.subject()
+            );
             notes.push(warning("import", "/import", message));
         }
         let (certificate_item, key_item) = usage.authority();
@@ -174,8 +186,14 @@ fn import(
             keep.push(text_item(key_item, &key.to_pem(), true));
         } else {
             external.push(usage.items().0);
-            if chain.0.iter().any(|ca| ca.extension(oid::NAME_CONSTRAINTS).is_some()) {
-                let message = format!("{path}: a CA has name constraints, so each certificate of a node needs subject alternative names that the CA permits");
+            if chain
+                .0
+                .iter()
+                .any(|ca| ca.extension(oid::NAME_CONSTRAINTS).is_some())
+            {
+                let message = format!(
+                    "{path}: a CA has name constraints, so each certificate of a node needs subject alternative names that the CA permits"
+                );
                 notes.push(warning("import", "/import", message));
             }
             let message = format!(
@@ -188,7 +206,11 @@ fn import(
     keep.push(text_item(EXTERNAL, &facts::text(&external), false));
     let files = folder.files(&format!("{path}/"));
     if let Some((file, _)) = files.iter().find(|(_, text)| text.is_empty()) {
-        notes.push(warning("import", "/import", format!("files that are not PEM are skipped, such as {file}")));
+        notes.push(warning(
+            "import",
+            "/import",
+            format!("files that are not PEM are skipped, such as {file}"),
+        ));
     }
     let mut lists = Vec::new();
     for (file, text) in folder.files(&format!("{path}/msp/crls/")) {

@@ -47,7 +47,10 @@ const CONFIG: Keys = &[
     (INT, "contractSizeLimit evmStackSize"),
     (Format::Boolean, "zeroBaseFee fixedBaseFee"),
     (Format::Text, "ecCurve"),
-    (Format::Object, "qbft ibft2 transitions discovery checkpoint blobSchedule"),
+    (
+        Format::Object,
+        "qbft ibft2 transitions discovery checkpoint blobSchedule",
+    ),
 ];
 
 /// The keys of both a consensus object and a transition.
@@ -65,7 +68,10 @@ const CONSENSUS: Keys = &[
     (Format::Number(1, MAX_INT), "requesttimeoutseconds"),
     (POSITIVE_LONG, "epochlength"),
     (Format::Number(0, MAX_INT), "messagequeuelimit"),
-    (INT, "gossipedhistorylimit duplicatemessagelimit futuremessageslimit futuremessagesmaxdistance"),
+    (
+        INT,
+        "gossipedhistorylimit duplicatemessagelimit futuremessageslimit futuremessagesmaxdistance",
+    ),
 ];
 
 const TRANSITION: Keys = &[
@@ -76,7 +82,9 @@ const TRANSITION: Keys = &[
 
 /// The integer part of a JSON number.
 fn number(value: &Value) -> Option<i64> {
-    value.as_i64().or_else(|| value.as_f64()?.trunc().to_string().parse().ok())
+    value
+        .as_i64()
+        .or_else(|| value.as_f64()?.trunc().to_string().parse().ok())
 }
 
 /// An integer with or without quotes.
@@ -104,22 +112,34 @@ impl Format {
     fn mismatch(self, value: &Value) -> Option<String> {
         let text = value.as_str();
         let is_list_of = |is_item: fn(&Value) -> bool| {
-            value.as_array().is_some_and(|items| items.iter().all(is_item))
+            value
+                .as_array()
+                .is_some_and(|items| items.iter().all(is_item))
         };
         let (fits, expected) = match self {
             Self::Number(min, max) => {
                 let fits = number(value).is_some_and(|found| (min..=max).contains(&found));
-                return (!fits).then(|| format!("an integer from {} to {max}, without quotes", min.max(0)));
+                return (!fits)
+                    .then(|| format!("an integer from {} to {max}, without quotes", min.max(0)));
             }
             Self::Period => (
                 integer(value).is_some_and(|seconds| (1..=MAX_INT).contains(&seconds)),
                 "an integer from 1 to 2147483647",
             ),
-            Self::Gas => (value.is_i64() || text.is_some_and(is_amount), "a decimal or hex integer"),
-            Self::Wei => (text.is_some_and(is_amount), "a decimal or hex integer in quotes"),
+            Self::Gas => (
+                value.is_i64() || text.is_some_and(is_amount),
+                "a decimal or hex integer",
+            ),
+            Self::Wei => (
+                text.is_some_and(is_amount),
+                "a decimal or hex integer in quotes",
+            ),
             Self::Address => (is_address(value), "an address"),
             Self::Addresses => (is_list_of(is_address), "a list of addresses"),
-            Self::Beneficiary => (text.map(str::trim).is_some_and(is_beneficiary), "an address with 40 hex digits"),
+            Self::Beneficiary => (
+                text.map(str::trim).is_some_and(is_beneficiary),
+                "an address with 40 hex digits",
+            ),
             Self::Boolean => (value.is_boolean(), "true or false, without quotes"),
             Self::Text => (value.is_string(), "a string"),
             Self::Object => (value.is_object(), "an object"),
@@ -156,7 +176,11 @@ pub fn check(config: &Value) -> Result<(), Diagnostics> {
     check_fork_order(config)?;
     for kind in ["qbft", "ibft2"] {
         if let Some(rules) = setting(config, kind) {
-            check_keys(rules, &format!("config.{kind}"), &[CHANGEABLE, CONSENSUS].concat())?;
+            check_keys(
+                rules,
+                &format!("config.{kind}"),
+                &[CHANGEABLE, CONSENSUS].concat(),
+            )?;
             check_transitions(config, kind)?;
         }
     }
@@ -197,7 +221,10 @@ fn check_transitions(config: &Value, kind: &str) -> Result<(), Diagnostics> {
             && mode.is_some_and(|mode| mode.eq_ignore_ascii_case("contract"))
             && setting(rules, "validatorcontractaddress").is_none()
         {
-            return Err(invalid(&path, "`validatorcontractaddress` in contract mode"));
+            return Err(invalid(
+                &path,
+                "`validatorcontractaddress` in contract mode",
+            ));
         }
     }
     Ok(())
@@ -239,13 +266,25 @@ mod tests {
     #[test]
     fn consensus_values_are_read_as_in_besu() {
         for (key, valid, refused) in [
-            ("BlockPeriodSeconds", json!([1, "2", null]), json!([0.5, 2.0, 0, -1, "0x2", MAX_INT + 1])),
-            ("requesttimeoutseconds", json!([4, 4.5]), json!(["4", 0, 0.5, MAX_INT + 1])),
+            (
+                "BlockPeriodSeconds",
+                json!([1, "2", null]),
+                json!([0.5, 2.0, 0, -1, "0x2", MAX_INT + 1]),
+            ),
+            (
+                "requesttimeoutseconds",
+                json!([4, 4.5]),
+                json!(["4", 0, 0.5, MAX_INT + 1]),
+            ),
             ("epochlength", json!([1, 3e4]), json!([0, "30000", 1e30])),
             ("emptyblockperiodseconds", json!([0]), json!(["60"])),
             ("blockreward", json!(["5", "0x5"]), json!([5, "5 ETH", ""])),
             ("pertxgaslimit", json!([0, "0x10"]), json!([1.5])),
-            ("miningbeneficiary", json!(["", "ab".repeat(20)]), json!(["0x12"])),
+            (
+                "miningbeneficiary",
+                json!(["", "ab".repeat(20)]),
+                json!(["0x12"]),
+            ),
         ] {
             for (values, is_valid) in [(valid, true), (refused, false)] {
                 for value in values.as_array().unwrap() {
@@ -262,12 +301,21 @@ mod tests {
         for (config, part) in [
             (json!({"berlinBlock": "0"}), "`config.berlinBlock`"),
             (json!({"berlinBlock": 9, "londonBlock": 0}), "at least 9"),
-            (json!({"petersburgBlock": 0, "constantinoplefixblock": 0}), "either"),
+            (
+                json!({"petersburgBlock": 0, "constantinoplefixblock": 0}),
+                "either",
+            ),
             (later(json!({})), "a list of objects"),
             (later(json!([{"block": 0}])), "qbft[0].block`"),
             (later(json!([{"block": 5}, {"block": 5}])), "qbft[1]`"),
-            (later(json!([{"block": 5, "blockperiodseconds": 0}])), "qbft[0].blockperiodseconds"),
-            (later(json!([{"block": 5, "validatorselectionmode": "contract"}])), "contract mode"),
+            (
+                later(json!([{"block": 5, "blockperiodseconds": 0}])),
+                "qbft[0].blockperiodseconds",
+            ),
+            (
+                later(json!([{"block": 5, "validatorselectionmode": "contract"}])),
+                "contract mode",
+            ),
         ] {
             let message = check(&config).unwrap_err().remove(0).message;
             assert!(message.contains(part), "{message}");

@@ -18,7 +18,9 @@ use serde_json::{Map, Value, json};
 use crate::fork::{Fork, GAS_CAP};
 use crate::options::{CONTAINER, Options};
 use crate::schedule::{GenesisFork, Schedule, config_of};
-use crate::{config_values, contract_notes, existing_genesis, goquorum_genesis, header, transitions};
+use crate::{
+    config_values, contract_notes, existing_genesis, goquorum_genesis, header, transitions,
+};
 
 /// The file.
 pub const FILE: &str = "genesis.json";

@@ -35,7 +35,9 @@ pub fn select(
         "the gas limit of {initial} applies only to block 0; GoQuorum then moves it toward {later}"
     );
     let hint = if has_flags {
-        format!("to keep the limit, create the chain with `--client-gas-limit {initial}` on all parties")
+        format!(
+            "to keep the limit, create the chain with `--client-gas-limit {initial}` on all parties"
+        )
     } else {
         format!("to keep the limit, use GoQuorum {FIRST_WITH_FLAGS} or later")
     };

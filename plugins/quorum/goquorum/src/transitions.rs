@@ -75,7 +75,9 @@ pub fn of_node(
 /// limit that the chain keeps, neither full nor empty blocks move the limit.
 pub fn arguments(all: &[Transition], initial: Option<u64>) -> Vec<String> {
     let limits = || all.iter().filter_map(|it| it.gas_limit).chain(initial);
-    let least = limits().min().filter(|it| initial.is_some() || *it < GOQUORUM_MINIMUM);
+    let least = limits()
+        .min()
+        .filter(|it| initial.is_some() || *it < GOQUORUM_MINIMUM);
     let most = limits()
         .max()
         .filter(|it| initial.is_some() || *it > MOST_GAS_LIMIT);

@@ -124,7 +124,11 @@ fn addons_come_last_and_leave_no_gap_in_the_ring() {
         is_addon: true,
         ..node("addon", name, "Running", true)
     };
-    let status = status(vec![addon("cache"), addon("db"), node("stone", "a", "Running", true)]);
+    let status = status(vec![
+        addon("cache"),
+        addon("db"),
+        node("stone", "a", "Running", true),
+    ]);
     let mut graph = NetworkGraph::new(&status, None, &Observations::default());
     graph.fill_ring_with(1);
     assert_eq!(graph.nodes[0].name, "a");

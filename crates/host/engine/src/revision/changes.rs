@@ -19,7 +19,11 @@ pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
     } else {
         lines = [plugins(before, after), lines].concat();
     }
-    if after.command.as_ref().is_some_and(|command| command.name == "restore") {
+    if after
+        .command
+        .as_ref()
+        .is_some_and(|command| command.name == "restore")
+    {
         lines.insert(0, "restored from a backup".to_owned());
     }
     if lines.is_empty() && before.public != after.public {
@@ -35,13 +39,19 @@ fn without_replaced_pins(revision: &Revision, other: &Revision) -> Value {
     let is_replaced = |digest: &str| {
         revision.lock.iter().any(|(role, own)| {
             let theirs = other.lock.get(role);
-            own.digest == digest && theirs.is_some_and(|theirs| theirs.plugin == own.plugin && theirs.digest != digest)
+            own.digest == digest
+                && theirs
+                    .is_some_and(|theirs| theirs.plugin == own.plugin && theirs.digest != digest)
         })
     };
     let mut spec = revision.spec.clone();
     for key in ["plugins", "chain.dev/plugins"] {
         if let Some(Value::Array(pins)) = spec.get_mut(key) {
-            pins.retain(|pin| !pin.get("digest").and_then(Value::as_str).is_some_and(is_replaced));
+            pins.retain(|pin| {
+                !pin.get("digest")
+                    .and_then(Value::as_str)
+                    .is_some_and(is_replaced)
+            });
         }
     }
     spec
@@ -85,7 +95,10 @@ mod tests {
         };
         let mut upgraded = pinned("b");
         upgraded.lock.get_mut("kms").unwrap().version = "0.2.0".to_owned();
-        assert_eq!(between(&pinned("a"), &upgraded), ["plugin kms_sm: 0.1.0 -> 0.2.0", "image: a -> b"]);
+        assert_eq!(
+            between(&pinned("a"), &upgraded),
+            ["plugin kms_sm: 0.1.0 -> 0.2.0", "image: a -> b"]
+        );
 
         let mut restored = pinned("a");
         restored.command.get_or_insert_default().name = "restore".to_owned();

@@ -25,7 +25,8 @@ fn small_sizes(spec: &ChainSpec) -> Vec<String> {
 /// Fails if `spec` has a size that is too small, and that the `stored` spec does not have.
 pub(super) fn check(spec: &ChainSpec, stored: Option<&Value>) -> Result<(), ChainUpdateError> {
     for size in small_sizes(spec) {
-        let stored = stored.and_then(|stored| serde_json::from_value::<ChainSpec>(stored.clone()).ok());
+        let stored =
+            stored.and_then(|stored| serde_json::from_value::<ChainSpec>(stored.clone()).ok());
         if stored.is_none_or(|stored| !small_sizes(&stored).contains(&size)) {
             return Err(ChainUpdateError::Fixed {
                 message: format!("storage.size: `{size}` is less than one megabyte"),
@@ -44,9 +45,18 @@ mod tests {
 
     #[test]
     fn only_an_existing_chain_keeps_a_size_without_a_unit() {
-        for (size, is_valid) in [("10", false), ("10Ki", false), ("1Mi", true), ("10737418240", true)] {
+        for (size, is_valid) in [
+            ("10", false),
+            ("10Ki", false),
+            ("1Mi", true),
+            ("10737418240", true),
+        ] {
             let storage = json!({"storage": {"size": size}});
-            for stored in [json!({"nodes": [storage]}), json!({"addons": [storage]}), storage] {
+            for stored in [
+                json!({"nodes": [storage]}),
+                json!({"addons": [storage]}),
+                storage,
+            ] {
                 let spec: ChainSpec = serde_json::from_value(stored.clone()).unwrap();
                 assert_eq!(check(&spec, None).is_ok(), is_valid, "{stored}");
                 assert!(check(&spec, Some(&stored)).is_ok(), "{stored}");

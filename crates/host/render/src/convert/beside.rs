@@ -31,7 +31,10 @@ pub fn listing(
     path: &Path,
     files: &[RawFile],
 ) -> std::result::Result<Option<Blob>, SpecError> {
-    let sources: Vec<_> = files.iter().map(|file| (file.path.as_path(), file.text.as_str())).collect();
+    let sources: Vec<_> = files
+        .iter()
+        .map(|file| (file.path.as_path(), file.text.as_str()))
+        .collect();
     let listing = of(&plugin.descriptor, &format.name, path, &sources);
     listing.map_err(|source| SpecError::Read {
         path: path.display().to_string(),
@@ -39,7 +42,12 @@ pub fn listing(
     })
 }
 
-fn of(descriptor: &Descriptor, format: &str, file: &Path, sources: &[(&Path, &str)]) -> Result<Option<Blob>> {
+fn of(
+    descriptor: &Descriptor,
+    format: &str,
+    file: &Path,
+    sources: &[(&Path, &str)],
+) -> Result<Option<Blob>> {
     let text = sources.first().map_or("", |source| source.1);
     let places = descriptor.beside.iter().filter(|it| it.format == format);
     let places: Vec<_> = places.collect();
@@ -50,7 +58,10 @@ fn of(descriptor: &Descriptor, format: &str, file: &Path, sources: &[(&Path, &st
     let tree = has_pointers.then(|| Node::parse(text).ok()).flatten();
     let folder = file.parent().unwrap_or(Path::new(""));
     let mut found = Vec::with_capacity(places.len());
-    for place in places.iter().filter(|place| !place.usual.starts_with(SEARCH)) {
+    for place in places
+        .iter()
+        .filter(|place| !place.usual.starts_with(SEARCH))
+    {
         let said = place
             .named
             .iter()
@@ -68,10 +79,20 @@ fn of(descriptor: &Descriptor, format: &str, file: &Path, sources: &[(&Path, &st
             files,
         });
     }
-    if found.iter().all(|listing| listing.files.as_ref().is_none_or(BTreeMap::is_empty)) {
-        for path in places.iter().filter_map(|place| search(&place.usual, sources)) {
+    if found
+        .iter()
+        .all(|listing| listing.files.as_ref().is_none_or(BTreeMap::is_empty))
+    {
+        for path in places
+            .iter()
+            .filter_map(|place| search(&place.usual, sources))
+        {
             let files = list_files(Path::new(&path))?;
-            found.push(LocationListing { path, named: true, files });
+            found.push(LocationListing {
+                path,
+                named: true,
+                files,
+            });
         }
     }
     Ok(Some(Blob {
@@ -88,16 +109,26 @@ fn search(location: &str, sources: &[(&Path, &str)]) -> Option<String> {
     for (file, text) in sources {
         let folder = file.parent()?.join(".").canonicalize().ok()?;
         let lines = text.lines().filter_map(|line| line.split('#').next());
-        let values = lines.flat_map(|line| line.split(": ")).flat_map(|part| part.split(['"', '\'', ',', '}']));
+        let values = lines
+            .flat_map(|line| line.split(": "))
+            .flat_map(|part| part.split(['"', '\'', ',', '}']));
         named.extend(values.filter_map(|value| {
-            let path = Path::new(value.trim()).ancestors().find(|path| path.ends_with(name))?;
+            let path = Path::new(value.trim())
+                .ancestors()
+                .find(|path| path.ends_with(name))?;
             Some(folder.join(path.parent()?))
         }));
-        let above = folder.ancestors().take(2).find(|path| path.file_name() == Some(OsStr::new(parent)));
+        let above = folder
+            .ancestors()
+            .take(2)
+            .find(|path| path.file_name() == Some(OsStr::new(parent)));
         enclosing.extend(above.map(Path::to_path_buf));
     }
     let is_name = Path::new(name).file_name() == Some(OsStr::new(name));
-    let root = named.iter().chain(&enclosing).find(|root| is_name && root.join(name).is_dir())?;
+    let root = named
+        .iter()
+        .chain(&enclosing)
+        .find(|root| is_name && root.join(name).is_dir())?;
     Some(format!("{}/{name}", root.canonicalize().ok()?.to_str()?))
 }
 
@@ -220,7 +251,9 @@ mod tests {
         };
         let file = folder.join("old.yaml");
         assert!(of(&descriptor, "other", &file, &[]).unwrap().is_none());
-        let blob = of(&descriptor, "old", &file, &[(file.as_path(), text)]).unwrap().unwrap();
+        let blob = of(&descriptor, "old", &file, &[(file.as_path(), text)])
+            .unwrap()
+            .unwrap();
         assert_eq!(blob.name, LISTING_NAME);
         let mut all: Vec<LocationListing> = serde_json::from_slice(&blob.bytes).unwrap();
         all.remove(0)
@@ -255,9 +288,15 @@ mod tests {
         fs::create_dir_all(&home).unwrap();
         fs::create_dir_all(&other).unwrap();
         let file = home.join("old.yaml");
-        let is_found = |location: &str, text: &str| search(location, &[(file.as_path(), text)]).is_some();
+        let is_found =
+            |location: &str, text: &str| search(location, &[(file.as_path(), text)]).is_some();
         assert!(is_found("**/keys/other", "dir: ../other/msp"));
-        for location in ["**/keys/other", "**//other", "**/home/../other", "**/home/.."] {
+        for location in [
+            "**/keys/other",
+            "**//other",
+            "**/home/../other",
+            "**/home/..",
+        ] {
             assert!(!is_found(location, "# dir: ../other/msp"), "{location}");
         }
         for path in ["../other", other.to_str().unwrap()] {

@@ -9,7 +9,10 @@ const MAX_LINKS: usize = 8;
 /// Returns the sorted `entries`, followed by the entries behind the links that lead to or are inside one of the `wanted` prefixes.
 pub(super) fn with_aliases(entries: &[Entry], wanted: &[String]) -> Result<Vec<Entry>, PackError> {
     let mut found = entries.to_vec();
-    let mut pending: Vec<_> = entries.iter().map(|entry| (format!("{}/", entry.name), entry, 0)).collect();
+    let mut pending: Vec<_> = entries
+        .iter()
+        .map(|entry| (format!("{}/", entry.name), entry, 0))
+        .collect();
     while let Some((alias, entry, links)) = pending.pop() {
         let EntryKind::Link { target } = &entry.kind else {
             continue;
@@ -17,7 +20,9 @@ pub(super) fn with_aliases(entries: &[Entry], wanted: &[String]) -> Result<Vec<E
         let directory = format!("{target}/");
         let directory = directory.trim_start_matches("./");
         let is_cycle = entry.name.starts_with(directory);
-        let is_wanted = |prefix: &String| prefix.starts_with(&alias) || (alias.starts_with(prefix) && !is_cycle);
+        let is_wanted = |prefix: &String| {
+            prefix.starts_with(&alias) || (alias.starts_with(prefix) && !is_cycle)
+        };
         if links == MAX_LINKS || !wanted.iter().any(is_wanted) {
             continue;
         }

@@ -4,8 +4,8 @@ use std::io::Read as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use chain_plugin_sdk::folder::GO_LAYOUT;
 use chain_model::state::PublicData;
+use chain_plugin_sdk::folder::GO_LAYOUT;
 use chain_runtime::PluginError;
 use chain_runtime::contract::{Diagnostic, Severity};
 use flate2::read::GzDecoder;

@@ -73,7 +73,11 @@ impl Project {
             Some(workspace) => (workspace, "auto"),
             None => (&self.module, "off"),
         };
-        format!("{}\n{}\n{mode}\n", self.prefix(&self.package), self.prefix(top))
+        format!(
+            "{}\n{}\n{mode}\n",
+            self.prefix(&self.package),
+            self.prefix(top)
+        )
     }
 
     /// Returns the rules that select the project's files in `root`.
@@ -95,14 +99,17 @@ impl Project {
                 members.insert(name.to_owned(), folder);
             }
         }
-        if !members.values().any(|folder| *folder == self.module) || !needs_workspace(&self.module, &work, &members)? {
+        if !members.values().any(|folder| *folder == self.module)
+            || !needs_workspace(&self.module, &work, &members)?
+        {
             return Ok(Vec::new());
         }
         let mut manifests = vec![(workspace.clone(), work.clone())];
         // Every member takes part in version selection, but only the code of imported members is needed.
         for target in values(&work, "use") {
             let folder = self.follow(&workspace, target)?;
-            self.parts.extend([GO_MOD, "go.sum"].map(|name| folder.join(name)));
+            self.parts
+                .extend([GO_MOD, "go.sum"].map(|name| folder.join(name)));
             let text = manifest(&folder, GO_MOD);
             manifests.push((folder, text));
         }
@@ -114,18 +121,24 @@ impl Project {
                 }
             }
         }
-        self.parts.extend([GO_WORK, "go.work.sum", "vendor"].map(|name| workspace.join(name)));
+        self.parts
+            .extend([GO_WORK, "go.work.sum", "vendor"].map(|name| workspace.join(name)));
         self.workspace = Some(workspace);
         Ok(manifests)
     }
 
     /// Adds the folders that replace required modules. Like Go, ignores the `replace` directives of those folders.
     fn add_replacements(&mut self, manifests: &[(PathBuf, String)]) -> Result<(), PackError> {
-        let replaces: Vec<_> = manifests.iter().map(|(base, text)| (base, directives(text, "replace"))).collect();
+        let replaces: Vec<_> = manifests
+            .iter()
+            .map(|(base, text)| (base, directives(text, "replace")))
+            .collect();
         let mut pending: Vec<String> = manifests.iter().map(|(_, text)| text.clone()).collect();
         while let Some(text) = pending.pop() {
             for required in directives(&text, "require") {
-                let found = replaces.iter().find_map(|(base, lines)| Some((*base, replacement(lines, &required)?)));
+                let found = replaces
+                    .iter()
+                    .find_map(|(base, lines)| Some((*base, replacement(lines, &required)?)));
                 if let Some((base, [target])) = found {
                     let folder = self.follow(base, target)?;
                     if self.parts.insert(folder.clone()) {
@@ -153,7 +166,11 @@ impl Project {
 }
 
 /// Whether the module needs another module that only the workspace provides. `work` is the text of `go.work`.
-fn needs_workspace(module: &Path, work: &str, members: &BTreeMap<String, PathBuf>) -> Result<bool, PackError> {
+fn needs_workspace(
+    module: &Path,
+    work: &str,
+    members: &BTreeMap<String, PathBuf>,
+) -> Result<bool, PackError> {
     let text = manifest(module, GO_MOD);
     let (own, shared) = (directives(&text, "replace"), directives(work, "replace"));
     let mut missing = imported(module, members)?;
@@ -173,7 +190,10 @@ fn needs_workspace(module: &Path, work: &str, members: &BTreeMap<String, PathBuf
 }
 
 /// Returns the `members` that a module imports. A package belongs to the module with the longest matching path.
-fn imported(module: &Path, members: &BTreeMap<String, PathBuf>) -> Result<BTreeMap<String, PathBuf>, PackError> {
+fn imported(
+    module: &Path,
+    members: &BTreeMap<String, PathBuf>,
+) -> Result<BTreeMap<String, PathBuf>, PackError> {
     let root = Dir::open_ambient_dir(module, ambient_authority())?;
     let entries = walk(&root, &IgnoreRules::load(&root, &[])?)?;
     let text = manifest(module, GO_MOD);
@@ -196,11 +216,20 @@ fn imported(module: &Path, members: &BTreeMap<String, PathBuf>) -> Result<BTreeM
 
 /// Returns the folders whose files belong to the program at `package`: that folder, and either its main packages, or the root of
 /// its module if that is not another program. All folders are prefixes of entry names.
-pub(super) fn program_folders(root: &Dir, entries: &[Entry], module: &str, package: &str) -> BTreeSet<String> {
+pub(super) fn program_folders(
+    root: &Dir,
+    entries: &[Entry],
+    module: &str,
+    package: &str,
+) -> BTreeSet<String> {
     let programs = sources(root, entries, module).filter(|(name, code)| {
-        !name.ends_with("_test.go") && !has_tag(code, &["tools", "mage"]) && values(code, "package") == ["main"]
+        !name.ends_with("_test.go")
+            && !has_tag(code, &["tools", "mage"])
+            && values(code, "package") == ["main"]
     });
-    let mut folders: BTreeSet<String> = programs.map(|(name, _)| name.trim_end_matches(|letter| letter != '/').to_owned()).collect();
+    let mut folders: BTreeSet<String> = programs
+        .map(|(name, _)| name.trim_end_matches(|letter| letter != '/').to_owned())
+        .collect();
     if folders.contains(package) {
         let shared = (!folders.contains(module)).then(|| module.to_owned());
         folders = shared.into_iter().collect();
@@ -212,10 +241,15 @@ pub(super) fn program_folders(root: &Dir, entries: &[Entry], module: &str, packa
 }
 
 /// Returns the name and text of the Go files that `./...` matches in the module with this prefix.
-fn sources<'a>(root: &'a Dir, entries: &'a [Entry], module: &'a str) -> impl Iterator<Item = (&'a str, String)> {
+fn sources<'a>(
+    root: &'a Dir,
+    entries: &'a [Entry],
+    module: &'a str,
+) -> impl Iterator<Item = (&'a str, String)> {
     entries.iter().filter_map(move |entry| {
         let name = entry.name.strip_prefix(module)?;
-        let is_skipped = |part: &str| part.starts_with(['.', '_']) || ["vendor", "testdata"].contains(&part);
+        let is_skipped =
+            |part: &str| part.starts_with(['.', '_']) || ["vendor", "testdata"].contains(&part);
         let mut parents = name.match_indices('/').map(|(end, _)| name.split_at(end).0);
         if !is_go(Path::new(name))
             || name.split('/').any(is_skipped)
@@ -230,9 +264,14 @@ fn sources<'a>(root: &'a Dir, entries: &'a [Entry], module: &'a str) -> impl Ite
 
 /// Whether the build constraint of a file starts with one of `tags`.
 fn has_tag(code: &str, tags: &[&str]) -> bool {
-    let header = code.lines().take_while(|line| !line.starts_with("package "));
+    let header = code
+        .lines()
+        .take_while(|line| !line.starts_with("package "));
     header
-        .filter_map(|line| line.strip_prefix("//go:build ").or_else(|| line.strip_prefix("// +build ")))
+        .filter_map(|line| {
+            line.strip_prefix("//go:build ")
+                .or_else(|| line.strip_prefix("// +build "))
+        })
         .any(|line| tags.contains(&line.split_whitespace().next().unwrap_or_default()))
 }
 
@@ -241,7 +280,10 @@ fn is_go(path: &Path) -> bool {
 }
 
 fn enclosing(folder: &Path, file: &str) -> Option<PathBuf> {
-    folder.ancestors().find(|parent| parent.join(file).is_file()).map(Path::to_path_buf)
+    folder
+        .ancestors()
+        .find(|parent| parent.join(file).is_file())
+        .map(Path::to_path_buf)
 }
 
 /// Returns each folder on the way from `base` to `target`. Like Go, resolves `..` without following links.

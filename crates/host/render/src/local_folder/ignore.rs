@@ -87,11 +87,21 @@ impl IgnoreRules {
     }
 
     /// Like `load`, but includes only `parts`. Each part that is a folder can have its own ignore file.
-    pub(super) fn load_parts(root: &Dir, of_plugin: &[String], parts: Vec<String>) -> Result<Self, PackError> {
+    pub(super) fn load_parts(
+        root: &Dir,
+        of_plugin: &[String],
+        parts: Vec<String>,
+    ) -> Result<Self, PackError> {
         let mut rules = Self::load(root, of_plugin)?.rules;
-        for part in parts.iter().filter(|part| !part.is_empty() && root.is_dir(part)) {
+        for part in parts
+            .iter()
+            .filter(|part| !part.is_empty() && root.is_dir(part))
+        {
             let own = Self::load(&root.open_dir(part)?, &[])?.rules.into_iter();
-            rules.extend(own.skip(DEFAULTS.len()).map(|rule| Rule { base: part.clone(), ..rule }));
+            rules.extend(own.skip(DEFAULTS.len()).map(|rule| Rule {
+                base: part.clone(),
+                ..rule
+            }));
         }
         Ok(Self { rules, parts })
     }
@@ -99,7 +109,9 @@ impl IgnoreRules {
     /// Whether a line with `!` has exactly this path.
     pub(super) fn includes_by_path(&self, path: &str) -> bool {
         let mut rules = self.rules.iter();
-        rules.any(|rule| rule.includes && path.strip_prefix(&rule.base) == Some(rule.pattern.as_str()))
+        rules.any(|rule| {
+            rule.includes && path.strip_prefix(&rule.base) == Some(rule.pattern.as_str())
+        })
     }
 
     pub(super) fn ignores(&self, path: &str, is_directory: bool) -> bool {
@@ -113,7 +125,9 @@ impl IgnoreRules {
         let name = path.rsplit('/').next().unwrap_or(path);
         let decisive = self.rules.iter().rfind(|rule| {
             (is_directory || !rule.only_directories)
-                && path.strip_prefix(&rule.base).is_some_and(|path| matches(&rule.pattern, if rule.anchored { path } else { name }))
+                && path.strip_prefix(&rule.base).is_some_and(|path| {
+                    matches(&rule.pattern, if rule.anchored { path } else { name })
+                })
         });
         decisive.is_some_and(|rule| !rule.includes)
     }

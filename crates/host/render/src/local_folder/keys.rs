@@ -15,7 +15,10 @@ use super::{MAX_READ_BYTES, MAX_READ_FILES, PackError, read};
 const FACTOR: usize = 8;
 
 /// Returns the text of the files that match `patterns`, by their paths in the folder. The text of a binary file is empty.
-pub(crate) fn read_keys(path: &Path, patterns: &[String]) -> Result<BTreeMap<String, String>, PackError> {
+pub(crate) fn read_keys(
+    path: &Path,
+    patterns: &[String],
+) -> Result<BTreeMap<String, String>, PackError> {
     let root = Dir::open_ambient_dir(path, ambient_authority())?;
     let (mut files, mut total) = (BTreeMap::new(), 0);
     for name in find(&root, patterns)? {
@@ -27,7 +30,10 @@ pub(crate) fn read_keys(path: &Path, patterns: &[String]) -> Result<BTreeMap<Str
         };
         total += text.len();
         if total > FACTOR * MAX_READ_BYTES || files.len() == FACTOR * MAX_READ_FILES {
-            return Err(PackError::TooMuchText { name, factor: FACTOR });
+            return Err(PackError::TooMuchText {
+                name,
+                factor: FACTOR,
+            });
         }
         files.insert(name, text);
     }
@@ -60,7 +66,10 @@ fn find(root: &Dir, patterns: &[String]) -> Result<Vec<String>, PackError> {
                 continue;
             }
             let metadata = root.metadata(&name);
-            if rules.ignores(&name, metadata.as_ref().is_ok_and(cap_std::fs::Metadata::is_dir)) {
+            if rules.ignores(
+                &name,
+                metadata.as_ref().is_ok_and(cap_std::fs::Metadata::is_dir),
+            ) {
                 continue;
             }
             count += 1;
@@ -96,8 +105,16 @@ mod tests {
         let root = folder.path().join("secret");
         fs::create_dir_all(root.join("..1/ca")).unwrap();
         fs::write(root.join("..1/ca/key"), "text").unwrap();
-        fs::write(root.join("..1/ca/root.cer"), b"\x30\x82\x01\x9a\x03\x42\x00").unwrap();
-        for (target, link) in [("..1", "..data"), ("..data/ca", "ca"), ("missing", "unrelated")] {
+        fs::write(
+            root.join("..1/ca/root.cer"),
+            b"\x30\x82\x01\x9a\x03\x42\x00",
+        )
+        .unwrap();
+        for (target, link) in [
+            ("..1", "..data"),
+            ("..data/ca", "ca"),
+            ("missing", "unrelated"),
+        ] {
             symlink(target, root.join(link)).unwrap();
         }
         let keys = || read_keys(&root, &["ca/*".to_owned()]);

@@ -176,7 +176,11 @@ fn an_embedded_key_is_refused_unless_it_is_stored_or_included_by_path() {
 #[test]
 fn patterns_match_files_behind_links_to_directories() {
     let root = folder(&[("meta/other", ""), ("shared/a", "text")]);
-    for (target, name) in [("meta", "conf"), ("../shared", "meta/db"), (".", "shared/loop")] {
+    for (target, name) in [
+        ("meta", "conf"),
+        ("../shared", "meta/db"),
+        (".", "shared/loop"),
+    ] {
         std::os::unix::fs::symlink(target, root.path().join(name)).unwrap();
     }
     let (packed, _) = pack(root.path(), &PathKey::default().read(&["conf/db/**"])).unwrap();

@@ -144,11 +144,26 @@ mod tests {
     #[test]
     fn a_large_value_is_described_by_its_size() {
         for (rule, value, expected) in [
-            (json!({"maxItems": 1000}), json!(vec![0; 1001]), "a list of length 1001 has more than 1000 items"),
-            (json!({"type": "array"}), json!({"a": "x".repeat(999)}), "a map of size 1: expected a list"),
-            (json!({"enum": ["a"]}), json!("x".repeat(999)), "a string of 999 characters is not one of a"),
+            (
+                json!({"maxItems": 1000}),
+                json!(vec![0; 1001]),
+                "a list of length 1001 has more than 1000 items",
+            ),
+            (
+                json!({"type": "array"}),
+                json!({"a": "x".repeat(999)}),
+                "a map of size 1: expected a list",
+            ),
+            (
+                json!({"enum": ["a"]}),
+                json!("x".repeat(999)),
+                "a string of 999 characters is not one of a",
+            ),
         ] {
-            let faults = violations(&json!({"properties": {"big": rule}}), &json!({"big": value}));
+            let faults = violations(
+                &json!({"properties": {"big": rule}}),
+                &json!({"big": value}),
+            );
             assert_eq!(faults[0].message, format!("option `big`: {expected}"));
         }
     }

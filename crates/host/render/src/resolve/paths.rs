@@ -67,7 +67,10 @@ impl SpecFolders {
                 if let Some(value) = entry.get_mut(&declared.key) {
                     let pointer = format!("{pointer}/{index}/{}", declared.key);
                     let keyword = if declared.folder { GO } else { BINARY };
-                    let keys = stack.options.get(keyword).and_then(|kinds| kinds.get(&kind.key)?.as_array());
+                    let keys = stack
+                        .options
+                        .get(keyword)
+                        .and_then(|kinds| kinds.get(&kind.key)?.as_array());
                     let is_listed = keys.is_some_and(|keys| keys.contains(&json!(declared.key)));
                     self.replace(loaded, declared, is_listed, value, &pointer)?;
                 }

@@ -189,7 +189,10 @@ impl ExplicitValues<'_> {
                 let bytes = quantity(size)?;
                 // A file may repeat the size of an existing chain, so `volume_sizes` checks files later.
                 let lacks_unit = self.0.flags.contains_key(&pointer) && is_too_small(size);
-                (bytes < 1.0 || lacks_unit).then(|| "expected a volume size, such as 10Gi; a number without a unit means bytes".to_owned())
+                (bytes < 1.0 || lacks_unit).then(|| {
+                    "expected a volume size, such as 10Gi; a number without a unit means bytes"
+                        .to_owned()
+                })
             })?;
         }
         self.annotations(&format!("{pointer}/annotations"), &storage.annotations)

@@ -25,7 +25,12 @@ impl Run<'_> {
     }
 
     pub(super) fn call(&self, service: &ResolvedService, subject: &Subject, phase: Phase) -> Call {
-        self.call_with(service, subject, phase, service.options.for_call(phase, &subject.kind))
+        self.call_with(
+            service,
+            subject,
+            phase,
+            service.options.for_call(phase, &subject.kind),
+        )
     }
 
     /// A `provision` call for a session that already has the service's options. Options with `x-chain-cached` are empty.
@@ -34,7 +39,8 @@ impl Run<'_> {
         let schema = &service.plugin.descriptor.options;
         if let Some(options) = options.as_object_mut() {
             for (name, secret) in &service.options.secret {
-                let is_cached = schema.pointer(&format!("/properties/{name}/x-chain-cached")) == Some(&Value::Bool(true));
+                let is_cached = schema.pointer(&format!("/properties/{name}/x-chain-cached"))
+                    == Some(&Value::Bool(true));
                 let text = if is_cached { "" } else { secret.0.as_str() };
                 options.insert(name.clone(), text.into());
             }
@@ -42,7 +48,13 @@ impl Run<'_> {
         self.call_with(service, subject, Phase::Provision, options.to_string())
     }
 
-    fn call_with(&self, service: &ResolvedService, subject: &Subject, phase: Phase, options: String) -> Call {
+    fn call_with(
+        &self,
+        service: &ResolvedService,
+        subject: &Subject,
+        phase: Phase,
+        options: String,
+    ) -> Call {
         let provisioning = phase == Phase::Provision;
         Call {
             subject: subject.id.clone(),

@@ -48,7 +48,11 @@ impl KeyFolder {
             for file in listing.files.unwrap_or_default().keys() {
                 let folder = found.get_or_insert_with(|| Self {
                     name: name.to_owned(),
-                    path: if listing.named { name.to_owned() } else { format!("./{name}") },
+                    path: if listing.named {
+                        name.to_owned()
+                    } else {
+                        format!("./{name}")
+                    },
                     files: BTreeSet::new(),
                 });
                 if folder.name != name {

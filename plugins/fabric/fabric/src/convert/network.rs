@@ -150,8 +150,15 @@ impl<'a> Builder<'a> {
         } else {
             (other, Some(made))
         };
-        for peer in peers.iter().flatten().filter(|peer| peer.name.starts_with("orderer")) {
-            let reason = format!("{} becomes a peer, because no converted profile of configtx.yaml has it as an orderer", peer.name);
+        for peer in peers
+            .iter()
+            .flatten()
+            .filter(|peer| peer.name.starts_with("orderer"))
+        {
+            let reason = format!(
+                "{} becomes a peer, because no converted profile of configtx.yaml has it as an orderer",
+                peer.name
+            );
             notes.warn(&org.place, &reason, "");
         }
         self.orgs.push(Org {
@@ -311,7 +318,9 @@ impl<'a> Builder<'a> {
                 format!("orderer{}", members.len())
             } else {
                 let first = short.split('.').next().unwrap_or(short);
-                let is_taken = members.iter().any(|other| other.hostname == first && other.common_name != host);
+                let is_taken = members
+                    .iter()
+                    .any(|other| other.hostname == first && other.common_name != host);
                 String::from(if is_taken { short } else { first })
             };
             if !members.iter().any(|it| it.hostname == hostname) {

@@ -18,7 +18,9 @@ pub const USERS: u64 = 1;
 /// Removes an orderer from the nodes under `PeerOrgs`, where Fablo lists it. The orderer keeps the names of that entry.
 pub fn take_from_peers(orderer: &mut Node, peers: &mut Vec<Member>) {
     let position = orderer.known.first().and_then(|name| {
-        peers.iter().position(|peer| peer.common_name == *name || peer.hostname == *name)
+        peers
+            .iter()
+            .position(|peer| peer.common_name == *name || peer.hostname == *name)
     });
     let Some(position) = position else { return };
     let member = peers.remove(position);

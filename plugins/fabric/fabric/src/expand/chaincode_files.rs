@@ -57,9 +57,7 @@ pub fn read(
     read_collections(entry, chaincode, path)?;
     match (&entry.meta_inf, &entry.source) {
         (Some(folder), _) => read_indexes(folder, "", chaincode, &format!("{path}/{META_INF}")),
-        (None, Some(folder)) => {
-            read_source_indexes(folder, chaincode, &format!("{path}/{SOURCE}"))
-        }
+        (None, Some(folder)) => read_source_indexes(folder, chaincode, &format!("{path}/{SOURCE}")),
         (None, None) => Ok(()),
     }
 }
@@ -67,21 +65,37 @@ pub fn read(
 /// The prefix of the files in the folder that the user named. The host may have packed the Go modules around that folder.
 fn named_prefix(folder: &Folder) -> &str {
     let layout = folder.files.get(GO_LAYOUT);
-    layout.and_then(|text| text.lines().next()).unwrap_or_default()
+    layout
+        .and_then(|text| text.lines().next())
+        .unwrap_or_default()
 }
 
 /// Adds the indexes of the named folder, and of the main package below it. A main package without indexes uses those of its module.
-fn read_source_indexes(folder: &Folder, chaincode: &mut Chaincode, path: &str) -> Result<(), Diagnostics> {
+fn read_source_indexes(
+    folder: &Folder,
+    chaincode: &mut Chaincode,
+    path: &str,
+) -> Result<(), Diagnostics> {
     let named = named_prefix(folder);
     let files = folder.files.keys();
-    let mut bases: BTreeSet<&str> = files.filter_map(|file| Some(file.split_once("META-INF/statedb/")?.0)).collect();
+    let mut bases: BTreeSet<&str> = files
+        .filter_map(|file| Some(file.split_once("META-INF/statedb/")?.0))
+        .collect();
     if bases.contains(named) {
         bases.retain(|base| base.starts_with(named));
     }
     let mut others = bases.iter().filter(|base| **base != named);
     if let (Some(first), Some(second)) = (others.next(), others.next()) {
-        let message = format!("chaincode {}: {first}META-INF and {second}META-INF belong to different main packages", chaincode.name);
-        return Err(refuse_with(SOURCE, path, message, "set `source` to the folder of one main package"));
+        let message = format!(
+            "chaincode {}: {first}META-INF and {second}META-INF belong to different main packages",
+            chaincode.name
+        );
+        return Err(refuse_with(
+            SOURCE,
+            path,
+            message,
+            "set `source` to the folder of one main package",
+        ));
     }
     for base in bases {
         read_indexes(folder, &format!("{base}META-INF/"), chaincode, path)?;
@@ -139,7 +153,11 @@ fn read_collections(
 ) -> Result<(), Diagnostics> {
     let name = &entry.name;
     let source = entry.source.as_ref();
-    let in_source = source.and_then(|folder| folder.files.get(&format!("{}{COLLECTIONS_CONFIG}", named_prefix(folder))));
+    let in_source = source.and_then(|folder| {
+        folder
+            .files
+            .get(&format!("{}{COLLECTIONS_CONFIG}", named_prefix(folder)))
+    });
     let (key, file, text) = match (&entry.collections, &entry.collections_file, in_source) {
         (Some(_), Some(_), _) => {
             let message =

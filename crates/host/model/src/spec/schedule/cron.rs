@@ -24,7 +24,10 @@ pub fn next_run(cron: &str, after: Timestamp) -> Option<Timestamp> {
         after.as_second() + interval_seconds(duration)?
     } else {
         let after = chrono::DateTime::from_timestamp(after.as_second(), 0)?;
-        parse(cron)?.find_next_occurrence(&after, false).ok()?.timestamp()
+        parse(cron)?
+            .find_next_occurrence(&after, false)
+            .ok()?
+            .timestamp()
     };
     Timestamp::from_second(next).ok()
 }
@@ -47,14 +50,18 @@ fn parse(cron: &str) -> Option<Cron> {
         return None;
     }
     let fields = cron.split_whitespace().zip(FIELDS);
-    let lists: Option<Vec<String>> = fields.map(|(field, bounds)| expand(field, bounds)).collect();
+    let lists: Option<Vec<String>> = fields
+        .map(|(field, bounds)| expand(field, bounds))
+        .collect();
     lists?.join(" ").parse().ok()
 }
 
 /// Lists the values of a field. A wildcard stays `*`, because a day must match both day fields only if one is a wildcard.
 fn expand(field: &str, (min, max, names): (usize, usize, &str)) -> Option<String> {
     let value = |text: &str| {
-        let index = names.split_whitespace().position(|name| name.eq_ignore_ascii_case(text));
+        let index = names
+            .split_whitespace()
+            .position(|name| name.eq_ignore_ascii_case(text));
         index.map(|index| min + index).or_else(|| text.parse().ok())
     };
     let mut values = BTreeSet::new();

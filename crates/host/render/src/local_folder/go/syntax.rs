@@ -49,7 +49,10 @@ pub(super) fn values<'a>(text: &'a str, keyword: &str) -> Vec<&'a str> {
 
 /// Returns the target of the `replace` directive for a requirement, which is a module path and a version. A directive for that
 /// version takes precedence. The target is one word for a folder, and two words for a module.
-pub(super) fn replacement<'a>(replaces: &'a [Vec<&'a str>], required: &[&str]) -> Option<&'a [&'a str]> {
+pub(super) fn replacement<'a>(
+    replaces: &'a [Vec<&'a str>],
+    required: &[&str],
+) -> Option<&'a [&'a str]> {
     let matching = replaces.iter().filter_map(|words| {
         let mut sides = words.split(|word| *word == "=>");
         let (old, new) = (sides.next()?, sides.next()?);

@@ -7,7 +7,10 @@ const MAIN: &str = "/* package doc */\npackage main // comment\nimport (\n\t\"x.
 /// The module `app` with these directives, in a workspace with three other modules.
 fn workspace(directives: &str) -> TempDir {
     folder(&[
-        ("go.work", "use (\n\t./app\n\t./lib // comment\n\t./deep\n)\nuse \"./other\""),
+        (
+            "go.work",
+            "use (\n\t./app\n\t./lib // comment\n\t./deep\n)\nuse \"./other\"",
+        ),
         ("app/go.mod", &format!("module x.io/app\n{directives}")),
         ("app/gen.go", "//go:build ignore\n\npackage main\n"),
         ("app/cmd/main.go", MAIN),
@@ -59,9 +62,18 @@ fn a_module_that_builds_alone_keeps_its_digest() {
 #[test]
 fn a_package_is_packed_with_its_module_and_replacements() {
     let root = workspace("require x.io/lib v1.0.0");
-    assert_eq!(project(&root, "app/cmd"), ["cmd/\n\noff\n", "cmd/conf/a cmd/main.go gen.go go.mod .chain-go"]);
+    assert_eq!(
+        project(&root, "app/cmd"),
+        [
+            "cmd/\n\noff\n",
+            "cmd/conf/a cmd/main.go gen.go go.mod .chain-go"
+        ]
+    );
     let root = workspace("require x.io/lib v0.0.0\r\nreplace (\r\n\tx.io/lib => ../lib/\r\n)");
-    assert_eq!(project(&root, "app"), ["app/\napp/\noff\n", "lib/go.mod lib/sub/a.go .chain-go"]);
+    assert_eq!(
+        project(&root, "app"),
+        ["app/\napp/\noff\n", "lib/go.mod lib/sub/a.go .chain-go"]
+    );
     fs::remove_file(root.path().join("lib/go.mod")).unwrap();
     let error = pack_go(&root.path().join("app"), &PathKey::default()).unwrap_err();
     assert!(error.to_string().contains("refers to `../lib/`"));
@@ -71,6 +83,9 @@ fn a_package_is_packed_with_its_module_and_replacements() {
 fn a_workspace_adds_only_the_code_that_is_imported() {
     let names = "deep/a.go deep/go.mod go.work lib/go.mod lib/sub/a.go other/go.mod .chain-go";
     for directives in ["", "require x.io/lib v0.0.0"] {
-        assert_eq!(project(&workspace(directives), "app/cmd"), ["app/cmd/\n\nauto\n", names]);
+        assert_eq!(
+            project(&workspace(directives), "app/cmd"),
+            ["app/cmd/\n\nauto\n", names]
+        );
     }
 }

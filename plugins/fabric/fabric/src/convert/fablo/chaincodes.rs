@@ -45,7 +45,10 @@ pub fn read(
             let (image, place) = required(&entry, "image", notes)?;
             let image = variables::expand(image, &place, global, notes)?;
             if let Some(folder) = mounted_source(&entry, &image, global, notes)? {
-                (Some(folder), &["directory", "image", "chaincodeStartCommand"])
+                (
+                    Some(folder),
+                    &["directory", "image", "chaincodeStartCommand"],
+                )
             } else {
                 chaincode.image = Some(image);
                 server(&entry, global, &mut chaincode, notes)?;
@@ -64,7 +67,9 @@ pub fn read(
         }
         for place in unused.iter().filter_map(|key| entry.get(key)) {
             let reason = match directory {
-                Some(_) if language == "ccaas" => "ignored: the chaincode is built from `chaincodeMountPath`",
+                Some(_) if language == "ccaas" => {
+                    "ignored: the chaincode is built from `chaincodeMountPath`"
+                }
                 Some(_) => "ignored: the chaincode is built from `directory`",
                 None => {
                     "ignored: the chaincode runs from `image`, and local folders are not mounted"
@@ -128,7 +133,12 @@ fn definition(
 }
 
 /// The folder that Fablo mounts, if `image` has no chaincode of its own.
-fn mounted_source(entry: &Place<'_>, image: &str, global: &Global<'_>, notes: &mut Notes) -> Result<Option<String>, Diagnostics> {
+fn mounted_source(
+    entry: &Place<'_>,
+    image: &str,
+    global: &Global<'_>,
+    notes: &mut Notes,
+) -> Result<Option<String>, Diagnostics> {
     let name = image.rsplit('/').next().unwrap_or(image);
     let is_toolchain = TOOLCHAINS.contains(&name.split([':', '@']).next().unwrap_or(name));
     let mount = notes.text(entry, "chaincodeMountPath")?;
@@ -136,7 +146,9 @@ fn mounted_source(entry: &Place<'_>, image: &str, global: &Global<'_>, notes: &m
         return Ok(None);
     };
     // A relative path starts at the Compose file, which is in fablo-target/fabric-docker.
-    let text = text.strip_prefix("../../").map_or_else(|| text.to_owned(), |rest| format!("./{rest}"));
+    let text = text
+        .strip_prefix("../../")
+        .map_or_else(|| text.to_owned(), |rest| format!("./{rest}"));
     variables::expand(&text, &place, global, notes).map(Some)
 }
 

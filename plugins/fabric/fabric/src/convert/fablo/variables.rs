@@ -10,14 +10,29 @@ use crate::convert::place::Place;
 const MAX_VARIABLES: usize = 32;
 
 /// Expands the variables in `text`. Fails if a variable can only come from the user's environment, which plugins cannot read.
-pub fn expand(text: &str, place: &Place<'_>, global: &Global<'_>, notes: &mut Notes) -> Result<String, Diagnostics> {
+pub fn expand(
+    text: &str,
+    place: &Place<'_>,
+    global: &Global<'_>,
+    notes: &mut Notes,
+) -> Result<String, Diagnostics> {
     let is_bounded = text.matches('$').count() <= MAX_VARIABLES;
-    let Some(expanded) = is_bounded.then(|| substitute(text, global.version)).flatten() else {
+    let Some(expanded) = is_bounded
+        .then(|| substitute(text, global.version))
+        .flatten()
+    else {
         let message = "a variable is invalid or has no value; environment variables are not read";
-        return Err(notes.refuse(place, message, "write the value, or add a default: `${NAME:-VALUE}`"));
+        return Err(notes.refuse(
+            place,
+            message,
+            "write the value, or add a default: `${NAME:-VALUE}`",
+        ));
     };
     if expanded != text {
-        notes.inform(place, &format!("expanded to `{expanded}`; environment variables are not read"));
+        notes.inform(
+            place,
+            &format!("expanded to `{expanded}`; environment variables are not read"),
+        );
     }
     Ok(expanded)
 }

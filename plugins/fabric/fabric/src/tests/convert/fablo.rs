@@ -207,7 +207,9 @@ fn variables_in_an_image_are_expanded_as_in_compose() {
 #[test]
 fn code_that_is_mounted_into_a_toolchain_is_built_from_source() {
     for base in ["$CHAINCODES_BASE_DIR", "../.."] {
-        let server = format!("lang: ccaas, image: 'hyperledger/fabric-nodeenv:2.5', chaincodeMountPath: '{base}/sacks'");
+        let server = format!(
+            "lang: ccaas, image: 'hyperledger/fabric-nodeenv:2.5', chaincodeMountPath: '{base}/sacks'"
+        );
         let read = convert(&[("lang: node, directory: ./sacks", &server)]).unwrap();
         assert_eq!(read.spec, convert(&[]).unwrap().spec);
         read.must_say(&["built from `chaincodeMountPath`"]);
