@@ -131,7 +131,7 @@ async fn every_combination_is_taken_strictly_by_the_server() {
 #[test]
 fn a_chain_with_paid_gas_funds_a_test_account() {
     let home = tempfile::tempdir().unwrap();
-    for (price, accounts) in [(0, 1), (5, 2)] {
+    for (price, accounts) in [(0, 10), (5, 11)] {
         let all = objects(
             home.path(),
             &format!("--stack evm --client-min-gas-price {price}"),

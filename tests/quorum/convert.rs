@@ -48,8 +48,8 @@ async fn a_file_of_qubernetes_is_a_chain_and_external_nodes_are_a_party() {
     );
     let genesis: serde_json::Value = serde_json::from_str(&one.file("genesis.json").await).unwrap();
     assert_eq!(genesis["config"]["chainId"], 1235);
-    // The accounts of the two nodes, and the funded account.
-    assert_eq!(genesis["alloc"].as_object().unwrap().len(), 3);
+    // The accounts of the two nodes, and the ten funded accounts.
+    assert_eq!(genesis["alloc"].as_object().unwrap().len(), 12);
     // The same file again changes nothing.
     let again = one.run("apply net -f qubernetes.yaml");
     again.assert_lines_end_with(" unchanged");

@@ -1,11 +1,12 @@
-//! The account that a new chain funds in its genesis block, so that applications can send transactions.
+//! The accounts that a new chain funds in its genesis block, so that applications can send transactions.
 //!
-//! Its key is generated once, belongs to the chain, and is not mounted into any pod.
+//! The first key is generated once, belongs to the chain, and is not mounted into any pod. The other keys are derived from it.
 
 use chain_plugin_sdk::descriptor::KeptSpec;
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Item, Provisioned};
 use quorum_formats::address::Address;
+use quorum_formats::key_pair::KeyPair;
 use quorum_formats::node_key::NodeKey;
 use quorum_formats::transaction::test_key;
 use serde::Deserialize;
@@ -24,6 +25,12 @@ pub const ADDRESS: &str = "funded-address";
 /// minimum gas price. The account's key is derived from [`KEY`].
 const TEST_ADDRESS: &str = "test-address";
 
+/// The public item with the comma-separated addresses of the additional signers. Chains from earlier releases lack it.
+const SIGNER_ADDRESSES: &str = "signer-addresses";
+
+/// The number of accounts for applications, as on Anvil.
+const ACCOUNTS: u8 = 10;
+
 /// A public item of each node whose keys were generated since chains have a funded account. See [`has_earlier_keys`].
 const KEYS_VERSION: &str = "keys-version";
 
@@ -37,7 +44,7 @@ const GENESIS_FILE: &str = "genesis.json";
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// generate an account and fund it in the genesis block (default: true)
+    /// generate ten accounts and fund them in the genesis block (default: true)
     #[schemars(extend("x-chain-fixed" = true))]
     funded_account: Option<bool>,
     #[schemars(skip)]
@@ -47,7 +54,7 @@ pub struct Options {
 }
 
 /// The entries for the descriptor of a client.
-pub fn kept() -> [KeptSpec; 4] {
+pub fn kept() -> [KeptSpec; 5] {
     let of_chain = |spec| KeptSpec {
         kinds: vec![CHAIN.to_owned()],
         ..spec
@@ -60,6 +67,7 @@ pub fn kept() -> [KeptSpec; 4] {
         of_chain(key),
         of_chain(node_item(ADDRESS, false)),
         of_chain(node_item(TEST_ADDRESS, false)),
+        of_chain(node_item(SIGNER_ADDRESSES, false)),
         node_item(KEYS_VERSION, false),
     ]
 }
@@ -94,6 +102,30 @@ pub(crate) fn has_keys_before(version: u8, nodes: &Nodes, at: &CallContext<'_>) 
         .any(|node| kept(&node.id, NODE_ID).is_some() && version_of(&node.id) < Some(version))
 }
 
+/// Whether the node of the call has keys with at least this version.
+pub fn has_keys_since(version: u8, at: &CallContext<'_>) -> bool {
+    let kept = at.kept_text(KEYS_VERSION);
+    kept.and_then(|text| text.parse::<u8>().ok()) >= Some(version)
+}
+
+/// Derives the keys of the additional signers. Genesis blocks fund their addresses, so the derivation must never change.
+fn signers(first: &NodeKey) -> Result<Vec<KeyPair>, Diagnostics> {
+    let seed = first.pair().private().as_slice();
+    (1..ACCOUNTS)
+        .map(|index| test_key(&[seed, &[index]].concat()).map_err(fault_at("account", "")))
+        .collect()
+}
+
+/// The comma-separated keys of all accounts, given the text of [`KEY`]. Fails if that key is invalid.
+pub fn private_keys(first: &str) -> Result<String, Diagnostics> {
+    let key = NodeKey::parse(first).map_err(fault_at("account", ""))?;
+    let mut keys = vec![first.to_owned()];
+    for signer in signers(&key)? {
+        keys.push(format!("0x{}", hex::encode(signer.private())));
+    }
+    Ok(keys.join(","))
+}
+
 /// Provisions the chain: generates the key, unless the genesis block exists already.
 pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
     let options: Options = at.options()?;
@@ -105,6 +137,11 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
             .map_err(fault_at("entropy", ""))?;
         keep.push(item(KEY, &format!("0x{}", *key.key_file()), true));
         keep.push(item(ADDRESS, &key.address().to_string(), false));
+        let addresses: Vec<String> = signers(&key)?
+            .iter()
+            .map(|signer| signer.address().to_string())
+            .collect();
+        keep.push(item(SIGNER_ADDRESSES, &addresses.join(","), false));
         if options.min_gas_price > 0 {
             let payer = test_key(key.pair().private()).map_err(fault_at("entropy", ""))?;
             keep.push(item(TEST_ADDRESS, &payer.address().to_string(), false));
@@ -117,19 +154,15 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
     })
 }
 
-/// The address of the account, if the chain has one. The subject of the call must be the chain.
-pub fn address(at: &CallContext<'_>) -> Result<Option<Address>, Diagnostics> {
-    kept_address(at, ADDRESS)
-}
-
-/// The address of the test account, if the genesis block must fund it. The subject of the call must be the chain.
-pub fn test_address(at: &CallContext<'_>) -> Result<Option<Address>, Diagnostics> {
-    kept_address(at, TEST_ADDRESS)
-}
-
-fn kept_address(at: &CallContext<'_>, name: &'static str) -> Result<Option<Address>, Diagnostics> {
-    let address = at.kept_text(name).map(|text| Address::checked(&text));
-    address.transpose().map_err(fault_at(name, ""))
+/// The addresses that the genesis block must fund. The subject of the call must be the chain.
+pub fn addresses(at: &CallContext<'_>) -> Result<Vec<Address>, Diagnostics> {
+    let mut funded = Vec::new();
+    for name in [ADDRESS, SIGNER_ADDRESSES, TEST_ADDRESS] {
+        for text in at.kept_text(name).unwrap_or_default().split_terminator(',') {
+            funded.push(Address::checked(text).map_err(fault_at(name, ""))?);
+        }
+    }
+    Ok(funded)
 }
 
 #[cfg(test)]
@@ -158,6 +191,22 @@ mod tests {
     }
 
     #[test]
+    fn the_genesis_block_funds_the_keys_that_applications_get() {
+        let items = new_items(&TestHost::new(), &json!({}));
+        let keys = private_keys(std::str::from_utf8(&items[0].bytes).unwrap()).unwrap();
+        let expected: Vec<Address> = keys
+            .split(',')
+            .map(|key| NodeKey::parse(key).unwrap().address())
+            .collect();
+        let call = TestHost::call(CHAIN, CLIENT, &json!({}), &[]);
+        // Earlier releases kept only the first address.
+        for (stored, count) in [(&items[1..], 10), (&items[1..2], 1)] {
+            let host = TestHost::new().kept(CHAIN, CLIENT, stored);
+            assert_eq!(addresses(&host.at(&call)).unwrap(), expected[..count]);
+        }
+    }
+
+    #[test]
     fn a_chain_that_has_its_genesis_block_gets_no_key() {
         let stored = TestHost::new().kept(CHAIN, CLIENT, &[item(GENESIS_FILE, "{}", false)]);
         assert!(new_items(&stored, &json!({})).is_empty());
@@ -172,6 +221,6 @@ mod tests {
         let earlier = TestHost::new().kept("node/node1", CLIENT, &items[..1]);
         assert!(new_items(&earlier, &json!({})).is_empty());
         let interrupted = TestHost::new().kept("node/node1", CLIENT, &items);
-        assert_eq!(new_items(&interrupted, &json!({})).len(), 2);
+        assert_eq!(new_items(&interrupted, &json!({})).len(), 3);
     }
 }

@@ -205,8 +205,7 @@ fn generate(
             .map(|bytes| ("contractSizeLimit", json!(bytes))),
     );
     let balance = options.balance()?;
-    let mut funded = Vec::from_iter(funded_account::address(at)?);
-    funded.extend(funded_account::test_address(at)?);
+    let mut funded = funded_account::addresses(at)?;
     for account in &options.accounts {
         funded.push(Address::checked(account).map_err(fault_at("account", "/accounts"))?);
     }

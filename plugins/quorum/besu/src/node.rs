@@ -171,7 +171,11 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if !banned.is_empty() {
         peering.push(("banned-node-ids", banned.join(",")));
     }
-    let pool = pool::arguments(&options, consensus.block_period_ms, version.as_ref());
+    let mut pool = pool::arguments(&options, consensus.block_period_ms, version.as_ref());
+    // Nodes from earlier releases keep their pods.
+    if quorum_service::funded_account::has_keys_since(3, at) {
+        pool.extend(pool::free_gas(&options, version.as_ref()));
+    }
     let mut client = json!({
         "name": CONTAINER,
         "image": at.image(CONTAINER),

@@ -10,6 +10,9 @@ const FIRST_WITH_SAVED_POOL: Version = Version::new(23, 4, 0);
 /// The first release in which the other flags all work.
 const FIRST_WITH_LIMITS: Version = Version::new(24, 3, 0);
 
+/// The first release that can suggest a gas price without sampling blocks.
+const FIRST_WITHOUT_SAMPLING: Version = Version::new(26, 7, 0);
+
 /// The time for building a block, which Besu fixes at this value from Paris on. With either pool, Besu interrupts a slower
 /// transaction and retries it in every block. The default gas limit is chosen for this time.
 const SELECTION_TIME_MS: u64 = 5000;
@@ -48,6 +51,14 @@ pub fn arguments(
         _ => {}
     }
     flags
+}
+
+/// The flag that keeps the suggested price and tip at 0 if gas is free. Otherwise they follow recent blocks, in which Hardhat and
+/// Foundry pay 1 wei. An imported genesis file can belong to a network whose validators charge for gas.
+pub fn free_gas(options: &Options, version: Option<&Version>) -> Option<(&'static str, String)> {
+    let is_free = options.min_gas_price == 0 && options.genesis.is_none();
+    let is_supported = version.is_none_or(|version| *version >= FIRST_WITHOUT_SAMPLING);
+    (is_free && is_supported).then(|| ("api-gas-price-blocks", "0".to_owned()))
 }
 
 /// The pool that Besu uses. `None` if a file of the user may select the pool.

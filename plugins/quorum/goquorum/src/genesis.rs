@@ -256,7 +256,7 @@ pub fn check_consensus(
     Err(refuse_with("mixed-consensus", "", message, hint))
 }
 
-/// The founders' accounts in the order of the nodes, the generated account, and the accounts of the option `alloc`.
+/// The founders' accounts in the order of the nodes, the generated accounts, and the accounts of the option `alloc`.
 fn alloc(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -272,7 +272,8 @@ fn alloc(
         let account = Address::checked(&account).map_err(fault_at("account", ""))?;
         all.push((account, Allocation::of(balance)));
     }
-    all.extend(funded_account::address(at)?.map(|account| (account, Allocation::of(balance))));
+    let funded = funded_account::addresses(at)?.into_iter();
+    all.extend(funded.map(|account| (account, Allocation::of(balance))));
     let given = quorum_service::alloc::of(at)?;
     all.retain(|(account, _)| !given.contains_key(account));
     all.extend(given);

@@ -150,3 +150,19 @@ fn the_default_gas_limit_depends_on_the_release_that_generated_the_keys() {
         assert_eq!(genesis["gasLimit"], format!("{limit:#x}"));
     }
 }
+
+#[test]
+fn only_new_nodes_with_free_gas_always_suggest_the_price_zero() {
+    for (version, price, expected) in [("3", 0, true), ("3", 7, false), ("2", 0, false)] {
+        let keys = [item("keys-version", version, false)];
+        let host = host(&consensus("qbft"), 4).kept("node/node0", CLIENT, &keys);
+        let options = json!({"minGasPrice": price});
+        let call = TestHost::call("node/node0", CLIENT, &options, &[IMAGE]);
+        let besu = Besu::open(fixture::topology(4, 0)).unwrap();
+        let fragments = besu.render(&host.at(&call)).unwrap().fragments;
+        let has_flag = fragments
+            .iter()
+            .any(|fragment| fragment.body.contains("--api-gas-price-blocks=0"));
+        assert_eq!(has_flag, expected, "{version} {price}");
+    }
+}
