@@ -1,4 +1,4 @@
-//! The hook `connect`: the URLs, the chain ID and the account that applications use.
+//! The hook `connect`: the URLs, the chain ID and the accounts that applications use.
 
 mod snippets;
 
@@ -65,6 +65,13 @@ pub fn describe(
             answer.variables.push(Variable::new(variable, url));
             answer.endpoints.push(endpoint);
         }
+    }
+    // Without these, `forge script` and Hardhat use a simulated chain, and report success.
+    if let Some(rpc) = answer.endpoints.iter().find(|found| found.name == "rpc") {
+        answer.variables.extend([
+            Variable::new("FOUNDRY_ETH_RPC_URL", args.url(rpc)),
+            Variable::new("HARDHAT_NETWORK", nodes.topology.chain.clone()),
+        ]);
     }
     if let Some(chain) = known::<ClientChain>(host, CHAIN, CLIENT) {
         let id = chain.chain_id.to_string();
@@ -155,7 +162,11 @@ fn add_account(
     if args.credentials {
         let key = client_item(host, funded_account::KEY)
             .ok_or_else(|| refuse("account", "", "cannot read the key of the funded account"))?;
-        answer.variables.push(Variable::private("PRIVATE_KEY", key));
+        let keys = funded_account::private_keys(&key)?;
+        answer.variables.extend([
+            Variable::private("PRIVATE_KEY", key),
+            Variable::private("PRIVATE_KEYS", keys),
+        ]);
     }
     Ok(Vec::new())
 }

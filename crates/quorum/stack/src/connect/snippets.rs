@@ -37,7 +37,12 @@ pub fn all(nodes: &Nodes, host: &dyn Host) -> Vec<Snippet> {
     let legacy = if fork == LEGACY_FORK { " --legacy" } else { "" };
     let hardhat = format!(
         "{hardhat_compiler}networks: {{\n  \
-         {:?}: {{ type: \"http\", url: process.env.ETH_RPC_URL, accounts: [process.env.PRIVATE_KEY] }},\n}},",
+         {:?}: {{\n    \
+         type: \"http\",\n    \
+         url: process.env.ETH_RPC_URL ?? \"http://127.0.0.1:8545\",\n    \
+         accounts: (process.env.PRIVATE_KEYS ?? process.env.PRIVATE_KEY)?.split(\",\"),\n    \
+         gasPrice: 0, // Remove this line if gas is not free.\n  \
+         }},\n}},",
         nodes.topology.chain
     );
     let foundry = format!(

@@ -159,9 +159,10 @@ fn a_chain_that_publishes_all_apis_gets_a_warning() {
 #[test]
 fn connect_returns_the_urls_and_the_funded_account() {
     let facts = json!({"chainId": 7, "networkId": 7, "genesisHash": "0x00", "fork": "osaka"});
+    let key = format!("0x{:064}", 1);
     let account = [
         item(funded_account::ADDRESS, "0xA", false),
-        item(funded_account::KEY, "0xB", true),
+        item(funded_account::KEY, &key, true),
     ];
     let host = TestHost::new()
         .fact(CHAIN, CLIENT, &facts)
@@ -172,15 +173,21 @@ fn connect_returns_the_urls_and_the_funded_account() {
     let expected = [
         "ETH_RPC_URL=http://demo-rpc.ns.svc:8545",
         "ETH_WS_URL=ws://demo-rpc.ns.svc:8546",
+        "FOUNDRY_ETH_RPC_URL=http://demo-rpc.ns.svc:8545",
+        "HARDHAT_NETWORK=demo",
         "ETH_CHAIN_ID=7",
         "ETH_FROM=0xA",
-        "PRIVATE_KEY=0xB",
     ];
-    assert_eq!(variables(&full), expected);
-    assert!(full.variables[4].private);
+    let found = variables(&full);
+    assert_eq!(found[..6], expected);
+    assert_eq!(found[6], format!("PRIVATE_KEY={key}"));
+    // From `cast keccak` of "kubectl chain test", the first key and the byte 1.
+    let second = "0x86637c80a9f07af20a55f64a9180fccb3647414353e084af542280f1a1e76fbb";
+    assert!(found[7].starts_with(&format!("PRIVATE_KEYS={key},{second},")));
+    assert!(full.variables[6].private && full.variables[7].private);
     assert_eq!(full.endpoints[1].outside, "wss://a.example/rpc/quorum-ws");
     assert!(full.snippets[1].text.ends_with("\"$PRIVATE_KEY\""));
-    assert_eq!(variables(&ask(json!({})).unwrap()), expected[..4]);
+    assert_eq!(variables(&ask(json!({})).unwrap()), expected);
     let unknown = ask(json!({"user": "node0"})).unwrap_err();
     assert_eq!(
         unknown[0].message,
@@ -202,6 +209,8 @@ fn connect_stays_with_one_node_if_the_chain_has_private_state() {
         "ETH_RPC_URL=http://demo-node0.ns.svc:8545",
         "ETH_WS_URL=ws://demo-node0.ns.svc:8546",
         "TESSERA_URL=http://demo-node0.ns.svc:9080",
+        "FOUNDRY_ETH_RPC_URL=http://demo-node0.ns.svc:8545",
+        "HARDHAT_NETWORK=demo",
         "TESSERA_PUBLIC_KEY=A=",
         "TESSERA_PUBLIC_KEY_NODE0=A=",
         "TESSERA_PUBLIC_KEY_NODE1=B=",
