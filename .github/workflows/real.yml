@@ -81,6 +81,10 @@ jobs:
             images: ''
           - network: goquorum-pool
             images: ''
+          - network: tools-evm
+            images: ''
+          - network: tools-quorum
+            images: ''
           - network: load-evm
             images: ''
           - network: load-quorum
@@ -104,6 +108,9 @@ jobs:
         with:
           go-version-file: tests/real/go.mod
           cache-dependency-path: tests/real/go.sum
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
       - uses: actions/download-artifact@v8
         with:
           name: kubectl-chain
@@ -114,7 +121,7 @@ jobs:
           name: qbft
           path: target/builtins
       - run: chmod +x "$CHAIN_TEST_BINARY"
-      # The runner's image includes kind, kubectl, Docker and Node.js.
+      # The runner's image includes kind, kubectl and Docker.
       - name: Create the cluster
         run: |
           export KUBECONFIG=$CHAIN_TEST_KUBECONFIG
