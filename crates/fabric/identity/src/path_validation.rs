@@ -293,7 +293,7 @@ fn forbidden_name(certificate: &Certificate, ca: &Certificate) -> Option<String>
     };
     let host = certificate.dns_names().iter().find(|host| {
         is_forbidden(&|constraint: &GeneralName| match constraint {
-            GeneralName::DnsName(domain) => Some(is_in_domain(host, &domain.to_string())),
+            GeneralName::DnsName(domain) => Some(is_in_domain(host, domain.as_ref())),
             _ => None,
         })
     });
