@@ -268,7 +268,11 @@ impl Filler<'_> {
         }
         if let Some(open) = upload {
             match open.finish().await {
-                Err(CopyError::Failed { .. }) if self.saved.truncated.contains(&node.id) => {}
+                Err(CopyError::Failed { .. }) if self.saved.truncated.contains(&node.id) => {
+                    // A partial database can start a fork. An upload without data empties the volume, although its tar fails.
+                    let empty = VolumeUpload::begin(&node.connection.client, pod, claim).await?;
+                    let _ = empty.finish().await;
+                }
                 finished => finished.context(failed)?,
             }
         }
