@@ -116,10 +116,10 @@ func (n loadNetwork) compare(r *run) {
 	for _, target := range targets[:2] {
 		target.send(client.Burst{Senders: manySenders, Pending: n.pending / 2, Duration: 2 * burstDuration})
 	}
-		// These bursts saturate the CPU, so they vary the most.
+	// These bursts saturate the CPU, so they vary the most.
 	many := alternate(burst, targets, 3)
 	burst.Senders = 1
-		one := alternate(burst, targets, 1)
+	one := alternate(burst, targets, 1)
 	for _, row := range []struct {
 		work    string
 		results []client.Throughput

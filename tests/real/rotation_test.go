@@ -121,7 +121,7 @@ func (r *run) rotateAndReuseKey(node string) {
 	var old struct{ Spec struct{ Template object } }
 	workload := "statefulset/" + r.pod(node).Workload
 	r.decode(&old, "kubectl", "get", workload)
-		var files struct{ Items []object }
+	var files struct{ Items []object }
 	r.decode(&files, "kubectl", "get", "configmaps", "-l", "!chain.dev/record")
 	r.rotate(node)
 	for _, item := range files.Items {

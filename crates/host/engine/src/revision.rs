@@ -1,6 +1,7 @@
 //! The revisions of a chain: what changed between them, and what a rollback can restore.
 
 mod changes;
+mod newer_options;
 mod volume_sizes;
 
 pub(crate) use volume_sizes::has_size;
@@ -101,6 +102,7 @@ pub async fn earlier(
     let public_now = store.read_public(&now.public).await?;
     let public_then = store.read_public(&then.public).await?;
     let mut stays = stays((&then, &public_then), (&now, &public_now));
+    newer_options::reset(&mut then.spec, &now.spec, &engine.catalog);
     let recorded = then.spec.clone();
     volume_sizes::keep(&mut then.spec, &now.spec);
     if then.spec != recorded {
