@@ -297,6 +297,5 @@ async fn a_node_with_a_truncated_copy_stays_stopped() {
     let (code, _, stderr) = home.output("restore q.age -i key.txt");
     assert_eq!(code, Some(0), "{stderr}");
     stderr.assert_contains("repair node1 --chain q");
-    home.run("get q -o yaml")
-        .assert_contains("stopped:\n  - node/node1\n");
+    assert_eq!(running(&home).await, ["q-node0", "q-node2", "q-node3"]);
 }
