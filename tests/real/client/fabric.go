@@ -41,6 +41,8 @@ type Fabric struct {
 	settings map[string]string
 	// Expiry is when the user's certificate expires.
 	Expiry time.Time
+	// BlockCache, if set, has the blocks that each node has returned. Blocks then reads only the newer blocks.
+	BlockCache map[string][]Block
 }
 
 func openFabric(cluster *Cluster) (*Fabric, error) {
@@ -131,7 +133,23 @@ func (f *Fabric) Submit(ctx context.Context, pod Pod, label string) (string, err
 }
 
 func (f *Fabric) Blocks(ctx context.Context, pod Pod) ([]Block, error) {
-	return callSDK[[]Block](ctx, f, pod, "blocks")
+	if known := f.BlockCache[pod.Node]; len(known) > 0 {
+		last := len(known) - 1
+		newer, err := callSDK[[]Block](ctx, f, pod, "blocks", strconv.Itoa(last))
+		if err != nil {
+			return nil, fmt.Errorf("block %d: %w", last, err)
+		}
+		// The hash of a block covers all earlier blocks.
+		if len(newer) > 0 && newer[0].Hash == known[last].Hash {
+			f.BlockCache[pod.Node] = append(known, newer[1:]...)
+			return f.BlockCache[pod.Node], nil
+		}
+	}
+	blocks, err := callSDK[[]Block](ctx, f, pod, "blocks")
+	if f.BlockCache != nil {
+		f.BlockCache[pod.Node] = blocks
+	}
+	return blocks, err
 }
 
 func (f *Fabric) Voters(ctx context.Context, pod Pod) (int, error) {

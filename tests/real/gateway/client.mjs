@@ -117,9 +117,9 @@ const methods = {
     return Buffer.from(response.getPayload_asU8()).toString();
   },
 
-  async blocks(target) {
+  async blocks(target, args) {
     const blocks = [];
-    for await (const block of deliver(target, 0)) {
+    for await (const block of deliver(target, Number(args?.[0] ?? 0))) {
       // Only peers validate transactions. On an orderer, the list of codes is empty.
       const codes = block.getMetadata().getMetadataList_asU8()[common.BlockMetadataIndex.TRANSACTIONS_FILTER] ?? [];
       const transactions = payloadsOf(block)
