@@ -87,10 +87,18 @@ test-real: test-real-cluster test-real-programs
 test-real-cluster: $(if $(CHAIN_TEST_BINARY),,build)
 	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
 	npm ci --prefix tests/real/contracts --ignore-scripts --no-audit --no-fund
-	CGO_ENABLED=0 go -C tests/real test ./client
+	CGO_ENABLED=0 go -C tests/real test -short . ./client
 	node --test crates/quorum/service/src/rpc_proxy/scripts.test.mjs
 	CHAIN_TEST_BINARY=$(abspath $(or $(CHAIN_TEST_BINARY),$(TARGET)/release/kubectl-chain)) CGO_ENABLED=0 \
 		go -C tests/real test -v -count=1 -timeout=0 -run 'TestReal/$(RUN)'
+
+## test-soak           Run random changes and failures on CHAIN_TEST_KUBECONFIG; filter with RUN=NETWORK
+.PHONY: test-soak
+test-soak: $(if $(CHAIN_TEST_BINARY),,build)
+	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
+	CGO_ENABLED=0 go -C tests/real test -short . ./client
+	CHAIN_TEST_BINARY=$(abspath $(or $(CHAIN_TEST_BINARY),$(TARGET)/release/kubectl-chain)) CGO_ENABLED=0 \
+		go -C tests/real test -v -count=1 -timeout=0 -run 'TestSoak/$(RUN)'
 
 ## test-real-programs  Test with Fabric binaries as local processes; skip tests with SKIP="1_4 ..."
 # The tests that inject a fault at each request start hundreds of networks, and are left out too.

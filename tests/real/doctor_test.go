@@ -19,8 +19,10 @@ var remedyPattern = regexp.MustCompile("kubectl chain ((?:apply|repair|restart|r
 type finding struct{ Code, Severity, Message, Remedy string }
 
 // command returns the arguments of the remedy, or nil if the remedy changes nothing.
-func (f finding) command() []string {
-	match := remedyPattern.FindStringSubmatch(f.Remedy)
+func (f finding) command() []string { return f.commandMatching(remedyPattern) }
+
+func (f finding) commandMatching(pattern *regexp.Regexp) []string {
+	match := pattern.FindStringSubmatch(f.Remedy)
 	if match == nil {
 		return nil
 	}

@@ -28,8 +28,12 @@ func fullVolume(node string) scenario {
 	return scenario{name: "full-volume", steps: steps, initial: &settings{storage: object{"size": fmt.Sprintf("%dGi", volumeKiB>>20)}}}
 }
 
-// fillVolume writes a file to the first PVC that a container of the node mounts.
 func (r *run) fillVolume(node string, percent int) {
+	r.runOnVolume(node, fillScript, strconv.Itoa(percent), strconv.Itoa(volumeKiB))
+}
+
+// runOnVolume runs a script in the node's pod. $1 is the path of the first PVC that a container mounts.
+func (r *run) runOnVolume(node, script string, args ...string) {
 	var pod struct {
 		Spec struct {
 			Volumes []struct {
@@ -51,8 +55,7 @@ func (r *run) fillVolume(node string, percent int) {
 	for _, container := range pod.Spec.Containers {
 		for _, mount := range container.VolumeMounts {
 			if isClaim[mount.Name] {
-				r.kubectl("exec", name, "-c", container.Name, "--",
-					"sh", "-c", fillScript, "fill", mount.MountPath, strconv.Itoa(percent), strconv.Itoa(volumeKiB))
+				r.kubectl(append([]string{"exec", name, "-c", container.Name, "--", "sh", "-c", script, "sh", mount.MountPath}, args...)...)
 				return
 			}
 		}

@@ -4,6 +4,7 @@ package real
 import (
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"log"
 	"os"
@@ -41,6 +42,10 @@ type result struct {
 func TestMain(m *testing.M) {
 	log.SetFlags(log.Ltime)
 	log.SetOutput(os.Stdout)
+	// With -short, only the tests that need no cluster run.
+	if flag.Parse(); testing.Short() && flag.Set("test.run", "^TestUnit") == nil {
+		os.Exit(m.Run())
+	}
 	if kubeconfig == "" || binary == "" {
 		log.Fatal("set CHAIN_TEST_KUBECONFIG to a cluster with real nodes, and CHAIN_TEST_BINARY to kubectl-chain")
 	}

@@ -55,6 +55,10 @@ func (r *run) expectChaincode(change func()) {
 		change()
 		r.awaitCommit()
 	})
+	r.expectChaincodeVersion()
+}
+
+func (r *run) expectChaincodeVersion() {
 	for _, peer := range r.others {
 		r.ask(peer, func(ctx context.Context, pod client.Pod) error {
 			version, err := r.fabric().Query(ctx, pod, "version")
