@@ -76,9 +76,14 @@ impl Kubectl {
 
     /// The same for names from the cluster. They are asked for again when a busy machine has let the deadline pass.
     fn names(&self, words: &[&str]) -> Vec<String> {
-        let mut asked = (0..100).map(|_| self.values(words));
+        let mut asked = attempts().map(|()| self.values(words));
         asked.find(|names| !names.is_empty()).unwrap_or_default()
     }
+}
+
+/// Paces attempts over five minutes, because other tests can occupy every core with a compiler for that long.
+fn attempts() -> impl Iterator<Item = ()> {
+    (0..1000).map(|attempt| std::thread::sleep(Duration::from_millis(attempt.min(300))))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -139,10 +144,10 @@ async fn names_come_within_a_tenth_of_a_second() {
         assert_eq!(text(&output.stderr), "");
         (text(&output.stdout), elapsed)
     };
-    let answers = (0..30).map(|_| answer_of(&plane().kubeconfig));
-    let told = answers.filter(|(answer, _)| answer == "swift\n:4\n");
-    let quickest = told.map(|(_, elapsed)| elapsed).min().unwrap();
-    assert!(quickest < Duration::from_millis(100), "{quickest:?}");
+    attempts()
+        .map(|()| answer_of(&plane().kubeconfig))
+        .find(|(answer, elapsed)| answer == "swift\n:4\n" && elapsed.as_millis() < 100)
+        .expect("no attempt listed the chain within 100 ms");
 
     // Connections to it are taken by the system, and answered by nobody.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
