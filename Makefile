@@ -49,14 +49,14 @@ help:
 
 ## demo                Create a chain on a local control plane; CLUSTER=current uses your cluster
 .PHONY: demo
-demo: setup-quietly
+demo: $(if $(filter current,$(CLUSTER)),setup-quietly,setup-go)
 	@CLUSTER=$(CLUSTER) tests/demo/run
 
 ## test                Run the tests on a local control plane, which is built on first use
 # Most cluster tests wait for the control plane, so more tests run at once than there are cores.
 .PHONY: test
 test: export RUST_TEST_THREADS ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
-test: plugins
+test: setup-go plugins
 ifndef CHAIN_TEST_KUBECONFIG
 	@tests/controlplane/build >/dev/null
 endif
@@ -169,7 +169,7 @@ test-image: $(if $(PROGRAM),,build)
 
 ## test-krew           Test installation, upgrade and removal with krew
 .PHONY: test-krew
-test-krew: setup-quietly
+test-krew: setup-go
 	@packaging/dist native
 	@packaging/test-krew dist
 
@@ -219,7 +219,7 @@ fuzz:
 
 ## bench               Measure time, memory and size; fail on regressions from docs/reference/performance.md
 .PHONY: bench
-bench: build
+bench: setup-go build
 ifdef CHAIN_TEST_KUBECONFIG
 	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
 endif
@@ -261,6 +261,10 @@ setup:
 
 .PHONY: setup-quietly
 setup-quietly:
+	@./setup -q --no-go
+
+.PHONY: setup-go
+setup-go: setup-quietly
 	@./setup -q
 
 ## clean               Remove all build output except the cached control plane
