@@ -140,11 +140,13 @@ def document(kind: str, **fields: object) -> Document:
     return {"schemaVersion": 2, "mediaType": f"{MEDIA_TYPE}.{kind}", **fields}
 
 
-def add_image(layout: dict[str, bytes], program: Path, machine: Machine, labels: dict[str, str], epoch: int) -> Document:
+def add_image(
+    layout: dict[str, bytes], program: Path, licenses: list[Path], machine: Machine, labels: dict[str, str], epoch: int
+) -> Document:
     """Stores the image of one architecture, and returns the descriptor of its manifest."""
     own_files = {
         ENTRYPOINT[1:]: program.read_bytes(),
-        "usr/share/doc/kubectl-chain/LICENSE": (ROOT / "LICENSE").read_bytes(),
+        **{f"usr/share/doc/kubectl-chain/{path.name}": path.read_bytes() for path in licenses},
     }
     layers = [tar(system_files(machine), epoch), tar(own_files, epoch)]
     platform = {"os": "linux", "architecture": machine[0]}
@@ -176,6 +178,7 @@ def main() -> None:
     parser.add_argument("--output", type=Path, default=Path("dist/kubectl-chain.oci.tar"), help="default: %(default)s")
     repository = os.environ.get("CHAIN_IMAGE") or "localhost/kubectl-chain"
     parser.add_argument("--name", default=f"{repository}:{version}", help="default: %(default)s")
+    parser.add_argument("--license", type=Path, action="append", default=[ROOT / "LICENSE"], help="add a license file")
     args = parser.parse_args()
 
     if not re.fullmatch(r"[a-z0-9.-]+(:[0-9]+)?(/[a-z0-9._-]+)+:\w[\w.-]{0,127}", args.name, re.ASCII):
@@ -195,7 +198,7 @@ def main() -> None:
     labels = {"title": "kubectl-chain", "version": version, "source": os.environ.get("CHAIN_REPOSITORY")}
     labels = {f"org.opencontainers.image.{key}": value for key, value in labels.items() if value}
     layout = {"oci-layout": b'{"imageLayoutVersion":"1.0.0"}'}
-    manifests = [add_image(layout, programs[machine], machine, labels, int(epoch)) for machine in sorted(programs)]
+    manifests = [add_image(layout, programs[machine], args.license, machine, labels, int(epoch)) for machine in sorted(programs)]
     image = add_blob(layout, "index.v1+json", document("index.v1+json", manifests=manifests, annotations=labels))
     image["annotations"] = {
         "io.containerd.image.name": args.name,
