@@ -1,9 +1,11 @@
-# Builds a release when its tag is pushed, and publishes it when all archives are there: docs/contributing/releasing.md.
+# Builds, tests and publishes a release when its tag is pushed: docs/contributing/releasing.md.
+# A manual run is a trial, which publishes nothing.
 name: release
 
 on:
   push:
     tags: ['v*']
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -17,12 +19,13 @@ env:
 jobs:
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: packaging/version "$GITHUB_REF_NAME"
+        if: github.event_name == 'push'
       - name: Set the name of the image
         run: echo "CHAIN_IMAGE=ghcr.io/$(tr '[:upper:]' '[:lower:]' <<<"$GITHUB_REPOSITORY")" >>"$GITHUB_ENV"
       - name: Install the compilers
@@ -42,7 +45,8 @@ jobs:
           sudo apt-get update
           sudo apt-get install --yes libc6 libgcc-s1 ca-certificates libc6-arm64-cross libgcc-s1-arm64-cross skopeo
           packaging/test-image target/x86_64-unknown-linux-gnu/release/kubectl-chain
-          packaging/image.py target/{x86_64,aarch64}-unknown-linux-gnu/release/kubectl-chain
+          packaging/notices.py >dist/THIRD-PARTY-NOTICES
+          packaging/image.py --license dist/THIRD-PARTY-NOTICES target/{x86_64,aarch64}-unknown-linux-gnu/release/kubectl-chain
       - uses: actions/upload-artifact@v7
         with:
           name: image
@@ -58,7 +62,7 @@ jobs:
 
   macos:
     runs-on: macos-latest
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v7
         with:
@@ -80,9 +84,119 @@ jobs:
           if-no-files-found: error
           compression-level: 0
 
+  assemble:
+    needs: [linux, macos]
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: archives-*
+          path: dist
+          merge-multiple: true
+      - name: Write checksums and krew manifests
+        run: |
+          version=$(packaging/version)
+          for name in chain blockchain; do
+            packaging/manifest "$version" "$CHAIN_REPOSITORY/releases/download/$version" dist "$name"
+          done
+      - uses: actions/upload-artifact@v7
+        with:
+          name: release
+          path: dist
+          if-no-files-found: error
+          compression-level: 0
+
+  stacks:
+    needs: assemble
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 10
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {platform: linux_amd64, runner: ubuntu-24.04}
+          - {platform: linux_arm64, runner: ubuntu-24.04-arm}
+          - {platform: darwin_amd64, runner: macos-26-intel}
+          - {platform: darwin_arm64, runner: macos-26}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+          path: dist
+      - run: tar -xzf dist/*_${{ matrix.platform }}.tar.gz -C dist
+      - run: packaging/test-stacks dist/kubectl-chain
+
+  default-images:
+    needs: assemble
+    # This image includes jq and skopeo.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+          path: dist
+      - run: tar -xzf dist/*_linux_amd64.tar.gz -C dist
+      - run: packaging/test-default-images dist/kubectl-chain
+
+  tutorials:
+    needs: assemble
+    # This image includes kind, kubectl and Docker.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        tutorial: [besu, cita-cloud, fabric, goquorum]
+    env:
+      KUBECONFIG: ${{ github.workspace }}/dist/kubeconfig
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+          path: dist
+      - run: tar -xzf dist/*_linux_amd64.tar.gz -C dist
+      - run: echo "$PWD/dist" >>"$GITHUB_PATH"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - name: Install cast
+        if: matrix.tutorial == 'goquorum'
+        run: |
+          npm ci --prefix tests/real/contracts --ignore-scripts --no-audit --no-fund
+          install tests/real/contracts/node_modules/@foundry-rs/cast-*/bin/cast dist/
+      - name: Create the cluster
+        run: |
+          mkdir /tmp/kind-volumes
+          kind create cluster --config tests/real/kind/cluster.yaml --wait 3m
+          kubectl wait nodes --all --for=condition=Ready --timeout=3m
+      - run: CHAIN_TEST_KUBECONFIG=$KUBECONFIG packaging/test-tutorial ${{ matrix.tutorial }}
+        timeout-minutes: 30
+      - run: kind export logs dist/logs
+        if: failure()
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: logs-${{ matrix.tutorial }}
+          path: dist/logs
+
   # Before the release, because the released program refers to this image.
   image:
-    needs: [linux, macos]
+    if: github.event_name == 'push'
+    needs: [stacks, default-images, tutorials]
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions:
@@ -113,7 +227,8 @@ jobs:
           subject-digest: ${{ steps.push.outputs.digest }}
 
   publish:
-    needs: [linux, macos, image]
+    if: github.event_name == 'push'
+    needs: image
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions:
@@ -121,26 +236,17 @@ jobs:
       id-token: write # who signs the provenance
       attestations: write # where it is kept
     steps:
-      - uses: actions/checkout@v7
-        with:
-          persist-credentials: false
       - uses: actions/download-artifact@v8
         with:
-          pattern: archives-*
+          name: release
           path: dist
-          merge-multiple: true
-      - name: Write checksums and krew manifests
-        run: |
-          url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME
-          for name in chain blockchain; do
-            packaging/manifest "$GITHUB_REF_NAME" "$url" dist "$name"
-          done
       - uses: actions/attest-build-provenance@v4
         with:
           subject-path: dist/*
       - name: Publish
         env:
           GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
         run: |
           changes=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md
           options=()
