@@ -7,10 +7,13 @@ on:
     paths: &paths
       - .github/workflows/packaging.yml
       - Cargo.toml
-      - build/**
+      - Makefile
+      - build.rs
+      - crates/host/runtime/build/**
       - crates/sdk/libs/toolchain/**
       - krew-manifest.yaml
       - packaging/**
+      - setup
   pull_request:
     paths: *paths
 
@@ -27,7 +30,7 @@ env:
 jobs:
   install:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v7
         with:
