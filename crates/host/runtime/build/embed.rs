@@ -41,10 +41,8 @@ pub fn write_table(folder: &Path, is_watched: bool, out: &Path) {
         );
     }
     let mut table = String::from(
-        "/// Aligned to the largest page that Linux has there, so that the code can be executed where it is stored. Elsewhere it is
-/// copied first, and linkers for macOS refuse such an alignment.
-#[cfg_attr(all(target_arch = \"aarch64\", target_os = \"linux\"), repr(C, align(65536)))]
-#[cfg_attr(not(all(target_arch = \"aarch64\", target_os = \"linux\")), repr(C, align(4096)))]
+        "/// Aligned to an x86-64 page, so that the code can be executed where it is stored.
+#[repr(C, align(4096))]
 #[allow(dead_code, reason = \"a build without plugins has none\")]
 struct Page<const N: usize>([u8; N]);
 

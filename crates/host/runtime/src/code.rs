@@ -1,12 +1,13 @@
 //! Runs precompiled components directly from this binary, without a copy: pages that are never called are never read from disk.
-//!
-//! Only on Linux, where a page of this program's own read-only data may be made executable; elsewhere the code is copied
-//! when a component is loaded, which costs about a millisecond each.
 
 use std::sync::Arc;
 
 use rustix::mm::{MprotectFlags, mprotect};
 use wasmtime::{CustomCodeMemory, Result};
+
+/// Only Linux lets a program execute its own read-only data, and only x86-64 needs no flush of the instruction cache afterward.
+/// Elsewhere, wasmtime copies and publishes the code, which costs about a millisecond per component.
+pub const RUNS_IN_PLACE: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
 
 /// Makes code executable in place.
 pub fn in_place() -> Arc<dyn CustomCodeMemory> {

@@ -33,7 +33,7 @@ impl Runtime {
     /// Starts the engine, which takes about 30 µs, and a thread that advances its epoch.
     pub fn new() -> wasmtime::Result<Self> {
         let mut config = chain_plugin_toolchain::engine::config()?;
-        if cfg!(target_os = "linux") {
+        if code::RUNS_IN_PLACE {
             config.with_custom_code_memory(Some(code::in_place()));
         }
         let engine = Engine::new(&config)?;
