@@ -17,10 +17,14 @@ PLUGINS ?= $(shell grep -lE '^crate-type.*"cdylib"' plugins/*/*/Cargo.toml 2>/de
 SCRIPTS := setup .ci/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
 	$(filter-out %.go %.py,$(wildcard packaging/*))
 
-# Where `make lint` installs its tools: all of them with micromamba, or else only cargo-deny.
+# Where `make lint` installs its tools: all of them with micromamba or conda, or else only cargo-deny.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kubectl-chain/tools
 DENY_VERSION := 0.19.0
 export PATH := $(PATH):$(TOOLS)/bin
+
+# $(call if_installed,PROGRAM,COMMAND): runs the command. A missing program skips the command, or fails if CI is set.
+if_installed = @if command -v $(1) >/dev/null; then set -x; $(2); \
+	else echo '$(1) is not installed$(if $(CI),,: skipped)' >&2; exit $(if $(CI),1,0); fi
 
 # Which features a dependency has depends on the packages that one run of cargo chooses; with another choice cargo compiles
 # it, and all that stands on it, a second time. So what is linted and tested is always the whole workspace. The release
@@ -112,28 +116,36 @@ test-real-programs: plugins
 test-js: plugins
 	cargo test --workspace $(CRASHING) --test offline -- --ignored the_plugin_in_javascript_works
 
-## lint                Check formatting, and run cargo-deny, clippy, ruff, ty and shellcheck; warnings are errors
+## lint                Check formatting, and run cargo-deny, clippy, go vet, oxlint, ruff, ty and shellcheck; warnings are errors
+# filter.js predates oxlint, and any edit of it restarts the nodes of existing chains.
 .PHONY: lint
 lint: setup-quietly
 	cargo fmt --all --check
 	rustfmt --edition 2024 --check testing/fuzz/libfuzzer/*/*.rs
-	@if [[ ! -x "$(TOOLS)/bin/ty" ]] && command -v micromamba >/dev/null; then \
-		rm -rf "$(TOOLS)"; micromamba create -y -q -p "$(TOOLS)" -c conda-forge cargo-deny=$(DENY_VERSION) ruff shellcheck ty; fi
+	@if [[ ! -x "$(TOOLS)/bin/oxlint" ]] && conda=$$(command -v micromamba || command -v conda); then \
+		rm -rf "$(TOOLS)"; "$$conda" create -y -q -p "$(TOOLS)" --override-channels -c conda-forge \
+			cargo-deny=$(DENY_VERSION) oxlint ruff shellcheck ty; fi
 	@command -v cargo-deny >/dev/null || cargo install --locked --debug --root "$(TOOLS)" cargo-deny@$(DENY_VERSION)
 	cargo deny --locked check licenses bans sources
 	cargo clippy --workspace $(CRASHING) --all-targets -- -D warnings
 	@if [[ -e sample-plugins/Cargo.toml ]]; then \
 		set -x; cargo fmt --manifest-path sample-plugins/Cargo.toml --all --check; fi
-	@if command -v gofmt >/dev/null; then \
-		unformatted=$$(gofmt -l tests packaging); \
-		[[ -z $$unformatted ]] || { echo "gofmt would change: $$unformatted"; exit 1; }; fi
+	$(call if_installed,gofmt,files=$$(gofmt -l tests packaging) && [[ -z $$files ]])
+	$(call if_installed,go,make --no-print-directory vet GO_MODULES='tests/bench/tools tests/real')
+	$(call if_installed,oxlint,oxlint --deny-warnings --ignore-pattern filter.js crates plugins sample-plugins src tests/real)
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
-	@if command -v ruff >/dev/null; then set -x; ruff check --no-cache packaging; else echo 'ruff is not installed: skipped'; fi
-	@if command -v ty >/dev/null; then set -x; ty check --python-version 3.10 --error-on-warning packaging/image.py; \
-		else echo 'ty is not installed: skipped'; fi
-	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $$(find crates plugins tests/real/contracts -name "*.sh" -not -path "*/node_modules/*"); \
-		else echo 'shellcheck is not installed: skipped'; fi
+	$(call if_installed,ruff,ruff check --no-cache packaging)
+	$(call if_installed,ty,ty check --python-version 3.10 --error-on-warning packaging/image.py packaging/notices.py)
+	$(call if_installed,shellcheck,shellcheck --severity=warning $(SCRIPTS) \
+		$$(find crates plugins tests/real/contracts -name "*.sh" -not -path "*/node_modules/*"))
 	@echo 'make lint: clean'
+
+## vet                 Run go vet on all Go modules; slower than in `make lint`, because it compiles Kubernetes
+.PHONY: vet
+vet: GO_MODULES ?= tests/bench/tools tests/real tests/real/source-chaincode tests/controlplane
+vet:
+	CGO_ENABLED=0 go vet packaging/serve.go
+	for module in $(GO_MODULES); do CGO_ENABLED=0 go -C $$module vet ./... || exit; done
 
 ## build               Build the release binary with the built-in plugins
 .PHONY: build
@@ -217,7 +229,7 @@ fuzz:
 		cargo fuzz run $(FUZZ_FLAGS) $$name $(TARGET)/fuzz/corpus/$$name -- -max_total_time=$(FUZZ_SECONDS) -timeout=30; \
 	done
 
-## bench               Measure time, memory and size; fail on regressions from docs/reference/performance.md
+## bench               Measure time, memory and size; fail on regressions from tests/bench/README.md
 .PHONY: bench
 bench: setup-go build
 ifdef CHAIN_TEST_KUBECONFIG

@@ -19,7 +19,8 @@ env:
 
 jobs:
   check:
-    runs-on: ubuntu-latest
+    # This image includes Go, kubectl, Google Chrome, and conda, which installs the linters.
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
@@ -31,7 +32,7 @@ jobs:
         with:
           path: ~/.cache/kubectl-chain/controlplane
           key: controlplane-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('tests/controlplane/**') }}
-      - name: Cache the compiled dependencies and cargo-deny
+      - name: Cache the compiled dependencies and the linters
         uses: Swatinem/rust-cache@v2
         with:
           workspaces: |
@@ -40,12 +41,16 @@ jobs:
             sample-plugins -> target
           cache-directories: ~/.cache/kubectl-chain/tools
           save-if: ${{ github.ref == 'refs/heads/main' }}
+      # The runner's Chromium aborts with "No usable sandbox".
+      - name: Use Google Chrome for the browser tests
+        run: sudo ln -sf /usr/bin/google-chrome /usr/bin/chromium
+      - run: sudo apt-get update -qq && sudo apt-get install -qq busybox
       - run: .ci/run
+      - run: make vet
       - run: make test-js
       - run: make test-publish
       - name: Install an OCI registry, oras and age
         run: |
-          sudo apt-get update -qq
           sudo apt-get install -qq --no-install-recommends age docker-registry
           go install oras.land/oras/cmd/oras@v1.2.3
           echo "$(go env GOPATH)/bin" >> "$GITHUB_PATH"
