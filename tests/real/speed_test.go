@@ -10,7 +10,7 @@ import (
 	"chain.dev/real/client"
 )
 
-// measurement is a row for tests/bench, which compares it with its limit or with docs/reference/performance.md.
+// measurement is a row for tests/bench, which compares it with its limit or with tests/bench/README.md.
 type measurement struct {
 	Work, Unit, Peer        string
 	Value, PeerValue, Limit float64

@@ -2,15 +2,17 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 )
 
 // page holds the reference figures.
-const page = "docs/reference/performance.md"
+const page = "tests/bench/README.md"
 
-const tableHead = "| Benchmark | Result | Baseline | Ratio |\n| --- | --- | --- | --- |"
+const tableHead = "| Group | Benchmark | Result | Baseline | Ratio |\n| --- | --- | --- | --- | --- |"
 
 // A figure may be this much worse than on the page.
 const tolerance = 1.15
@@ -33,6 +35,9 @@ type figure struct {
 	// What the row needs and this computer lacks. Such a row is not measured, and does not fail the run.
 	missing string
 }
+
+// allRows names the only row of a skipped group.
+const allRows = "all rows"
 
 // skipped is a row that cannot be measured, for example because "`age` is not installed".
 func skipped(work, missing string) figure { return figure{work: work, missing: missing} }
@@ -66,6 +71,22 @@ func (f figure) isBetterThan(other figure) bool {
 	return !f.unchecked && f.score() < other.score()
 }
 
+func indexOf(figures []figure, work string) int {
+	return slices.IndexFunc(figures, func(f figure) bool { return f.work == work })
+}
+
+// bestByName merges another attempt into figures, and keeps the better result of each row.
+func bestByName(figures, attempt []figure) []figure {
+	for _, again := range attempt {
+		if index := indexOf(figures, again.work); index < 0 {
+			figures = append(figures, again)
+		} else if again.missing == "" && again.isBetterThan(figures[index]) {
+			figures[index] = again
+		}
+	}
+	return figures
+}
+
 func (f figure) row() string {
 	if f.missing != "" {
 		return fmt.Sprintf("| %s | skipped | %s |  |", f.work, f.missing)
@@ -90,29 +111,42 @@ func rounded(value float64) string {
 // scores by the name of their work.
 type scores map[string]float64
 
-func keptFigures(text string) scores {
-	kept := scores{}
-	for _, line := range strings.Split(text, "\n") {
+// keptFigures returns the scores of each group in the table. A row without a number has the score 0.
+func keptFigures(text string) map[string]scores {
+	table := map[string]scores{}
+	_, rows, _ := strings.Cut(text, tableHead+"\n")
+	for line := range strings.Lines(rows) {
 		cells := strings.Split(line, "|")
-		if len(cells) != 6 {
-			continue
+		if len(cells) != 7 {
+			break
 		}
-		// The ratio, or where there is none what was measured.
-		if words := strings.Fields(cells[4] + cells[2]); len(words) > 0 {
-			if score, err := strconv.ParseFloat(words[0], 64); err == nil {
-				kept[strings.TrimSpace(cells[1])] = score
-			}
+		group, work := strings.TrimSpace(cells[1]), strings.TrimSpace(cells[2])
+		if table[group] == nil {
+			table[group] = scores{}
 		}
+		// The score is the ratio, or else the result.
+		number, _, _ := strings.Cut(strings.TrimSpace(cells[5]+" "+cells[3]), " ")
+		table[group][work], _ = strconv.ParseFloat(number, 64)
 	}
-	return kept
+	return table
 }
 
-// most that is allowed, if anything says so.
-func (kept scores) most(f figure) (float64, bool) {
-	if f.limit > 0 {
-		return f.limit, true
+// unmeasured returns a complaint for each row that its group neither measured nor skipped.
+func (kept scores) unmeasured(figures []figure) (complaints []string) {
+	for _, work := range slices.Sorted(maps.Keys(kept)) {
+		if indexOf(figures, work) < 0 && indexOf(figures, allRows) < 0 {
+			complaints = append(complaints, fmt.Sprintf("%s: this row of %s was not measured", work, page))
+		}
 	}
+	return complaints
+}
+
+// most returns the highest allowed score, and whether the table has the row.
+func (kept scores) most(f figure) (float64, bool) {
 	score, known := kept[f.work]
+	if f.limit > 0 {
+		return f.limit, known
+	}
 	return score * tolerance, known
 }
 

@@ -1,4 +1,4 @@
-// Command tools is the benchmark behind tests/bench/run; docs/reference/performance.md has its
+// Command tools is the benchmark behind tests/bench/run; tests/bench/README.md has its
 // method. It runs in the root of the checkout.
 //
 //	tools PROGRAM FOLDER-OF-COMPONENTS [GROUP]...
@@ -41,25 +41,22 @@ func main() {
 	if len(os.Args) < 3 {
 		panic("usage: tools PROGRAM FOLDER-OF-COMPONENTS [GROUP]...")
 	}
-	kept := keptFigures(string(must(os.ReadFile(page))))
-	var worse []string
+	table := keptFigures(string(must(os.ReadFile(page))))
+	worse := unknownGroups(table)
 	wanted := chosen(os.Args[3:])
 	fmt.Println(tableHead)
 	for _, group := range wanted {
-		figures := group.run()
+		kept, figures := table[group.name], group.run()
 		for attempt := 1; attempt < attempts && slices.ContainsFunc(figures, kept.isWorse); attempt++ {
-			for at, again := range group.run() {
-				if again.isBetterThan(figures[at]) {
-					figures[at] = again
-				}
-			}
+			figures = bestByName(figures, group.run())
 		}
 		for _, figure := range figures {
-			fmt.Println(figure.row())
+			fmt.Println("|", group.name, figure.row())
 			if complaint := kept.complaint(figure); complaint != "" {
 				worse = append(worse, complaint)
 			}
 		}
+		worse = append(worse, kept.unmeasured(figures)...)
 	}
 	for _, complaint := range worse {
 		fmt.Fprintln(os.Stderr, "bench:", complaint)
@@ -67,6 +64,16 @@ func main() {
 	if len(worse) > 0 {
 		os.Exit(1)
 	}
+}
+
+// unknownGroups returns a complaint for each group of the table that does not exist.
+func unknownGroups(table map[string]scores) (complaints []string) {
+	for name := range table {
+		if !slices.ContainsFunc(groups, func(g group) bool { return g.name == name }) {
+			complaints = append(complaints, fmt.Sprintf("%s: unknown group %q", page, name))
+		}
+	}
+	return complaints
 }
 
 // chosen is the groups of these names, all for none.

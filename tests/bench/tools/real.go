@@ -18,7 +18,7 @@ func onRealNodes(subtest string, programs ...string) group {
 			missing = cmp.Or(missing, "`CHAIN_TEST_KUBECONFIG` is not set")
 		}
 		if missing != "" {
-			return []figure{skipped("the group `"+name+"`", missing)}
+			return []figure{skipped(allRows, missing)}
 		}
 		cmd := exec.Command("go", "-C", "tests/real", "test", "-vet=off", "-v", "-timeout=0", "-run", "TestSpeed/^"+subtest+"$")
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "CHAIN_TEST_BINARY="+b.program)
