@@ -95,7 +95,7 @@ func (s *soak) freeze(node string) {
 	s.decode(&live, "kubectl", "get", "pod", pod.Name)
 	for _, container := range live.Status.ContainerStatuses {
 		_, id, _ := strings.Cut(container.ContainerID, "://")
-		// SIGCONT fails if a liveness probe has replaced the container.
+		// SIGCONT fails if a remedy or a liveness probe has replaced the container.
 		s.t.Cleanup(func() { controlNode("signal", pod.KubernetesNode, "CONT", id) })
 		s.succeed(controlNode("signal", pod.KubernetesNode, "STOP", id))
 	}
@@ -105,7 +105,7 @@ func (s *soak) freezeNode() {
 	s.freeze(s.step.argument)
 	s.sleep(s.roundChange)
 	s.awaitCommit()
-	s.diagnose()
+	s.heal()
 }
 
 // freezeQuorum freezes two voters, which halts each network with or without its extra voter.
@@ -113,7 +113,7 @@ func (s *soak) freezeQuorum() {
 	s.freeze(s.voter(1))
 	s.freeze(s.voter(2))
 	s.sleep(pauseAllowance)
-	s.diagnose()
+	s.heal()
 }
 
 func (s *soak) loseVolumes(nodes ...string) {

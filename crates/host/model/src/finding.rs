@@ -138,15 +138,18 @@ pub enum Remedy {
     Run {
         operation: String,
     },
-    /// `restart --rebalance` moves pods.
     Rotate {
         name: String,
         key: String,
     },
+    /// `restart --rebalance` moves pods.
     Rebalance,
     Create,
     Delete,
     Restore,
+    Restart {
+        nodes: Vec<String>,
+    },
 }
 
 impl Remedy {
@@ -169,6 +172,7 @@ impl Remedy {
             Self::Repair { node } => suggest!("repair", node, "--chain", chain),
             Self::Start { nodes } if nodes.is_empty() => suggest!("start", chain, "--all"),
             Self::Start { nodes } => suggest!("start").with(nodes).with(["--chain", chain]),
+            Self::Restart { nodes } => suggest!("restart").with(nodes).with(["--chain", chain]),
             Self::Run { operation } => suggest!("run", operation, "--chain", chain),
             Self::Rotate { name, key } => suggest!("rotate", name, "--key", key, "--chain", chain),
             Self::Rebalance => suggest!("restart", chain, "--rebalance"),

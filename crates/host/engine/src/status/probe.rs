@@ -3,6 +3,8 @@
 //! All nodes are asked at once. A node that does not answer, or for which its plugin reports an error, is a fault,
 //! whatever its pod looks like; everything else that a plugin notes is a warning.
 
+mod notes;
+
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,16 +18,15 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress};
 use chain_cluster::forward::TlsSettings;
-use chain_cluster::reasons::{Reason, group_by_reason};
 use chain_cluster::status::{ChainStatus, ExtraColumns};
-use chain_model::finding::{self, Code, Finding};
+use chain_model::finding::{self, Finding};
 use chain_operate::operate::{
     OperateError, OperationCall, STATUS, StepExecutor, about, hooks, run_operation,
 };
 use chain_operate::secrets::Secrets;
 use chain_render::addons::view::kind_for;
+use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Report, Response};
-use chain_runtime::contract::{Severity, Subject};
 
 /// Nodes that are asked at once.
 const AT_ONCE: usize = 64;
@@ -41,6 +42,8 @@ struct NodeReply {
     answers: bool,
     /// Whether each request failed before it reached a program: the port is closed, or port forwarding is not permitted.
     is_unreachable: bool,
+    /// Whether a request timed out.
+    timed_out: bool,
 }
 
 /// What the nodes of a chain report.
@@ -133,7 +136,8 @@ impl Engine {
             .collect();
         let is_unreachable =
             !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
-        let (node_faults, mut warnings) = classify(replies);
+        let (node_faults, mut warnings) =
+            notes::classify(replies, &stored.head.chain, &stored.resolved.namespace);
         let (mut network_faults, network_warnings) = checked?;
         let volumes = volumes?;
         if !volumes.column.is_empty() {
@@ -170,6 +174,7 @@ async fn ask(
         is_asked: Cell::new(false),
         answers: Cell::new(false),
         is_reached: Cell::new(false),
+        timed_out: Cell::new(false),
     };
     let report = run_operation(start, &network.scope(), &chain.runtime, &probe).await;
     let is_asked = probe.is_asked.into_inner();
@@ -178,6 +183,7 @@ async fn ask(
         report,
         answers: probe.answers.into_inner() || !is_asked,
         is_unreachable: is_asked && !probe.is_reached.into_inner(),
+        timed_out: probe.timed_out.into_inner(),
     }
 }
 
@@ -211,66 +217,6 @@ fn fill(columns: &mut ExtraColumns, headers: &[String], names: &[String], replie
     }
 }
 
-/// Splits the notes about nodes into faults and warnings, each once for all nodes with it.
-fn classify(replies: impl IntoIterator<Item = NodeReply>) -> (Vec<Finding>, Vec<Finding>) {
-    let (mut faults, mut warnings) = (ProbeNotes::default(), ProbeNotes::default());
-    for NodeReply {
-        name,
-        report,
-        answers,
-        ..
-    } in replies
-    {
-        let mut explained = false;
-        match report {
-            Err(fault) => {
-                explained = true;
-                faults.add(Code::NodeUnresponsive, &name, &fault.to_string(), None);
-            }
-            Ok(report) => {
-                for note in report.notes {
-                    // A warning about a node that did not answer explains that fault.
-                    let is_fault = note.severity == Severity::Error || !answers;
-                    explained |= is_fault;
-                    let notes = if is_fault { &mut faults } else { &mut warnings };
-                    notes.add(Code::of_plugin(&note.code), &name, &note.message, note.hint);
-                }
-            }
-        }
-        if !answers && !explained {
-            faults.add(Code::NodeUnresponsive, &name, "it does not respond", None);
-        }
-    }
-    (
-        faults.into_findings(finding::Severity::Error).collect(),
-        warnings.into_findings(finding::Severity::Warning).collect(),
-    )
-}
-
-/// Notes about nodes, grouped by their code and hint.
-#[derive(Default)]
-struct ProbeNotes(Vec<((Code, Option<String>), Vec<(String, Reason)>)>);
-
-impl ProbeNotes {
-    fn add(&mut self, code: Code, name: &str, message: &str, hint: Option<String>) {
-        let group = (code, hint);
-        let note = (name.to_owned(), Reason::new(message, &[name]));
-        match self.0.iter_mut().find(|(known, _)| *known == group) {
-            Some((_, all)) => all.push(note),
-            None => self.0.push((group, vec![note])),
-        }
-    }
-
-    fn into_findings(self, severity: finding::Severity) -> impl Iterator<Item = Finding> {
-        self.0.into_iter().flat_map(move |((code, hint), notes)| {
-            let lines = group_by_reason(notes.iter().map(|(name, it)| (name.as_str(), it)));
-            lines
-                .into_iter()
-                .map(move |message| code.clone().finding(severity, message, hint.clone()))
-        })
-    }
-}
-
 /// Runs the steps of a status hook. It prints none of them, since the table shows the result, and records whether the
 /// node answers.
 struct ProbeExecutor<'a, A> {
@@ -279,6 +225,7 @@ struct ProbeExecutor<'a, A> {
     is_asked: Cell<bool>,
     answers: Cell<bool>,
     is_reached: Cell<bool>,
+    timed_out: Cell<bool>,
 }
 
 impl<A> ProbeExecutor<'_, A> {
@@ -290,6 +237,8 @@ impl<A> ProbeExecutor<'_, A> {
             let is_reached =
                 !matches!(kind, Some("refused" | "forbidden" | "not-found" | "broken"));
             self.is_reached.set(self.is_reached.get() || is_reached);
+            self.timed_out
+                .set(self.timed_out.get() || kind == Some("timeout"));
         }
         answer
     }
@@ -367,9 +316,9 @@ impl<A: StepExecutor> StepExecutor for ProbeExecutor<'_, A> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chain_runtime::contract::Diagnostic;
+    use chain_runtime::contract::{Diagnostic, Severity};
 
-    fn reply(name: &str, severity: Severity, message: &str, answers: bool) -> NodeReply {
+    pub(super) fn reply(name: &str, severity: Severity, message: &str, answers: bool) -> NodeReply {
         let note = Diagnostic {
             severity,
             code: "status".to_owned(),
@@ -387,35 +336,8 @@ mod tests {
             }),
             answers,
             is_unreachable: false,
+            timed_out: false,
         }
-    }
-
-    #[test]
-    fn a_node_that_is_silent_or_stands_still_is_a_fault_and_all_else_a_warning() {
-        let stands = "height 7 does not grow";
-        let all = [
-            reply("node0", Severity::Error, stands, true),
-            reply("node1", Severity::Error, stands, true),
-            reply("node2", Severity::Warning, "it expires soon", true),
-            reply("node3", Severity::Warning, "connection refused", false),
-            reply("node4", Severity::Warning, "", false),
-            reply("node5", Severity::Warning, "", true),
-        ];
-        let (faults, warnings) = classify(all);
-        let faults: Vec<&str> = faults.iter().map(|it| it.message.as_str()).collect();
-        assert_eq!(
-            faults,
-            [
-                "node0, node1: height 7 does not grow",
-                "node3: connection refused",
-                "node4: it does not respond"
-            ]
-        );
-        let warning = Code::of_plugin("status").warning(
-            "node2: it expires soon".to_owned(),
-            "see its log".to_owned(),
-        );
-        assert_eq!(warnings, [warning]);
     }
 
     #[test]

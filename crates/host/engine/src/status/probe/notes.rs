@@ -1,0 +1,152 @@
+//! Turns the replies of the nodes into findings.
+
+use chain_cluster::reasons::{Reason, group_by_reason};
+use chain_model::finding::{self, Code, Finding};
+use chain_runtime::contract::Severity;
+
+use super::NodeReply;
+
+/// Splits the notes about nodes into faults and warnings, each once for all nodes with it.
+pub(super) fn classify(
+    replies: impl IntoIterator<Item = NodeReply>,
+    chain: &str,
+    home: &str,
+) -> (Vec<Finding>, Vec<Finding>) {
+    let (hung, others): (Vec<_>, Vec<_>) = replies
+        .into_iter()
+        .partition(|reply| reply.timed_out && !reply.answers);
+    // One command restarts all hung nodes, because a health check may need the quorum that they break together.
+    let nodes = hung.iter().map(|reply| reply.name.clone()).collect();
+    let restart = finding::Remedy::Restart { nodes };
+    let (mut faults, warnings) = group_notes(others);
+    for mut fault in group_notes(hung).0 {
+        if fault.hint.is_none() {
+            fault.hint = Some("if this continues, run".to_owned());
+            fault = fault.resolved_by(restart.clone(), chain, home);
+        }
+        faults.push(fault);
+    }
+    (faults, warnings)
+}
+
+fn group_notes(replies: Vec<NodeReply>) -> (Vec<Finding>, Vec<Finding>) {
+    let (mut faults, mut warnings) = (ProbeNotes::default(), ProbeNotes::default());
+    for NodeReply {
+        name,
+        report,
+        answers,
+        ..
+    } in replies
+    {
+        let mut explained = false;
+        match report {
+            Err(fault) => {
+                explained = true;
+                faults.add(Code::NodeUnresponsive, &name, &fault.to_string(), None);
+            }
+            Ok(report) => {
+                for note in report.notes {
+                    // A warning about a node that did not answer explains that fault.
+                    let is_fault = note.severity == Severity::Error || !answers;
+                    explained |= is_fault;
+                    let notes = if is_fault { &mut faults } else { &mut warnings };
+                    notes.add(Code::of_plugin(&note.code), &name, &note.message, note.hint);
+                }
+            }
+        }
+        if !answers && !explained {
+            faults.add(Code::NodeUnresponsive, &name, "it does not respond", None);
+        }
+    }
+    (
+        faults.into_findings(finding::Severity::Error).collect(),
+        warnings.into_findings(finding::Severity::Warning).collect(),
+    )
+}
+
+/// Notes about nodes, grouped by their code and hint.
+#[derive(Default)]
+struct ProbeNotes(Vec<((Code, Option<String>), Vec<(String, Reason)>)>);
+
+impl ProbeNotes {
+    fn add(&mut self, code: Code, name: &str, message: &str, hint: Option<String>) {
+        let group = (code, hint);
+        let note = (name.to_owned(), Reason::new(message, &[name]));
+        match self.0.iter_mut().find(|(known, _)| *known == group) {
+            Some((_, all)) => all.push(note),
+            None => self.0.push((group, vec![note])),
+        }
+    }
+
+    fn into_findings(self, severity: finding::Severity) -> impl Iterator<Item = Finding> {
+        self.0.into_iter().flat_map(move |((code, hint), notes)| {
+            let lines = group_by_reason(notes.iter().map(|(name, it)| (name.as_str(), it)));
+            lines
+                .into_iter()
+                .map(move |message| code.clone().finding(severity, message, hint.clone()))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::reply;
+    use super::*;
+
+    #[test]
+    fn one_restart_resolves_all_hung_nodes() {
+        let timed_out = |name, message, answers| NodeReply {
+            timed_out: true,
+            ..reply(name, Severity::Warning, message, answers)
+        };
+        let all = [
+            reply("closed", Severity::Warning, "", false),
+            timed_out("slow", "", true),
+            timed_out("node1", "", false),
+            timed_out("node2", "", false),
+        ];
+        let (faults, _) = classify(all, "demo", "team");
+        let nodes = vec!["node1".to_owned(), "node2".to_owned()];
+        let remedies: Vec<_> = faults.iter().map(|fault| fault.remedy.clone()).collect();
+        assert_eq!(
+            remedies,
+            [finding::Remedy::Manual, finding::Remedy::Restart { nodes }]
+        );
+        let hint = faults[1].hint.as_deref().unwrap();
+        assert!(
+            hint.contains("kubectl chain restart node1 node2 --chain demo"),
+            "{hint}"
+        );
+
+        let (faults, _) = classify([timed_out("node1", "busy", false)], "demo", "team");
+        assert_eq!(faults[0].hint.as_deref(), Some("see its log"));
+    }
+
+    #[test]
+    fn a_node_that_is_silent_or_stands_still_is_a_fault_and_all_else_a_warning() {
+        let stands = "height 7 does not grow";
+        let all = [
+            reply("node0", Severity::Error, stands, true),
+            reply("node1", Severity::Error, stands, true),
+            reply("node2", Severity::Warning, "it expires soon", true),
+            reply("node3", Severity::Warning, "connection refused", false),
+            reply("node4", Severity::Warning, "", false),
+            reply("node5", Severity::Warning, "", true),
+        ];
+        let (faults, warnings) = classify(all, "demo", "team");
+        let faults: Vec<&str> = faults.iter().map(|it| it.message.as_str()).collect();
+        assert_eq!(
+            faults,
+            [
+                "node0, node1: height 7 does not grow",
+                "node3: connection refused",
+                "node4: it does not respond"
+            ]
+        );
+        let warning = Code::of_plugin("status").warning(
+            "node2: it expires soon".to_owned(),
+            "see its log".to_owned(),
+        );
+        assert_eq!(warnings, [warning]);
+    }
+}
