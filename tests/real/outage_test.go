@@ -38,19 +38,23 @@ func (r *run) dispensableVoter() client.Pod {
 	return client.Pod{}
 }
 
+// controlNode runs CHAIN_TEST_POWER, also after an interruption.
+func controlNode(args ...string) outcome {
+	return execute(exec.Command(os.Getenv("CHAIN_TEST_POWER"), args...))
+}
+
 // powerOff turns a Kubernetes node off until the scenario and its checks have ended.
 func (r *run) powerOff(node string) {
-	program := os.Getenv("CHAIN_TEST_POWER")
-	if program == "" {
+	if os.Getenv("CHAIN_TEST_POWER") == "" {
 		r.check(errors.New("set CHAIN_TEST_POWER to a program that takes `off NODE` and `on NODE`"))
 	}
 	r.t.Cleanup(func() {
-		r.succeed(execute(exec.Command(program, "on", node)))
+		r.succeed(controlNode("on", node))
 		for _, condition := range []string{"create", "condition=Ready"} {
 			r.succeed(r.exec(context.Background(), "kubectl", "wait", "node/"+node, "--for="+condition, timeoutFlag()))
 		}
 	})
-	r.succeed(execute(exec.Command(program, "off", node)))
+	r.succeed(controlNode("off", node))
 }
 
 // expectPromptReads checks that the read-only commands return in time, and that `logs` prints the lines of a healthy node.

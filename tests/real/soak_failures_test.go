@@ -3,19 +3,12 @@ package real
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 
 	"chain.dev/real/client"
 )
-
-// controlNode runs CHAIN_TEST_POWER, also after an interruption.
-func controlNode(args ...string) outcome {
-	return execute(exec.Command(os.Getenv("CHAIN_TEST_POWER"), args...))
-}
 
 // victim returns the pod of the step's node, or another pod if `status` promises to survive only the loss of another Kubernetes node.
 func (s *soak) victim() (pod client.Pod, survives bool) {
