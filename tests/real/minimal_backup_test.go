@@ -43,7 +43,7 @@ func init() {
 		if stopped := r.replaceWithBackup("--minimal", "--volumes=stop"); len(stopped) != r.voters+1 {
 			r.errorf("the backup stopped %v instead of one peer and the orderers", stopped)
 		}
-		r.awaitPrivateValues(committed)
+		r.awaitPrivateValues(r.others, committed)
 	}}}
 	registerNetwork(private)
 }

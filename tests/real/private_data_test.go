@@ -87,8 +87,8 @@ func (r *run) writePrivateData(action func()) (committed, sent []string) {
 }
 
 // countPrivateValues counts over all peers the keys that have their value, and the keys that have only a hash.
-func (r *run) countPrivateValues(keys []string) (present, lost int) {
-	for _, peer := range r.others {
+func (r *run) countPrivateValues(peers, keys []string) (present, lost int) {
+	for _, peer := range peers {
 		for _, key := range keys {
 			r.ask(peer, func(ctx context.Context, pod client.Pod) error {
 				switch value, err := r.fabric().Query(ctx, pod, "getPrivate", privateCollection, key); {
@@ -106,10 +106,10 @@ func (r *run) countPrivateValues(keys []string) (present, lost int) {
 	return present, lost
 }
 
-func (r *run) awaitPrivateValues(keys []string) {
+func (r *run) awaitPrivateValues(peers, keys []string) {
 	r.await(func() error {
-		if present, _ := r.countPrivateValues(keys); present < len(keys)*len(r.others) {
-			return fmt.Errorf("the peers have %d of %d private values", present, len(keys)*len(r.others))
+		if present, _ := r.countPrivateValues(peers, keys); present < len(keys)*len(peers) {
+			return fmt.Errorf("the peers have %d of %d private values", present, len(keys)*len(peers))
 		}
 		return nil
 	})
@@ -147,8 +147,8 @@ func (r *run) restorePrivateData(started func(), flags ...string) (output string
 	if elapsed > 2*time.Minute {
 		r.errorf("the first commit came %s after the peers started", elapsed)
 	}
-	r.awaitPrivateValues(committed)
-	present, lost := r.countPrivateValues(sent)
+	r.awaitPrivateValues(r.others, committed)
+	present, lost := r.countPrivateValues(r.others, sent)
 	log.Printf("the client committed %s after the peers started; they have %d private values and lack %d", elapsed, present, lost)
 	return backup.output, lost
 }
@@ -166,7 +166,7 @@ func restoreConsistentBackup(r *run) {
 func repairPrivateData(r *run) {
 	committed, _ := r.writePrivateData(func() {})
 	loseVolume("peer0.org2", "", needsRepair)(r)
-	r.awaitPrivateValues(committed)
+	r.awaitPrivateValues(r.others, committed)
 }
 
 func restoreWithoutPrivateData(r *run) {

@@ -74,8 +74,5 @@ func (s *soak) checkPrivateValues() {
 	for age := 1; age <= len(keys); age += min(age, len(keys)/privateSamples+1) {
 		sample = append(sample, keys[len(keys)-age])
 	}
-	peers := s.others
-	defer func() { s.others = peers }()
-	s.others = without(peers, extraOrganizationPeer)
-	s.awaitPrivateValues(sample)
+	s.awaitPrivateValues(without(s.others, extraOrganizationPeer), sample)
 }
