@@ -72,6 +72,7 @@ endif
 		run cargo test --manifest-path sample-plugins/Cargo.toml --target-dir $(TARGET)/sample-plugins/target \
 			--workspace --no-fail-fast; \
 	! command -v go >/dev/null || run env CGO_ENABLED=0 go -C tests/bench/tools test .; \
+	sed -n '/^---- .* stdout ----$$/,/^failures:$$/p' $(TARGET)/test.log; \
 	awk '/^test result:/ { programs++; passed += $$4; failed += $$6; ignored += $$8 } \
 		END { printf "make test: %d passed, %d failed, %d ignored, in %d programs\n", \
 			passed, failed, ignored, programs }' $(TARGET)/test.log; \

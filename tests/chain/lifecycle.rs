@@ -82,7 +82,9 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
 async fn what_is_printed_is_accepted_by_kubectl_without_a_warning() {
     let admin = plane().namespace("strict").await;
     let tool = Tool::new(&admin.namespace);
-    let manifest = tool.run("create strict --nodes 4 --expose-port 32504 --dry-run=client -o yaml");
+    // Another test's chain may have any fixed NodePort.
+    let manifest =
+        tool.run("create strict --nodes 4 --expose-type LoadBalancer --dry-run=client -o yaml");
     let bin = std::process::Command::new("tests/controlplane/build")
         .output()
         .unwrap();
@@ -92,6 +94,7 @@ async fn what_is_printed_is_accepted_by_kubectl_without_a_warning() {
             "apply",
             "--dry-run=server",
             "--validate=strict",
+            "--warnings-as-errors",
             "-f",
             "-",
             "-n",
@@ -102,7 +105,6 @@ async fn what_is_printed_is_accepted_by_kubectl_without_a_warning() {
         .output()
         .unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
-    assert_eq!(text(&output.stderr), "");
     text(&output.stdout).assert_contains("statefulset.apps/strict-3 created (server dry run)");
 }
 

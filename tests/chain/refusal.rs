@@ -5,14 +5,14 @@ use serde_json::json;
 
 use super::*;
 
-async fn put(connection: &Connection, object: Value) {
+async fn put(connection: &Connection, object: Value) -> Value {
     let text = |key: &str| object[key].as_str().unwrap();
     let kind = connection.kind_of(text("apiVersion"), text("kind")).await;
     let kind = kind.unwrap();
     connection
         .create(&kind, &connection.namespace, &object)
         .await
-        .unwrap();
+        .unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,13 +101,13 @@ async fn a_node_port_that_is_taken_is_told_before_the_first_write() {
     let tool = Tool::new(&admin.namespace);
     let service = json!({"apiVersion": "v1", "kind": "Service",
         "metadata": {"name": "other", "namespace": admin.namespace},
-        "spec": {"type": "NodePort", "selector": {"a": "b"}, "ports": [{"port": 80, "nodePort": 31_504}]}});
-    put(&admin, service).await;
+        "spec": {"type": "NodePort", "selector": {"a": "b"}, "ports": [{"port": 80}]}});
+    let port = put(&admin, service).await["spec"]["ports"][0]["nodePort"].to_string();
     let said = tool.fails(
-        "create taken --nodes 1 --expose-type NodePort --expose-port 31504",
+        &format!("create taken --nodes 1 --expose-type NodePort --expose-port {port}"),
         1,
     );
-    said.assert_contains("31504");
+    said.assert_contains(&port);
     let said = tool.fails(
         "create taken --nodes 1 --expose-type NodePort --expose-port 32768",
         1,
