@@ -35,12 +35,14 @@ pub struct PodPort {
     pub port: u16,
 }
 
-/// The kubelet's message without the name of the pod: so many pods with the same fault have the same reason.
+/// Drops the sandbox IDs from the usual message of a container runtime, so that pods with a closed port share one reason.
 fn kubelets_reason(message: &str) -> &str {
-    let inside = message.split_once("inside pod ").map(|(_, rest)| rest);
-    inside
-        .and_then(|rest| rest.split_once(": "))
-        .map_or(message, |(_, reason)| reason)
+    let reason = "connection refused";
+    if message.contains(reason) {
+        reason
+    } else {
+        message
+    }
 }
 
 /// An error of a stream to a pod, or of HTTP over it.
@@ -218,5 +220,18 @@ impl AsyncWrite for ForwardStream {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reason_for_a_closed_port_names_no_sandbox() {
+        let containerd = "error forwarding port 7051 to pod 9721, uid : failed to connect to localhost:7051 inside \
+            namespace \"9721\", IPv4: dial tcp4 127.0.0.1:7051: connect: connection refused IPv6 dial tcp6";
+        assert_eq!(kubelets_reason(containerd), "connection refused");
+        assert_eq!(kubelets_reason("no such sandbox"), "no such sandbox");
     }
 }

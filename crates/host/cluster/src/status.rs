@@ -101,7 +101,7 @@ impl ChainStatus {
 
     /// Whether all nodes are ready or stopped, and nothing else is wrong.
     pub fn is_ready(&self) -> bool {
-        let fine = |node: &NodeStatus| node.is_ready || node.is_stopped;
+        let fine = |node: &NodeStatus| !node.is_unavailable();
         self.unreached.is_empty() && self.faults.is_empty() && self.nodes.iter().all(fine)
     }
 

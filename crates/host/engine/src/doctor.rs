@@ -16,7 +16,7 @@ use crate::transaction::{WhenBusy, exclusive};
 use crate::{Engine, Error, Progress, Result, hint_of, with_causes};
 use chain_cluster::Connection;
 use chain_model::finding::{Code, Finding, Remedy};
-use chain_model::reasons::{Reason, group_by_reason};
+use chain_model::reasons::{Reason, groups};
 use chain_model::state::Head;
 use chain_process::suggestion::{self, suggest};
 use chain_transaction::CommitError;
@@ -294,24 +294,8 @@ fn of_status(chain: &ChainStatus) -> Vec<Finding> {
     let waiting: Vec<&NodeStatus> = chain
         .nodes
         .iter()
-        .filter(|node| {
-            !node.is_ready && !node.is_stopped && (node.is_reachable() || node.pod.is_none())
-        })
+        .filter(|node| node.is_unavailable() && (node.is_reachable() || node.pod.is_none()))
         .collect();
-    let Some(example) = waiting
-        .iter()
-        .find(|node| node.hint.is_some())
-        .or(waiting.first())
-    else {
-        return findings;
-    };
-    let hint = example.hint.clone().unwrap_or_else(|| {
-        let logs = suggest!("logs", example.name, "--chain", chain.name, "--tail", "20");
-        format!(
-            "see `{logs}` and `{}`",
-            suggest!("events", "--chain", chain.name)
-        )
-    });
     let reason = |node: &&NodeStatus| {
         let own = [
             node.workload.as_str(),
@@ -320,10 +304,19 @@ fn of_status(chain: &ChainStatus) -> Vec<Finding> {
         Reason::new(node.why.as_deref().unwrap_or(&node.status), &own)
     };
     let reasons: Vec<Reason> = waiting.iter().map(reason).collect();
-    for line in group_by_reason(waiting.iter().map(|node| node.name.as_str()).zip(&reasons)) {
+    for (names, line) in groups(waiting.iter().map(|node| node.name.as_str()).zip(&reasons)) {
+        let group = waiting.iter().filter(|node| names.contains(&&*node.name));
+        let Some(example) = group.min_by_key(|node| node.hint.is_none()) else {
+            continue;
+        };
+        let hint = example.hint.clone().unwrap_or_else(|| {
+            let logs = suggest!("logs", example.name, "--chain", chain.name, "--tail", "20");
+            let events = suggest!("events", "--chain", chain.name);
+            format!("see `{logs}` and `{events}`")
+        });
         findings.push(Finding {
             remedy: example.remedy.clone(),
-            ..Code::NodeNotReady.error(line, hint.clone())
+            ..Code::NodeNotReady.error(line, hint)
         });
     }
     findings
@@ -385,22 +378,30 @@ mod tests {
     }
 
     #[test]
-    fn nodes_with_one_reason_share_a_finding() {
+    fn nodes_with_one_reason_share_a_finding_and_its_hint() {
         let node = |name: &str| NodeStatus {
             name: name.to_owned(),
             workload: format!("c-{name}"),
             why: Some(format!("pod c-{name}-0: ImagePullBackOff")),
             ..NodeStatus::default()
         };
+        let other = NodeStatus {
+            why: Some("no volume".to_owned()),
+            hint: Some("repair d".to_owned()),
+            ..node("d")
+        };
         let chain = ChainStatus {
-            nodes: vec![node("a"), node("b")],
+            nodes: vec![node("a"), node("b"), other],
             ..status(&[])
         };
         let hint =
             "see `kubectl chain logs a --chain c --tail 20` and `kubectl chain events --chain c`";
         assert_eq!(
             of_status(&chain),
-            [Code::NodeNotReady.error("a, b: ImagePullBackOff".to_owned(), hint.to_owned())]
+            [
+                Code::NodeNotReady.error("a, b: ImagePullBackOff".to_owned(), hint.to_owned()),
+                Code::NodeNotReady.error("d: no volume".to_owned(), "repair d".to_owned())
+            ]
         );
     }
 }

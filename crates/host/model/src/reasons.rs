@@ -86,6 +86,13 @@ fn is_uid(word: &str) -> bool {
 
 /// Groups names by their reason: `node0, node1: why`, in the order of their first names.
 pub fn group_by_reason<'a>(all: impl IntoIterator<Item = (&'a str, &'a Reason)>) -> Vec<String> {
+    groups(all).into_iter().map(|(_, line)| line).collect()
+}
+
+/// Returns each line of [`group_by_reason`] with the names that it covers.
+pub fn groups<'a>(
+    all: impl IntoIterator<Item = (&'a str, &'a Reason)>,
+) -> Vec<(Vec<&'a str>, String)> {
     let mut groups: Vec<(Vec<&str>, &Reason)> = Vec::new();
     for (name, reason) in all {
         match groups
@@ -101,7 +108,8 @@ pub fn group_by_reason<'a>(all: impl IntoIterator<Item = (&'a str, &'a Reason)>)
             [_] => &reason.text,
             _ => &reason.pattern,
         };
-        format!("{}: {why}", list(&names))
+        let line = format!("{}: {why}", list(&names));
+        (names, line)
     });
     lines.collect()
 }

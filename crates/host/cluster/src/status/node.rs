@@ -78,11 +78,26 @@ pub struct NodeStatus {
 
 /// The status of a node whose Kubernetes node is down.
 const UNREACHABLE: &str = "Unreachable";
+const TERMINATING: &str = "Terminating";
 
 impl NodeStatus {
     /// Returns whether the node has a pod that may answer requests.
     pub fn is_reachable(&self) -> bool {
         self.pod.is_some() && self.status != UNREACHABLE
+    }
+
+    /// Returns whether the node should be ready and is not. The last pod of a removed workload does not count.
+    pub fn is_unavailable(&self) -> bool {
+        let is_removed = self.replicas.is_none() && self.status == TERMINATING;
+        !(self.is_ready || self.is_stopped || is_removed)
+    }
+
+    /// Returns whether a container has exited again after a restart. A reboot alone also counts as a restart.
+    pub fn is_crashing(&self) -> bool {
+        let mut containers = self.containers.iter();
+        self.is_reachable()
+            && !self.is_stopped
+            && containers.any(|container| container.restarts > 0 && container.state != "running")
     }
 
     /// Discards the last report of a kubelet that is down.
@@ -253,7 +268,7 @@ fn status(pod: Option<&Value>, is_stopped: bool, why: Option<&str>) -> String {
         };
     };
     if pod.pointer("/metadata/deletionTimestamp").is_some() {
-        return "Terminating".to_owned();
+        return TERMINATING.to_owned();
     }
     for status in entries(pod, "/status/initContainerStatuses") {
         let waiting = text(status, "/state/waiting/reason");
@@ -338,7 +353,37 @@ fn container_state(status: &Value) -> String {
 mod tests {
     use serde_json::json;
 
-    use super::containers;
+    use super::{ContainerStatus, NodeStatus, containers, node};
+
+    #[test]
+    fn a_terminating_pod_is_unavailable_only_while_it_has_a_workload() {
+        let pod = json!({"metadata": {"name": "a-0", "deletionTimestamp": "2026-01-01T00:00:00Z"}});
+        let workload = json!({"kind": "StatefulSet", "spec": {"replicas": 1}});
+        assert!(node(Some(&workload), &[&pod], &[]).is_unavailable());
+        assert!(!node(None, &[&pod], &[]).is_unavailable());
+    }
+
+    #[test]
+    fn a_node_that_starts_after_a_reboot_is_not_crashing() {
+        for (restarts, state, expected) in [
+            (0, "Error", false),
+            (3, "running", false),
+            (1, "Error", true),
+            (1, "CrashLoopBackOff", true),
+        ] {
+            let node = NodeStatus {
+                pod: Some("a-0".to_owned()),
+                containers: vec![ContainerStatus {
+                    name: "peer".to_owned(),
+                    is_ready: false,
+                    restarts,
+                    state: state.to_owned(),
+                }],
+                ..NodeStatus::default()
+            };
+            assert_eq!(node.is_crashing(), expected, "{restarts} {state}");
+        }
+    }
 
     #[test]
     fn native_sidecars_count_as_containers() {

@@ -34,10 +34,7 @@ pub(super) async fn check(
         return Ok((vec![fault], Vec::new()));
     }
     let mut faults = stopped_quorums(stored, network, &running).await?;
-    let crashing = status.nodes.iter().filter(|node| {
-        node.is_reachable() && !node.is_ready && !node.is_stopped && node.restarts > 0
-    });
-    for node in crashing {
+    for node in status.nodes.iter().filter(|node| node.is_crashing()) {
         let mut repairs = hooks(&stored.services, REPAIR);
         let is_reported = !stored.head.lost_volumes(&id_of(node)).is_empty();
         if !is_reported && repairs.any(|(_, operation)| about(operation) == node.kind) {
