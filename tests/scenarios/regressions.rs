@@ -78,12 +78,16 @@ fn an_operation_that_amends_twice_keeps_both_changes() {
         Stack::Fabric(Release::V1_4),
         "",
         "stack: fabric, release: '1.4', orgs: 1, peers: 1, orderers: 1, kafkas: 1, zookeepers: 1, channels: [{name: ch}], \
-         options: {namespaces: one}, services: {orderer: {plugin: orderer_kafka}, kafka: {plugin: kafka_zookeeper}}",
+         options: {namespaces: one}, services: {kafka: {plugin: kafka_zookeeper}, \
+         orderer: {plugin: orderer_kafka, image: 'hyperledger/fabric-orderer:1.4.12'}}",
     );
     crate::fabric::brokers::furnish(&plane_folder("exec"));
     let mut world = World::new(&KAFKA);
     world.succeed("run consensus-migrate").unwrap();
     world.settle();
+    // The user's image must not turn into an outdated default of the new plugin.
+    let diagnosis = world.succeed("doctor").unwrap().output;
+    assert!(!diagnosis.contains("default image"), "{diagnosis}");
     assert_eq!(
         world.now.revision["spec"]["services"]["orderer"]["plugin"],
         "orderer_raft"

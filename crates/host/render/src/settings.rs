@@ -80,7 +80,12 @@ pub(crate) fn was_default(
             )
             .unwrap_or_default();
             // The built-in plugins of an older host are not available.
-            let is_guessed = build.is_built_in() && is_image(path);
+            // A plugin that has just replaced another plugin has no earlier default.
+            let is_known = last
+                .settings
+                .as_ref()
+                .is_none_or(|settings| settings.contains_key(place));
+            let is_guessed = is_known && build.is_built_in() && is_image(path);
             *value == default
                 || (is_guessed && is_older_image(text(value, &[]), text(&default, &[])))
         }),
