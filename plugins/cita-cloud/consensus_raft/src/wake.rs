@@ -165,6 +165,34 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_controller_that_skips_a_block_is_restarted() {
+        let skip = "WARN controller::chain - finalized block has synced\n";
+        let start = "INFO controller - grpc port of this service: 50004\n";
+        let folder = std::env::temp_dir().join(format!("wake-{}-skip", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(folder.join("raft.log"), "").unwrap();
+        // The script runs one round. Its pause replaces the controller's log.
+        let pause = r#"sleep() { printf %s "$AFTER" >controller-service.log; ((rounds++ == 0)); }"#;
+        let text = format!("{pause}\n{}", script("./raft.log", 1, 1, 3));
+        for (before, after, expected) in [
+            (start.to_owned(), [start, skip].concat(), "restart\n"),
+            (start.repeat(3), skip.to_owned(), "restart\n"),
+            (String::new(), [skip, start].concat(), ""),
+            (skip.to_owned(), skip.to_owned(), ""),
+        ] {
+            std::fs::write(folder.join("controller-service.log"), before).unwrap();
+            let supervisor = Command::new("bash")
+                .args(["-c", r#"trap 'echo restart' USR1; bash -c "$0"; :"#, &text])
+                .env("AFTER", &after)
+                .current_dir(&folder)
+                .output()
+                .unwrap();
+            assert_eq!(supervisor.stdout, expected.as_bytes(), "{after}");
+        }
+        std::fs::remove_dir_all(folder).unwrap();
+    }
+
     /// A raft that sleeps when its controller configures it goes on with 6 seconds, and leads with them.
     #[test]
     fn a_raft_that_woke_is_given_the_interval_of_its_controller() {

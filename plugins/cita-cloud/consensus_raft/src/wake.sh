@@ -29,8 +29,32 @@ reconfigure() {
 	call "$CONSENSUS_PORT" "$RECONFIGURE$frame" >/dev/null
 }
 
+# If Syncthing delivers a block just before Raft commits it, the controller counts the block without executing it. Without
+# that state root, it can neither propose nor accept the next block until it restarts. Raft must restart too: a leader
+# would commit a proposal for the old height before the controller has read its blocks, and skip the block again.
+controller_log=${LOG%/*}/controller-service.log
+skipped='finalized block has synced'
+
+log_size() {
+	{ wc -c <"$controller_log"; } 2>/dev/null || echo 0
+}
+
+# Succeeds if the controller has skipped a block since the last call, and has not restarted after that.
+has_skipped_block() {
+	local start=$checked
+	checked=$(log_size)
+	((checked >= start)) || start=0
+	tail -c "+$((start + 1))" "$controller_log" 2>/dev/null |
+		grep -aE "$skipped|grpc port of this service" | tail -n 1 | grep -q "$skipped"
+}
+
+checked=$(log_size)
 while sleep "$PAUSE"; do
-	if tail -n 1 "$LOG" | grep -Eq "$SLEEPS"; then
+	if has_skipped_block; then
+		echo 'wake.sh: the controller has skipped a block; restarting Raft and the controller' >&2
+		kill -USR1 "$PPID"
+		exit
+	elif tail -n 1 "$LOG" | grep -Eq "$SLEEPS"; then
 		echo 'wake.sh: the raft has heard of nobody: wakes it' >&2
 		call "$CONSENSUS_PORT" "$WAKE" >/dev/null
 	elif now=$(interval) && [ -n "$now" ]; then
