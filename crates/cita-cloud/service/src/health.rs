@@ -274,7 +274,14 @@ impl Check<'_> {
             .map(|node| node.id.clone())
             .collect();
         let Some(first) = silent.first() else {
-            return error("halted", "", state).hint(self.chain.command("restart --all"));
+            // A node of the oldest release is ready only after a block, so a rolling restart would stall at its first node.
+            let hint = if self.chain.nodes.topology.release == RELEASE {
+                let commands = ["stop --all --wait", "start --all"];
+                commands.map(|words| self.chain.command(words)).join(" && ")
+            } else {
+                self.chain.command("restart --all")
+            };
+            return error("halted", "", state).hint(hint);
         };
         let verb = if self.running.contains(first) {
             "restart"

@@ -137,6 +137,27 @@ pub async fn leader(
     Some(chain.node_at(&header.proposer)?.id.clone())
 }
 
+/// Runs a shell script in the working directory of a node's consensus container. The error is the reason for a failure.
+pub(crate) async fn run_script(
+    runner: &StepRunner,
+    node: &str,
+    says: &str,
+    script: &str,
+) -> Result<(), String> {
+    let exec = Act::Exec(Exec {
+        container: CONTAINER.to_owned(),
+        command: ["sh", "-c", script].map(str::to_owned).into(),
+        stdin: Vec::new(),
+        tty: false,
+    });
+    let outcome = runner.act(step(node, says, STEP_TIMEOUT_MS, exec)).await;
+    match outcome.answer {
+        Ok(response) if response.code == 0 => Ok(()),
+        Ok(response) => Err(format!("exit code {}", response.code)),
+        Err(failure) => Err(failure.message),
+    }
+}
+
 /// Restarts the leader's consensus process, which forces an election. The leader's other services keep running.
 ///
 /// # Errors
@@ -146,21 +167,9 @@ pub async fn force_election(
     chain: &ChainInfo,
     leader: &str,
 ) -> Result<(), Diagnostics> {
-    let exec = Act::Exec(Exec {
-        container: CONTAINER.to_owned(),
-        command: ["sh", "-c", TERMINATE_SCRIPT].map(str::to_owned).into(),
-        stdin: Vec::new(),
-        tty: false,
-    });
     let says = "restarting the consensus service to force an election";
-    let reason = match runner
-        .act(step(leader, says, STEP_TIMEOUT_MS, exec))
-        .await
-        .answer
-    {
-        Ok(response) if response.code == 0 => return Ok(()),
-        Ok(response) => format!("exit code {}", response.code),
-        Err(failure) => failure.message,
+    let Err(reason) = run_script(runner, leader, says, TERMINATE_SCRIPT).await else {
+        return Ok(());
     };
     let name = chain.name(leader);
     let message = format!(

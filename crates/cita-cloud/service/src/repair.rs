@@ -14,7 +14,9 @@ use serde_json::json;
 
 use crate::container::VOLUME;
 use crate::query::{self, Heights};
-use crate::{ChainInfo, forks, progress, raft};
+use crate::{ChainInfo, RELEASE, forks, progress, raft};
+
+mod legacy;
 
 /// The name of the operation.
 pub const NAME: &str = "repair-node";
@@ -39,6 +41,7 @@ pub fn operation(is_raft: bool) -> Operation {
 enum Pending {
     Discard,
     Election,
+    Replay,
 }
 
 /// The plugin's remembered state about a node.
@@ -52,6 +55,10 @@ struct State {
 struct Diagnosis {
     /// Whether the node's data is discarded.
     discards: bool,
+    /// Whether only the node's state is discarded, so that the node executes its blocks again.
+    replays: bool,
+    /// The number of Raft voters, if the node has replaced them with a cluster of its own.
+    voters: Option<usize>,
     /// The id of the Raft leader, if an election is needed.
     leader: Option<String>,
     losses: Vec<String>,
@@ -107,6 +114,18 @@ impl Repair {
     async fn diagnose(&self) -> Result<Diagnosis, Diagnostics> {
         let (runner, chain) = (&self.runner, &self.chain);
         let heights = query::heights(runner, chain.nodes.own().map(|node| &node.id)).await;
+        let is_legacy_raft = chain.is_raft && chain.nodes.topology.release == RELEASE;
+        if is_legacy_raft
+            && !self.has_lost_volume
+            && (self.pending == Some(Pending::Replay)
+                || !heights.contains_key(&self.node)
+                    && legacy::has_broken_state(runner, &self.node).await)
+        {
+            return Ok(Diagnosis {
+                replays: true,
+                ..Diagnosis::default()
+            });
+        }
         let mut others = heights.clone();
         others.remove(&self.node);
         let Some((highest, _)) = query::highest(&others) else {
@@ -121,6 +140,16 @@ impl Repair {
         if self.has_lost_volume && !chain.is_current() {
             let loss = "keys that were added to the node's kms.db; its own key is restored";
             diagnosis.losses.push(loss.to_owned());
+        }
+        if is_legacy_raft
+            && self.has_lost_volume
+            && self.pending != Some(Pending::Election)
+            && let [first, _, ..] = validators.as_slice()
+            && chain
+                .node_at(first)
+                .is_some_and(|node| node.id == self.node)
+        {
+            diagnosis.voters = Some(validators.len());
         }
         let branches = forks::branches(runner, chain, &heights, &validators).await;
         let own = branches.iter().find(|it| it.nodes.contains(&self.node));
@@ -213,6 +242,12 @@ impl Repair {
         if diagnosis.discards {
             actions.push(format!("discard the blocks and state of {name}"));
         }
+        if diagnosis.replays {
+            actions.push(format!("rebuild the state of {name} from its blocks"));
+        }
+        if diagnosis.voters.is_some() {
+            actions.push(format!("restore the list of Raft voters on {name}"));
+        }
         if let Some(leader) = &diagnosis.leader {
             actions.push(format!(
                 "restart the consensus service of the Raft leader {}; blocks pause for one election",
@@ -231,7 +266,11 @@ impl Repair {
     }
 
     fn has_work(&self, diagnosis: &Diagnosis) -> bool {
-        diagnosis.discards || diagnosis.leader.is_some() || self.pending.is_some()
+        diagnosis.discards
+            || diagnosis.replays
+            || diagnosis.voters.is_some()
+            || diagnosis.leader.is_some()
+            || self.pending.is_some()
     }
 
     /// The node stays stopped until the old leader has ended. Otherwise it could acknowledge its old log to the new leader.
@@ -239,7 +278,14 @@ impl Repair {
         if !self.has_work(diagnosis) {
             return Ok(());
         }
-        if diagnosis.discards {
+        if let Some(voters) = diagnosis.voters {
+            legacy::reset_raft(&self.runner, &self.chain, &self.node, voters).await?;
+        }
+        if diagnosis.replays {
+            self.remember(Some(Pending::Replay)).await?;
+            self.act("discarding state", discard_data(VOLUME, &legacy::STATE))
+                .await?;
+        } else if diagnosis.discards {
             self.remember(Some(Pending::Discard)).await?;
             self.act("discarding data", discard_data(VOLUME, &["."]))
                 .await?;

@@ -35,6 +35,8 @@ pub enum Fault {
     Stopped,
     /// The pod exists, but its ports are closed.
     Unreachable,
+    /// The controller crashes, because its state does not match its blocks.
+    BrokenState,
     Isolated,
     /// The controller accepts no further block.
     Stuck,
@@ -251,6 +253,12 @@ impl Network {
             }
             Act::Logs(_) => {}
             Act::Remember(state) => self.nodes[index].state = serde_json::from_str(state).unwrap(),
+            Act::Exec(exec) if exec.command[2].contains("invalid block") => {
+                (self.nodes[index].fault == Some(Fault::BrokenState)).then_some(())?;
+            }
+            Act::Exec(exec) if exec.command[2].contains("conf_state") => {
+                self.change("reset-raft", index)?
+            }
             Act::Exec(_) => self.change("terminate", index)?,
             Act::Other((kind, _)) => self.change(kind, index)?,
             other => panic!("{other:?}"),
@@ -282,7 +290,11 @@ impl Network {
         let height = BlockNumber::decode(request)
             .unwrap_or_default()
             .block_number;
-        if matches!(node.fault, Some(Fault::Stopped | Fault::Unreachable)) || height > node.height {
+        if matches!(
+            node.fault,
+            Some(Fault::Stopped | Fault::Unreachable | Fault::BrokenState)
+        ) || height > node.height
+        {
             return None;
         }
         let message = match method {

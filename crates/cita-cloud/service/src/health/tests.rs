@@ -64,6 +64,9 @@ fn a_halted_chain_fails_even_if_its_newest_block_is_fresh() {
     let mut network = Network::new(4);
     network.paused_until_ms = u64::MAX;
     assert_eq!(check(&mut network), ["error halted: restart --all"]);
+    network.release = "v4.0.0";
+    let together = "stop --all --wait --chain test-chain -n default && kubectl chain start --all";
+    assert_eq!(check(&mut network), [format!("error halted: {together}")]);
 
     let mut network = Network::new(3).with(2, Fault::Unreachable, 100);
     network.consensus = "consensus_overlord";

@@ -55,6 +55,45 @@ fn a_raft_follower_that_lost_its_volume_needs_an_election() {
 }
 
 #[test]
+fn the_first_validator_of_v4_must_not_keep_a_raft_cluster_of_its_own() {
+    let steps = [
+        "reset-raft node1",
+        "stop-node node1",
+        "terminate node0",
+        "start-node node1",
+    ];
+    for (validators, expected) in [([1, 0, 2], &steps[..]), ([0, 1, 2], &steps[1..])] {
+        let mut network = Network {
+            release: RELEASE,
+            validators: validators.into(),
+            ..Network::new(3)
+        };
+        // The first attempt to reset Raft finds no running container.
+        network.fails_after = (validators[0] == 1).then_some(0);
+        network.lose_volume(1);
+        repair(&mut network, &["data"]).unwrap();
+        assert_eq!(network.changes, expected);
+    }
+}
+
+#[test]
+fn a_broken_state_of_v4_is_rebuilt_even_after_an_interruption() {
+    let mut network = Network::new(3).with(1, Fault::Unreachable, 100);
+    network.release = RELEASE;
+    assert_eq!(repair(&mut network, &[]).unwrap(), Plan::default());
+    network.nodes[1].fault = Some(Fault::BrokenState);
+    network.fails_after = Some(0);
+    repair(&mut network, &[]).unwrap_err();
+    network.nodes[1].fault = Some(Fault::Stopped);
+    let plan = repair(&mut network, &[]).unwrap();
+    assert_eq!(
+        plan.actions[0],
+        "rebuild the state of node1 from its blocks"
+    );
+    assert_eq!(network.changes, ["discard-data node1", "start-node node1"]);
+}
+
+#[test]
 fn overlord_validators_and_nodes_without_a_vote_recover_by_themselves() {
     let overlord = Network {
         consensus: "consensus_overlord",
