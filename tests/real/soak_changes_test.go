@@ -93,7 +93,14 @@ func (s *soak) attempt(args ...string) (finished bool) {
 func (s *soak) complete(args ...string) {
 	if !s.attempt(args...) {
 		s.heal()
-		s.must(args...)
+		// A node that got stuck during the interruption may fall behind only now.
+		if result := s.try(args...); s.succeedOrRefuse(result) {
+			before := s.remedies
+			if s.heal(); s.remedies == before {
+				s.succeed(result)
+			}
+			s.must(args...)
+		}
 	}
 }
 
