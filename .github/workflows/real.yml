@@ -91,6 +91,10 @@ jobs:
             images: ''
           - network: load-fabric
             images: ''
+          - network: fabric-kafka
+            images: ''
+          - network: cita-default
+            images: ''
           - network: cita-6.7
             images: registry.devops.rivtower.com/cita-cloud/controller_hsm:v6.7.3
     env:

@@ -25,7 +25,7 @@ type Ledger interface {
 	Voters(ctx context.Context, pod Pod) (int, error)
 }
 
-// Open returns the client for a protocol: besu, goquorum-qbft, goquorum-raft, fabric or cita.
+// Open returns the client for a protocol: besu, goquorum-qbft, goquorum-raft, fabric, fabric-1.4 or cita.
 func Open(cluster *Cluster, protocol string) (Ledger, error) {
 	switch protocol {
 	case "besu":
@@ -36,6 +36,9 @@ func Open(cluster *Cluster, protocol string) (Ledger, error) {
 		return &evm{cluster, "raft_cluster", []any{}}, nil
 	case "fabric":
 		return openFabric(cluster)
+	case "fabric-1.4":
+		fabric, err := openFabric(cluster)
+		return legacyFabric{fabric}, err
 	case "cita":
 		return openCita(cluster)
 	}

@@ -88,6 +88,17 @@ async function configAt(target) {
   return config;
 }
 
+// Calls the peer's endorser directly, because the gateway may pass a query on to another peer.
+async function endorse(target, args) {
+  const proposal = contractAt(target).newProposal(args[0], { arguments: args.slice(1) });
+  const signed = gateway.ProposedTransaction.deserializeBinary(proposal.getBytes()).getProposal();
+  signed.setSignature(await settings.signer(proposal.getDigest()));
+  const endorser = stub(peer.EndorserClient, target);
+  const reply = await promisify(endorser.processProposal).call(endorser, signed, { deadline: target.deadline });
+  if (reply.getResponse().getStatus() !== 200) throw new Error(reply.getResponse().getMessage());
+  return { id: proposal.getTransactionId(), signed, reply };
+}
+
 const methods = {
   configure({ mspId, certificate, key, ...rest }) {
     const identity = { mspId, credentials: Buffer.from(certificate) };
@@ -105,16 +116,32 @@ const methods = {
     return status.transactionId;
   },
 
-  // Calls the peer's endorser directly, because the gateway may pass a query on to another peer.
-  async query(target, args) {
-    const proposal = contractAt(target).newProposal(args[0], { arguments: args.slice(1) });
-    const signed = gateway.ProposedTransaction.deserializeBinary(proposal.getBytes()).getProposal();
-    signed.setSignature(await settings.signer(proposal.getDigest()));
-    const endorser = stub(peer.EndorserClient, target);
-    const reply = await promisify(endorser.processProposal).call(endorser, signed, { deadline: target.deadline });
-    const response = reply.getResponse();
-    if (response.getStatus() !== 200) throw new Error(response.getMessage());
-    return Buffer.from(response.getPayload_asU8()).toString();
+  query: async (target, args) => Buffer.from((await endorse(target, args)).reply.getResponse().getPayload_asU8()).toString(),
+
+  // Returns the ID and the hex payload of a transaction that calls a system chaincode.
+  async endorseSystemCall(target) {
+    const { id, signed, reply } = await endorse({ ...target, chaincode: 'qscc' }, ['GetChainInfo', settings.channel]);
+    const proposal = peer.Proposal.deserializeBinary(signed.getProposalBytes_asU8());
+    const header = common.Header.deserializeBinary(proposal.getHeader_asU8());
+    const endorsed = new peer.ChaincodeEndorsedAction().setProposalResponsePayload(reply.getPayload_asU8());
+    endorsed.addEndorsements(reply.getEndorsement());
+    const call = new peer.ChaincodeActionPayload().setChaincodeProposalPayload(proposal.getPayload_asU8()).setAction(endorsed);
+    const action = new peer.TransactionAction().setHeader(header.getSignatureHeader_asU8()).setPayload(call.serializeBinary());
+    const data = new peer.Transaction().setActionsList([action]).serializeBinary();
+    return { id, payload: hex(new common.Payload().setHeader(header).setData(data).serializeBinary()) };
+  },
+
+  // Returns the orderer's status code.
+  async broadcast(target, [text]) {
+    const payload = Buffer.from(text, 'hex');
+    const stream = stub(orderer.AtomicBroadcastClient, target).broadcast({ deadline: target.deadline });
+    stream.end(new common.Envelope().setPayload(payload).setSignature(await settings.signer(sha256(payload))));
+    return (await stream.toArray())[0].getStatus();
+  },
+
+  async validationCode(target, [id]) {
+    const { reply } = await endorse({ ...target, chaincode: 'qscc' }, ['GetTransactionByID', settings.channel, id]);
+    return peer.ProcessedTransaction.deserializeBinary(reply.getResponse().getPayload_asU8()).getValidationcode();
   },
 
   async blocks(target, args) {
