@@ -165,32 +165,49 @@ mod tests {
         }
     }
 
+    /// Runs one round of the script, during whose pause the controller's log changes. Returns what the script does.
+    fn one_round(name: &str, raft_log: &str, before: &str, after: &str) -> String {
+        let folder = std::env::temp_dir().join(format!("wake-{}-{name}", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(folder.join("raft.log"), raft_log).unwrap();
+        std::fs::write(folder.join("controller-service.log"), before).unwrap();
+        let stubs = r#"sleep() { printf %s "$AFTER" >controller-service.log; ((rounds++ == 0)); }
+            touch() { echo "touch $*"; }"#;
+        let text = format!("{stubs}\n{}", script("./raft.log", 1, 1, 3));
+        let supervisor = Command::new("bash")
+            .args(["-c", r#"trap 'echo restart' USR1; bash -c "$0"; :"#, &text])
+            .env("AFTER", after)
+            .current_dir(&folder)
+            .output();
+        std::fs::remove_dir_all(folder).unwrap();
+        String::from_utf8(supervisor.unwrap().stdout).unwrap()
+    }
+
     #[test]
     fn a_controller_that_skips_a_block_is_restarted() {
         let skip = "WARN controller::chain - finalized block has synced\n";
         let start = "INFO controller - grpc port of this service: 50004\n";
-        let folder = std::env::temp_dir().join(format!("wake-{}-skip", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(folder.join("raft.log"), "").unwrap();
-        // The script runs one round. Its pause replaces the controller's log.
-        let pause = r#"sleep() { printf %s "$AFTER" >controller-service.log; ((rounds++ == 0)); }"#;
-        let text = format!("{pause}\n{}", script("./raft.log", 1, 1, 3));
         for (before, after, expected) in [
             (start.to_owned(), [start, skip].concat(), "restart\n"),
             (start.repeat(3), skip.to_owned(), "restart\n"),
             (String::new(), [skip, start].concat(), ""),
             (skip.to_owned(), skip.to_owned(), ""),
         ] {
-            std::fs::write(folder.join("controller-service.log"), before).unwrap();
-            let supervisor = Command::new("bash")
-                .args(["-c", r#"trap 'echo restart' USR1; bash -c "$0"; :"#, &text])
-                .env("AFTER", &after)
-                .current_dir(&folder)
-                .output()
-                .unwrap();
-            assert_eq!(supervisor.stdout, expected.as_bytes(), "{after}");
+            assert_eq!(one_round("skip", "", &before, &after), expected, "{after}");
         }
-        std::fs::remove_dir_all(folder).unwrap();
+    }
+
+    #[test]
+    fn a_repeated_proposal_is_sent_again() {
+        let line = |hash: u8| {
+            format!(
+                "INFO propose, hash: {:016x}{hash:064x}f625, tag: peer_1\n",
+                78
+            )
+        };
+        let round = |hashes: [u8; 3]| one_round("resend", &hashes.map(line).concat(), "", "");
+        assert_eq!(round([1, 2, 2]), format!("touch -c proposals/{:064x}\n", 2));
+        assert_eq!(round([1, 1, 2]), "");
     }
 
     /// A raft that sleeps when its controller configures it goes on with 6 seconds, and leads with them.

@@ -48,8 +48,17 @@ has_skipped_block() {
 		grep -aE "$skipped|grpc port of this service" | tail -n 1 | grep -q "$skipped"
 }
 
+# A node that is behind deletes the file of a proposal, and can never accept that proposal later. If the leader repeats a
+# proposal, a new modification time makes Syncthing deliver the file again. An entry has a height and then the file's name.
+resend_proposal() {
+	local entry
+	entry=$(tail -c 1048576 "$LOG" | grep -aoE 'propose, hash: [0-9a-f]{80}' | tail -n 2 | uniq -d)
+	[ -z "$entry" ] || touch -c "proposals/${entry: -64}"
+}
+
 checked=$(log_size)
 while sleep "$PAUSE"; do
+	resend_proposal
 	if has_skipped_block; then
 		echo 'wake.sh: the controller has skipped a block; restarting Raft and the controller' >&2
 		kill -USR1 "$PPID"
