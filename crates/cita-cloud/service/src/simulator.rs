@@ -257,7 +257,7 @@ impl Network {
                 (self.nodes[index].fault == Some(Fault::BrokenState)).then_some(())?;
             }
             Act::Exec(exec) if exec.command[2].contains("conf_state") => {
-                self.change("reset-raft", index)?
+                self.change("reset-raft", index)?;
             }
             Act::Exec(_) => self.change("terminate", index)?,
             Act::Other((kind, _)) => self.change(kind, index)?,
