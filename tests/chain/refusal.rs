@@ -5,14 +5,14 @@ use serde_json::json;
 
 use super::*;
 
-async fn put(connection: &Connection, object: Value) -> Value {
+async fn put(connection: &Connection, object: Value) {
     let text = |key: &str| object[key].as_str().unwrap();
     let kind = connection.kind_of(text("apiVersion"), text("kind")).await;
     let kind = kind.unwrap();
     connection
         .create(&kind, &connection.namespace, &object)
         .await
-        .unwrap()
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -102,7 +102,10 @@ async fn a_node_port_that_is_taken_is_told_before_the_first_write() {
     let service = json!({"apiVersion": "v1", "kind": "Service",
         "metadata": {"name": "other", "namespace": admin.namespace},
         "spec": {"type": "NodePort", "selector": {"a": "b"}, "ports": [{"port": 80}]}});
-    let port = put(&admin, service).await["spec"]["ports"][0]["nodePort"].to_string();
+    put(&admin, service).await;
+    let kind = ApiKind::known("", "Service").unwrap();
+    let live = admin.get(&kind, &admin.namespace, "other").await.unwrap();
+    let port = live.unwrap()["spec"]["ports"][0]["nodePort"].to_string();
     let said = tool.fails(
         &format!("create taken --nodes 1 --expose-type NodePort --expose-port {port}"),
         1,

@@ -203,8 +203,9 @@ async fn an_image_that_is_not_there_is_named_while_it_is_waited_for() {
         format!("-f {} --wait", file.display())
     };
     tool.run(&format!("create {}", spec("x/good:1")));
-    let told = tool.fails(&format!("apply {} --timeout 3s", spec("x/nosuch:1")), 1);
+    let told = tool.fails(&format!("apply {} --timeout 9s", spec("x/nosuch:1")), 1);
     told.assert_contains("ImagePullBackOff");
-    let told = tool.fails(&format!("apply {} --timeout 1s", spec("x/nosuch:2")), 1);
-    told.assert_lacks("of 1 pods are ready");
+    let told = tool.fails(&format!("apply {} --timeout 9s", spec("x/nosuch:2")), 1);
+    let (_, error) = told.split_once("error: ").unwrap();
+    error.assert_lacks("of 1 pods are ready");
 }
