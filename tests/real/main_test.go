@@ -49,10 +49,12 @@ func TestMain(m *testing.M) {
 	if kubeconfig == "" || binary == "" {
 		log.Fatal("set CHAIN_TEST_KUBECONFIG to a cluster with real nodes, and CHAIN_TEST_BINARY to kubectl-chain")
 	}
-	if text := os.Getenv("CHAIN_TEST_TIMEOUT"); text != "" {
-		var err error
-		if timeout, err = time.ParseDuration(text); err != nil {
-			log.Fatalf("CHAIN_TEST_TIMEOUT: %v", err)
+	for name, value := range map[string]*time.Duration{"CHAIN_TEST_TIMEOUT": &timeout, "CHAIN_TEST_INTERVAL": &client.SendInterval} {
+		if text := os.Getenv(name); text != "" {
+			var err error
+			if *value, err = time.ParseDuration(text); err != nil {
+				log.Fatalf("%s: %v", name, err)
+			}
 		}
 	}
 	interrupted, _ = signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -30,7 +30,7 @@ func (p *privateWrites) start(cluster *client.Cluster, fabric *client.Fabric) {
 	ctx, cancel := context.WithCancel(interrupted)
 	p.cancel = cancel
 	p.writer.Go(func() {
-		for turn := 0; client.Sleep(ctx, time.Second) == nil; turn++ {
+		for turn := 0; client.Sleep(ctx, 2*client.SendInterval) == nil; turn++ {
 			pods := slices.DeleteFunc(cluster.Pods("peer"), func(pod client.Pod) bool { return !pod.Ready || !strings.HasSuffix(pod.Node, ".org1") })
 			if len(pods) == 0 {
 				continue

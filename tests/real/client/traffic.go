@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-const (
-	sendInterval = 500 * time.Millisecond
-	// attemptTimeout limits the time from sending a transaction to one node until that node has committed it.
-	attemptTimeout = 25 * time.Second
-)
+// SendInterval is the time between two transactions. Set it before the first call of Send.
+var SendInterval = 500 * time.Millisecond
+
+// attemptTimeout limits the time from sending a transaction to one node until that node has committed it.
+const attemptTimeout = 25 * time.Second
 
 // transaction is the record of one numbered transaction.
 type transaction struct {
@@ -49,7 +49,7 @@ func Send(cluster *Cluster, ledger Ledger) *Traffic {
 	t := &Traffic{Cluster: cluster, Ledger: ledger}
 	prefix := rand.Text()[:8]
 	cluster.children.Go(func() {
-		for number := 0; Sleep(cluster.ctx, sendInterval) == nil; number++ {
+		for number := 0; Sleep(cluster.ctx, SendInterval) == nil; number++ {
 			record := transaction{label: fmt.Sprintf("%s-%d", prefix, number), sent: time.Now()}
 			t.mutex.Lock()
 			t.transactions = append(t.transactions, record)
