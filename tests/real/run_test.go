@@ -234,7 +234,11 @@ func (r *run) ask(node string, request func(context.Context, client.Pod) error) 
 		if err != nil {
 			return err
 		}
-		return request(ctx, pod)
+		// A port-forward can hang after a network partition.
+		if err = request(ctx, pod); ctx.Err() != nil {
+			r.cluster.Report(pod, err)
+		}
+		return err
 	})
 }
 

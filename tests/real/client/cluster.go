@@ -200,9 +200,9 @@ func (c *Cluster) record(event podEvent) {
 	}
 }
 
-// report takes the outcome of a request to a pod. It replaces a port-forward through which all requests have failed for
+// Report takes the outcome of a request to a pod. It replaces a port-forward through which all requests have failed for
 // ten seconds, so that a broken kubectl is not mistaken for a broken node.
-func (c *Cluster) report(pod Pod, err error) {
+func (c *Cluster) Report(pod Pod, err error) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	switch f := c.forwards[pod.UID]; {

@@ -99,7 +99,7 @@ func CallEVM[T any](ctx context.Context, cluster *Cluster, pod Pod, method strin
 		return result, err
 	}
 	result, err = call[T](ctx, address, method, params...)
-	cluster.report(pod, err)
+	cluster.Report(pod, err)
 	return result, err
 }
 

@@ -103,7 +103,7 @@ func (t *Traffic) attempt(number int, label, except string) (node, id string, er
 	defer cancel()
 	id, err = t.Ledger.Submit(ctx, pod, label)
 	if ctx.Err() == nil {
-		t.Cluster.report(pod, err)
+		t.Cluster.Report(pod, err)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w", pod.Node, err)

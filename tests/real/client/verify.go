@@ -28,7 +28,7 @@ func (t *Traffic) Verify(nodes []string, timeout time.Duration) error {
 				return err
 			}
 			blocks, err := t.Ledger.Blocks(ctx, pod)
-			t.Cluster.report(pod, err)
+			t.Cluster.Report(pod, err)
 			if err != nil {
 				return err
 			}
