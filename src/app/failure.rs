@@ -54,18 +54,25 @@ pub(super) fn fail(printer: &Printer, error: &anyhow::Error, code: ExitCode) -> 
         printer.note(message);
         return ExitCode::from(*code);
     }
+    printer.message(&with_hints(error));
+    code
+}
+
+/// Returns the message of an error. A plugin's remedy comes before the general advice of the host.
+fn with_hints(error: &anyhow::Error) -> Message {
     let message = Message::from_error(error.as_ref());
-    let message = match FailedRevision::of(error.as_ref()) {
+    match FailedRevision::of(error.as_ref()) {
         Some(failed) => message
             .add_hint(&format!(
                 "to undo the change, run: {}",
                 failed.rollback_command()
             ))
             .add_hint("to continue once the cause is fixed, run the same command again"),
-        None => message.hint(hint(error)),
-    };
-    printer.message(&message);
-    code
+        None => match hint(error) {
+            Some(hint) => message.add_hint(&hint),
+            None => message,
+        },
+    }
 }
 
 /// The exit code of a command line that fails. With `diff` 1 means that something differs, so a failure has 2.
@@ -83,6 +90,23 @@ pub(super) fn failure_code(args: &[OsString]) -> ExitCode {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failed_health_check_keeps_the_remedy_of_the_plugin() {
+        let error = chain_cluster::ClusterError::HealthGate {
+            group: "validators".into(),
+            member: "node1".into(),
+            source: "the chain has halted\nhint: kubectl chain run restart-validators".into(),
+        };
+        let text = with_hints(&error.into()).render(false);
+        assert_eq!(
+            text.lines().skip(1).collect::<Vec<_>>(),
+            [
+                "hint: kubectl chain run restart-validators",
+                "hint: fix the cause, then run the same command again to resume"
+            ]
+        );
+    }
 
     #[test]
     fn a_diff_that_fails_is_not_taken_for_a_difference() {

@@ -113,8 +113,8 @@ impl Message {
     #[must_use]
     pub fn add_hint(mut self, hint: &str) -> Self {
         self.hint = Some(match self.hint.take() {
-            Some(first) => format!("{first}\nhint: {hint}"),
-            None => hint.to_owned(),
+            Some(first) if first != hint => format!("{first}\nhint: {hint}"),
+            _ => hint.to_owned(),
         });
         self
     }
