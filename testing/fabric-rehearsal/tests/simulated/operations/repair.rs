@@ -122,6 +122,19 @@ fn a_stopped_peer_keeps_its_blocks_until_the_user_has_seen_the_loss() {
 }
 
 #[test]
+fn health_names_the_command_that_finishes_an_interrupted_removal() {
+    let (mut network, mut ledger) = brought_up(small());
+    // The amended spec is not applied, as after a kill.
+    let args = json!({});
+    run_operation(&mut network, &mut ledger, "orderer-remove", ORDERER1, &args);
+    assert_error(
+        &health(&mut network, &mut ledger, &[]),
+        "`kubectl chain run orderer-remove orderer1.orderer --chain demo -n home`",
+        "repair orderer1.orderer",
+    );
+}
+
+#[test]
 fn only_repair_rejoins_a_consenter_that_lost_its_ledger() {
     // Raft needs two config updates for a new id; BFT needs none.
     for (spec, updates) in [(small(), 2), (bft(), 0)] {

@@ -10,6 +10,7 @@ use super::{NAME, endorsement, gossip, private_data};
 use crate::client::context::{Node, OperationContext};
 use crate::client::hint;
 use crate::client::probe::{Availability, Probe};
+use crate::config::votes;
 use crate::files::missing_endorsements::Rule;
 use crate::operations::chaincode::spec_definition;
 use chain_plugin_sdk::async_operation::join_all;
@@ -225,6 +226,13 @@ fn of_member(
             false,
             format!("{node} is stuck at block {height} of {target} in channel {channel}"),
         ),
+    };
+    // An interrupted `orderer-remove` and an interrupted `repair` leave the same state.
+    let message = if votes::is_non_voter(context, state.channel, &member.node.id) {
+        let remove = hint::command(&context.network, &format!("run orderer-remove {node}"));
+        format!("{message}; to finish a removal instead of repairing the orderer, run `{remove}`")
+    } else {
+        message
     };
     let code = if is_certain { PERMANENT } else { NAME };
     Some(error(code, "", message).hint(hint::repair(&context.network, node)))
