@@ -1,5 +1,7 @@
 //! Turns the replies of the nodes into findings.
 
+use std::collections::BTreeSet;
+
 use chain_cluster::reasons::{Reason, group_by_reason};
 use chain_model::finding::{self, Code, Finding};
 use chain_runtime::contract::Severity;
@@ -80,7 +82,11 @@ impl ProbeNotes {
 
     fn into_findings(self, severity: finding::Severity) -> impl Iterator<Item = Finding> {
         self.0.into_iter().flat_map(move |((code, hint), notes)| {
-            let lines = group_by_reason(notes.iter().map(|(name, it)| (name.as_str(), it)));
+            // Several plugins of one node can report the same problem.
+            let mut seen = BTreeSet::new();
+            let notes = notes.iter().map(|(name, it)| (name.as_str(), it));
+            let lines =
+                group_by_reason(notes.filter(|(name, it)| seen.insert((*name, it.pattern()))));
             lines
                 .into_iter()
                 .map(move |message| code.clone().finding(severity, message, hint.clone()))
@@ -92,6 +98,12 @@ impl ProbeNotes {
 mod tests {
     use super::super::tests::reply;
     use super::*;
+
+    #[test]
+    fn a_node_is_listed_once_if_two_plugins_report_the_same_problem() {
+        let all = ["a", "b", "a"].map(|name| reply(name, Severity::Error, "HTTP 502", true));
+        assert_eq!(classify(all, "demo", "team").0[0].message, "a, b: HTTP 502");
+    }
 
     #[test]
     fn one_restart_resolves_all_hung_nodes() {
