@@ -6,6 +6,7 @@
 use serde_json::Value;
 
 use super::labels::meta;
+use crate::scheduling::condition;
 
 /// The readiness of one workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,7 +96,11 @@ pub fn not_ready_reason<'a>(
             one_line(field(refusal, "message"))
         ));
     }
-    for pod in &own {
+    // The workload's status lags behind its pods, and a ready pod has overcome its warnings.
+    for pod in own
+        .iter()
+        .filter(|pod| condition(pod, "Ready", "status") != "True")
+    {
         let pod_name = meta(pod, "name");
         if let Some(event) = latest_event(events, "Pod", pod, |e| field(e, "type") == "Warning") {
             return Some(format!(
@@ -377,6 +382,17 @@ mod tests {
         assert_eq!(
             not_ready_reason(&sts(0, 1), &[guard], &[]).unwrap(),
             "pod c-0-0: container guard: Error (exit code 1)"
+        );
+    }
+
+    #[test]
+    fn an_old_warning_of_a_ready_pod_is_not_the_reason() {
+        let ready = pod(&json!({"conditions": [{"type": "Ready", "status": "True"}]}));
+        let event = json!({"type": "Warning", "reason": "Failed", "message": "ImagePullBackOff",
+                           "involvedObject": {"kind": "Pod", "name": "c-0-0"}});
+        assert_eq!(
+            not_ready_reason(&sts(0, 1), &[ready], &[event]).unwrap(),
+            "0 of 1 pods are ready"
         );
     }
 
