@@ -31,7 +31,7 @@ async fn what_cannot_work_is_refused_by_its_name() {
         ),
         (
             "--release 1.4 --orderer orderer_kafka --channel c",
-            &["needs role `kafka`"],
+            &["needs role `kafka`", "`--kafka PLUGIN`"],
         ),
         (
             "--release 2.5 --orderer orderer_bft",

@@ -20,7 +20,10 @@ pub enum GraphError {
         path: Vec<String>,
     },
     /// A plugin needs a role that has no plugin in this chain.
-    #[error("plugin {plugin} needs role `{role}` in {phase}, but no service fills that role")]
+    #[error(
+        "plugin {plugin} needs role `{role}` in {phase}, but no service fills that role\n\
+         hint: choose a plugin with `--{role} PLUGIN` or `spec.services.{role}`; to list the plugins, run: kubectl chain plugin list"
+    )]
     Missing {
         /// Who needs it.
         plugin: String,
