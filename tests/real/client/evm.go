@@ -84,11 +84,7 @@ func (e *evm) Blocks(ctx context.Context, pod Pod) ([]Block, error) {
 }
 
 func (e *evm) Voters(ctx context.Context, pod Pod) (int, error) {
-	address, err := e.cluster.address(ctx, pod, evmPort)
-	if err != nil {
-		return 0, err
-	}
-	voters, err := call[[]any](ctx, address, e.votersMethod, e.votersParams...)
+	voters, err := CallEVM[[]any](ctx, e.cluster, pod, e.votersMethod, e.votersParams...)
 	return len(voters), err
 }
 
