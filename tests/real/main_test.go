@@ -52,8 +52,8 @@ func TestMain(m *testing.M) {
 	for name, value := range map[string]*time.Duration{"CHAIN_TEST_TIMEOUT": &timeout, "CHAIN_TEST_INTERVAL": &client.SendInterval} {
 		if text := os.Getenv(name); text != "" {
 			var err error
-			if *value, err = time.ParseDuration(text); err != nil {
-				log.Fatalf("%s: %v", name, err)
+			if *value, err = time.ParseDuration(text); err != nil || *value <= 0 {
+				log.Fatalf("%s: expected a positive duration such as 2s, not %q", name, text)
 			}
 		}
 	}
