@@ -30,7 +30,7 @@ if_installed = @if command -v $(1) >/dev/null; then set -x; $(2); \
 # it, and all that stands on it, a second time. So what is linted and tested is always the whole workspace. The release
 # binary alone is made of the host's own packages, so that no guest adds to it.
 # Naming a test makes cargo include the features of dev-dependencies. This test does not depend on the host, which needs the plugins first.
-CARGO_DEV := cargo build --workspace --test toolchain
+CARGO_DEV := cargo build --profile test --workspace --test toolchain
 CARGO_HOST := cargo build -p kubectl-chain -p chain-plugin-toolchain
 # Messages of panics name source files: not by this machine's folders, so that others build the same bytes. As in packaging/dist.
 NO_PATHS := --config "build.rustflags=['--remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo', '--remap-path-prefix=$(abspath $(TARGET))=target']"
