@@ -54,9 +54,11 @@ pub fn lint_release(release: Release) -> LintRelease {
 /// # Errors
 /// What makes nodes refuse it, or makes the channel unusable.
 pub fn check_config_block(bytes: &[u8], release: Release) -> Result<(), String> {
-    let block = decode_config_block(bytes).map_err(|it| it.to_string())?;
-    let target = lint::Target::new(lint_release(release));
-    check_findings(&lint::lint_block(&block, target))
+    super::known::check(&format!("config block of {release:?}"), &[bytes], || {
+        let block = decode_config_block(bytes).map_err(|it| it.to_string())?;
+        let target = lint::Target::new(lint_release(release));
+        check_findings(&lint::lint_block(&block, target))
+    })
 }
 
 /// Unlike a peer, an orderer may join with any config block of a channel.

@@ -37,8 +37,9 @@ pub fn text(code: i32, body: &str) -> Response {
 pub fn messages<M: Message>(all: &[M]) -> Response {
     let body = all
         .iter()
-        .flat_map(|it| grpc::frame(&it.encode_to_vec()))
-        .collect();
+        .map(|it| grpc::frame(&it.encode_to_vec()))
+        .collect::<Vec<_>>()
+        .concat();
     answer(
         200,
         &json!([["content-type", "application/grpc"]]),
