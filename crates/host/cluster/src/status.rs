@@ -212,10 +212,15 @@ impl StatusReader<'_> {
             .map(|it| self.read_other(it, &kinds));
         let revisions = self.heads.iter().map(|head| async {
             if head.revision == 0 {
-                return None;
+                return (None, None);
             }
             let store = ClusterStore::new(self.connection, &head.chain, &head.uid, home);
-            Some(store.read_revision(head.revision).await)
+            let applied = if (1..head.revision).contains(&head.applied) {
+                store.read_revision(head.applied).await.ok()
+            } else {
+                None
+            };
+            (Some(store.read_revision(head.revision).await), applied)
         });
         let asked = try_join(here, try_join_all(others));
         let (asked, revisions) = join(asked, join_all(revisions)).await;
@@ -232,11 +237,12 @@ impl StatusReader<'_> {
             .map(|name| (name, ChainStatus::empty(name, home)))
             .collect();
         let mut recorded: BTreeMap<&str, RecordedChain<'_>> = BTreeMap::new();
-        for (head, revision) in self.heads.iter().zip(revisions) {
+        for (head, (revision, applied)) in self.heads.iter().zip(revisions) {
             let record = RecordedChain {
                 head,
                 home,
                 revision,
+                applied_objects: applied.map(|revision| revision.inventory),
                 now_ms: self.now_ms,
             };
             recorded.insert(&head.chain, record);

@@ -17,7 +17,9 @@ use crate::vaults;
 use chain_model::finding::{Code, Finding, Remedy};
 use chain_model::spec::Stopped;
 use chain_model::state::head::name_of_id;
-use chain_model::state::{Activity, Head, ObjectId, Phase, Revision, StoreError, SubjectRecord};
+use chain_model::state::{
+    Activity, Head, Inventory, ObjectId, Phase, Revision, StoreError, SubjectRecord,
+};
 
 /// A chain as its head and its current revision describe it.
 pub(super) struct RecordedChain<'a> {
@@ -26,6 +28,8 @@ pub(super) struct RecordedChain<'a> {
     pub(super) home: &'a str,
     /// The current revision, once there is one.
     pub(super) revision: Option<Result<Revision, StoreError>>,
+    /// The objects of the last revision that was applied completely, if that is an earlier revision.
+    pub(super) applied_objects: Option<Inventory>,
     /// Now, in milliseconds since 1970.
     pub(super) now_ms: u64,
 }
@@ -127,8 +131,14 @@ impl RecordedChain<'_> {
             (node.hint, node.remedy) = (finding.hint, finding.remedy);
         }
         if let (Some(revision), true) = (revision, now != ChangeState::UnderWay) {
-            objects(chain, revision, &apply, &at);
+            objects(chain, revision, &apply, &at, |id| self.was_applied(id));
         }
+    }
+
+    /// False for an object of the current revision that an interrupted run may never have created.
+    fn was_applied(&self, id: &ObjectId) -> bool {
+        let applied = self.applied_objects.as_ref();
+        self.head.applied > 0 && applied.is_none_or(|objects| objects.contains(id))
     }
 
     fn error(&self, code: Code, message: String, lead: Option<String>, remedy: Remedy) -> Finding {
@@ -283,6 +293,7 @@ fn objects<'a>(
     revision: &Revision,
     apply: &Remedy,
     at: &impl Fn(&str, &str) -> Option<&'a NamespaceObjects>,
+    was_applied: impl Fn(&ObjectId) -> bool,
 ) {
     let (mut missing, mut leaving) = (Vec::new(), Vec::new());
     for id in &revision.inventory {
@@ -311,7 +322,10 @@ fn objects<'a>(
         }
     }
     let has_data = |id: &&ObjectId| id.kind == "PersistentVolumeClaim";
-    let (volumes, others): (Vec<_>, Vec<_>) = missing.iter().copied().partition(has_data);
+    let (volumes, others): (Vec<_>, Vec<_>) = missing
+        .iter()
+        .copied()
+        .partition(|id| has_data(id) && was_applied(id));
     chain.report_objects(Code::ObjectMissing, "missing", &others, None, apply.clone());
     let mut by_node: BTreeMap<Option<String>, Vec<&ObjectId>> = BTreeMap::new();
     for claim in volumes {

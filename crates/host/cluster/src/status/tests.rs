@@ -270,6 +270,11 @@ fn compared(head: &Head, stopped: Value, listed: &Listed) -> ChainStatus {
     inventory.insert(id("", "Service", "c"));
     // Nobody looked for these.
     inventory.insert(id("", "ConfigMap", "c"));
+    inventory.insert(id("", "PersistentVolumeClaim", "c-node0-data"));
+    let applied_objects = (1..head.revision)
+        .contains(&head.applied)
+        .then(|| inventory.clone());
+    inventory.insert(id("", "PersistentVolumeClaim", "c-node1-data"));
     let revision = chain_model::state::Revision {
         settings: None,
         number: 1,
@@ -290,11 +295,33 @@ fn compared(head: &Head, stopped: Value, listed: &Listed) -> ChainStatus {
         head,
         home: "default",
         revision: (head.revision > 0).then_some(Ok(revision)),
+        applied_objects,
         now_ms: 1000,
     };
     record.compare(&mut chain, &[&place]);
     chain.finish();
     chain
+}
+
+#[test]
+fn a_volume_that_an_interrupted_run_has_not_created_is_not_lost() {
+    let listed = Listed {
+        others: vec![(
+            "",
+            "PersistentVolumeClaim",
+            json!({"metadata": {"name": "other"}}),
+        )],
+        ..Listed::default()
+    };
+    for (applied, expected) in [(0, [false, false]), (1, [true, false]), (2, [true, true])] {
+        let head = head(json!({"revision": 2, "applied": applied}));
+        let faults = compared(&head, json!(false), &listed).faults;
+        let lost = ["c-node0-data", "c-node1-data"].map(|name| {
+            let fault = faults.iter().find(|fault| fault.message.contains(name));
+            fault.unwrap().code == chain_model::finding::Code::VolumeLost
+        });
+        assert_eq!(lost, expected, "applied revision {applied}");
+    }
 }
 
 /// A `StatefulSet` of a node of the chain, with its pods.
