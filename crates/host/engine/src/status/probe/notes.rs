@@ -18,7 +18,9 @@ pub(super) fn classify(
         .into_iter()
         .partition(|reply| reply.timed_out && !reply.answers);
     // One command restarts all hung nodes, because a health check may need the quorum that they break together.
-    let nodes = hung.iter().map(|reply| reply.name.clone()).collect();
+    let mut seen = BTreeSet::new();
+    let names = hung.iter().map(|reply| &reply.name);
+    let nodes = names.filter(|name| seen.insert(*name)).cloned().collect();
     let restart = finding::Remedy::Restart { nodes };
     let (mut faults, warnings) = group_notes(others);
     for mut fault in group_notes(hung).0 {
@@ -116,6 +118,7 @@ mod tests {
             timed_out("slow", "", true),
             timed_out("node1", "", false),
             timed_out("node2", "", false),
+            timed_out("node1", "", false),
         ];
         let (faults, _) = classify(all, "demo", "team");
         let nodes = vec!["node1".to_owned(), "node2".to_owned()];
