@@ -20,7 +20,7 @@ pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
         }
         StoredEvent::PluginNotCopied { path, error } => {
             let hint = format!("do not delete {path}: later commands need it");
-            printer.message(&Message::from_error(error).as_warning().hint(Some(hint)));
+            printer.message(&Message::from_error(error).as_warning().add_hint(&hint));
         }
         StoredEvent::KeysUnchecked { chain, place } => printer.note(&format!(
             "cannot check whether the keys of chain {chain} exist: no permission to list Secrets in {place}"
