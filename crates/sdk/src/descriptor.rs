@@ -257,9 +257,8 @@ pub struct Operation {
     pub args: Value,
     /// Whether the operation runs without a cluster.
     pub offline: bool,
-    /// The event on which the host runs the operation: `before-add`, `after-ready`, `before-change`, `before-remove`,
-    /// `before-restart`, `gate`, `ready`, `quorum`, `metrics`, `observe`, `status`, `health`, `backup`, `repair` or
-    /// `connect`. See `docs/guides/plugin-operations.md`.
+    /// The event on which the host runs the operation, such as `after-ready` or `status`.
+    /// `docs/guides/plugin-operations.md` lists all hooks.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub hook: String,
     /// The containers in which the operation may run commands.
