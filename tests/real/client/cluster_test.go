@@ -1,10 +1,34 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"testing"
+	"time"
 )
+
+func TestCountingVotersReplacesAHungPortForward(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	pod, stopped := Pod{UID: "node0"}, false
+	hung := &forward{listening: make(chan struct{}), address: silent.Addr().String(), stop: func() { stopped = true }}
+	close(hung.listening)
+	ledger := &evm{cluster: &Cluster{pods: map[string]Pod{pod.UID: pod}, forwards: map[string]*forward{pod.UID: hung}}}
+	for _, want := range []bool{false, true} {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		_, err := ledger.Voters(ctx, pod)
+		cancel()
+		if err == nil || stopped != want {
+			t.Fatalf("got error %v and stopped=%t; want an error and stopped=%t", err, stopped, want)
+		}
+		hung.failingSince = hung.failingSince.Add(-time.Minute)
+	}
+}
 
 func TestDisruptionsRemainAfterAPodRecovers(t *testing.T) {
 	cluster := &Cluster{pods: map[string]Pod{}}
