@@ -14,7 +14,7 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 BUILTINS := $(or $(CHAIN_BUILTINS),target/builtins)
 # Every crate under plugins/ that can become a component.
 PLUGINS ?= $(shell grep -lE '^crate-type.*"cdylib"' plugins/*/*/Cargo.toml 2>/dev/null)
-SCRIPTS := setup .ci/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
+SCRIPTS := setup .ci/cache .ci/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
 	$(filter-out %.go %.py,$(wildcard packaging/*))
 
 # Where `make lint` installs its tools: all of them with micromamba or conda, or else only cargo-deny.
