@@ -18,6 +18,8 @@ import (
 	"chain.dev/real/client"
 )
 
+var errNoPods = errors.New("the chain has no pods")
+
 func main() {
 	protocol := flag.String("protocol", "", "besu, goquorum-qbft, goquorum-raft, fabric or cita")
 	namespace := flag.String("n", "", "namespace of the chain")
@@ -61,6 +63,15 @@ func runBurst(cluster *client.Cluster, ledger client.Ledger, service string, bur
 }
 
 func run(cluster *client.Cluster, ledger client.Ledger, duration time.Duration) error {
+	// A transaction would fail before the watch has listed the pods.
+	if err := client.Eventually(context.Background(), time.Minute, 100*time.Millisecond, func() error {
+		if len(cluster.Pods(ledger.Kinds()...)) == 0 {
+			return errNoPods
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
 	traffic, start := client.Send(cluster, ledger), time.Now()
 	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	for time.Since(start) < duration && client.Sleep(running, 5*time.Second) == nil {
@@ -77,7 +88,7 @@ func run(cluster *client.Cluster, ledger client.Ledger, duration time.Duration) 
 		nodes = append(nodes, pod.Node)
 	}
 	if len(nodes) == 0 {
-		return errors.New("the chain has no pods")
+		return errNoPods
 	}
 	if err := traffic.Verify(nodes, 30*time.Second); err != nil {
 		return err
