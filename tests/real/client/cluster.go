@@ -76,7 +76,8 @@ func (c *Cluster) Command(ctx context.Context, program string, args ...string) *
 		end = len(args)
 	}
 	command := exec.CommandContext(ctx, program, slices.Concat(args[:end], []string{"-n", c.Namespace}, args[end:])...)
-	command.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig, "NO_COLOR=1")
+	// A binary with the feature crash-points would derive every key from the seed of the soak test.
+	command.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig, "NO_COLOR=1", "CHAIN_TEST_SEED=")
 	return command
 }
 

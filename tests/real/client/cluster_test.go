@@ -9,6 +9,14 @@ import (
 	"time"
 )
 
+func TestCommandsDoNotInheritTheSeed(t *testing.T) {
+	t.Setenv("CHAIN_TEST_SEED", "7")
+	output, err := (&Cluster{}).Command(t.Context(), "sh", "-c", `printf %s "$CHAIN_TEST_SEED"`).Output()
+	if err != nil || len(output) > 0 {
+		t.Errorf("got seed %q and error %v; want neither", output, err)
+	}
+}
+
 func TestCountingVotersReplacesAHungPortForward(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
