@@ -100,6 +100,16 @@ impl NodeStatus {
             && containers.any(|container| container.restarts > 0 && container.state != "running")
     }
 
+    /// Returns whether all containers run, but one stays unready while another was restarted. A liveness probe restarts
+    /// only its own container, which may then wait for a hung container before it opens its port.
+    pub fn has_stuck_container(&self) -> bool {
+        let containers = || self.containers.iter();
+        let most_restarts = containers().map(|container| container.restarts).max();
+        containers().all(|container| container.state == "running")
+            && containers()
+                .any(|container| !container.is_ready && Some(container.restarts) < most_restarts)
+    }
+
     /// Discards the last report of a kubelet that is down.
     pub(super) fn mark_unreachable(&mut self) {
         UNREACHABLE.clone_into(&mut self.status);

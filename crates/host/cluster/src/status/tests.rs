@@ -304,6 +304,40 @@ fn compared(head: &Head, stopped: Value, listed: &Listed) -> ChainStatus {
 }
 
 #[test]
+fn a_container_is_stuck_if_it_stays_unready_after_another_has_restarted() {
+    for (case, storage, controller, expected) in [
+        ("hung", (false, 0, "running"), (false, 1, "running"), true),
+        ("new", (false, 0, "running"), (false, 0, "running"), false),
+        (
+            "reboot",
+            (false, 1, "running"),
+            (false, 1, "running"),
+            false,
+        ),
+        (
+            "restart",
+            (true, 0, "running"),
+            (false, 1, "running"),
+            false,
+        ),
+        ("crash", (false, 0, "running"), (false, 1, "Error"), false),
+    ] {
+        let containers =
+            [storage, controller].map(|(is_ready, restarts, state)| super::node::ContainerStatus {
+                name: String::new(),
+                is_ready,
+                restarts,
+                state: state.to_owned(),
+            });
+        let node = NodeStatus {
+            containers: containers.into(),
+            ..NodeStatus::default()
+        };
+        assert_eq!(node.has_stuck_container(), expected, "{case}");
+    }
+}
+
+#[test]
 fn a_volume_that_an_interrupted_run_has_not_created_is_not_lost() {
     let listed = Listed {
         others: vec![(

@@ -42,8 +42,8 @@ struct NodeReply {
     answers: bool,
     /// Whether each request failed before it reached a program: the port is closed, or port forwarding is not permitted.
     is_unreachable: bool,
-    /// Whether a request timed out.
-    timed_out: bool,
+    /// Whether a request timed out, or a container of the pod seems to hang.
+    may_hang: bool,
 }
 
 /// What the nodes of a chain report.
@@ -130,9 +130,15 @@ impl Engine {
         for (headers, names, replies) in &all {
             fill(&mut columns, headers, names, replies);
         }
+        let stuck = chain.nodes.iter().filter(|node| node.has_stuck_container());
+        let stuck: BTreeSet<&String> = stuck.map(|node| &node.name).collect();
         let replies: Vec<NodeReply> = all
             .into_iter()
             .flat_map(|(_, _, replies)| replies)
+            .map(|reply| NodeReply {
+                may_hang: reply.may_hang || stuck.contains(&reply.name),
+                ..reply
+            })
             .collect();
         let is_unreachable =
             !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
@@ -183,7 +189,7 @@ async fn ask(
         report,
         answers: probe.answers.into_inner() || !is_asked,
         is_unreachable: is_asked && !probe.is_reached.into_inner(),
-        timed_out: probe.timed_out.into_inner(),
+        may_hang: probe.timed_out.into_inner(),
     }
 }
 
@@ -336,7 +342,7 @@ mod tests {
             }),
             answers,
             is_unreachable: false,
-            timed_out: false,
+            may_hang: false,
         }
     }
 

@@ -16,7 +16,7 @@ pub(super) fn classify(
 ) -> (Vec<Finding>, Vec<Finding>) {
     let (hung, others): (Vec<_>, Vec<_>) = replies
         .into_iter()
-        .partition(|reply| reply.timed_out && !reply.answers);
+        .partition(|reply| reply.may_hang && !reply.answers);
     // One command restarts all hung nodes, because a health check may need the quorum that they break together.
     let mut seen = BTreeSet::new();
     let names = hung.iter().map(|reply| &reply.name);
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn one_restart_resolves_all_hung_nodes() {
         let timed_out = |name, message, answers| NodeReply {
-            timed_out: true,
+            may_hang: true,
             ..reply(name, Severity::Warning, message, answers)
         };
         let all = [
