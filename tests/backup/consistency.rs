@@ -76,6 +76,38 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn bft_orderers_get_the_newest_ledger_without_its_votes() {
+    let store = volumes(plane()).unwrap();
+    let home = Operator::new(plane(), "bft").await;
+    write_keys(&home);
+    home.write_file("chain.yaml", "spec: {options: {namespaces: one}}");
+    home.run("create net -f chain.yaml --stack fabric --release 3.1 --orderer orderer_bft --orderers 4 --orgs 1 --peers 1");
+    write_data(&store, &home).await;
+    let folder = store.join(&home.admin.namespace);
+    let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+    let votes = |index| folder.join(format!("net-orderer{index}-orderer-bft/wal/main/1.wal"));
+    for index in 0..4 {
+        crate::support::guests::put(&votes(index), b"votes");
+        Node::serve(&pods.join(format!("net-orderer{index}-orderer-0")), 9).await;
+    }
+    let (code, _, stderr) = home.output("backup net -o net.age -R backup.pub --allow-quorum-loss");
+    assert_eq!(code, Some(0), "{stderr}");
+    assert_eq!(copy_order(&stderr).last(), Some(&"orderer3.orderer"));
+    home.run("delete net -y --purge");
+    std::fs::remove_dir_all(&folder).unwrap();
+
+    home.run("restore net.age -i key.txt");
+    let restored = super::data(&store, &home);
+    for index in 0..4 {
+        assert_eq!(
+            restored[&format!("net-orderer{index}-orderer-ledger")],
+            "blocks of net-orderer3-orderer-ledger"
+        );
+        assert_eq!(votes(index).exists(), index == 3);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn peers_are_copied_before_orderers() {
     volumes(plane()).unwrap();
     let home = Operator::new(plane(), "order").await;

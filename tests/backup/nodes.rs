@@ -1,4 +1,4 @@
-//! Ethereum nodes that report the block heights which a test sets.
+//! Ethereum nodes and Fabric orderers that report the block heights which a test sets.
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-/// The JSON-RPC server of one pod.
+/// The JSON-RPC and metrics server of one pod.
 pub struct Node {
     height: Arc<AtomicU64>,
     port: u16,
@@ -43,11 +43,13 @@ impl Node {
         node
     }
 
-    /// Routes the pod's RPC port to this server. The route ends when the pod is deleted.
+    /// Routes the pod's RPC and metrics ports to this server. The routes end when the pod is deleted.
     pub fn connect(&self) {
         let ports = self.folder.join("ports");
         std::fs::create_dir_all(&ports).unwrap();
-        std::fs::write(ports.join("8545"), self.port.to_string()).unwrap();
+        for port in ["8545", "8443"] {
+            std::fs::write(ports.join(port), self.port.to_string()).unwrap();
+        }
     }
 
     pub fn set_height(&self, height: u64) {
@@ -59,6 +61,11 @@ async fn respond(
     request: Request<Incoming>,
     height: Arc<AtomicU64>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
+    if request.uri().path() == "/metrics" {
+        let height = height.load(Ordering::Relaxed);
+        let metrics = format!("ledger_blockchain_height{{channel=\"main\"}} {height}\n");
+        return Ok(Response::new(Full::new(Bytes::from(metrics))));
+    }
     let body = request.into_body().collect().await.unwrap().to_bytes();
     let answer = |call: &Value| match call["method"].as_str() {
         Some("eth_getBlockByNumber") => json!({"id": call["id"], "result": {

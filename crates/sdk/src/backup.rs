@@ -22,7 +22,7 @@ pub struct Answer {
 /// the host copies every node.
 pub const INCOMPLETE_DATA: &str = "incomplete-data";
 
-/// An [`Answer`] with the rules for minimal backups and snapshots.
+/// An [`Answer`] with the rules for minimal backups, snapshots and restores.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rules {
@@ -33,6 +33,9 @@ pub struct Rules {
     pub minimal: bool,
     /// A minimal backup copies one node of each group.
     pub replicas: Vec<Replicas>,
+    /// A restore fills all nodes of each group from the group's newest copy. List the voters that do not fetch blocks that only
+    /// one other voter has.
+    pub restore_from_newest: Vec<Replicas>,
     /// Volume names in the order in which the snapshots of a running node are taken.
     pub snapshot_order: Vec<String>,
 }

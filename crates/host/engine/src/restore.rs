@@ -192,7 +192,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
 
 async fn write(
     engine: &mut Engine,
-    plan: Plan,
+    mut plan: Plan,
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<Outcome> {
@@ -237,11 +237,11 @@ async fn write(
             .change(change::Request::new(file, options), progress)
             .await?;
         let created = ChainContext::read(engine, connection, Some(&chain), progress).await?;
-        let contents = &plan.saved.contents;
-        filling::fill(&plan.request, &plan.saved, &created, interrupt, progress).await?;
+        let saved = &mut plan.saved;
+        filling::fill(&plan.request, saved, &created, interrupt, progress).await?;
         let marking = edit_head(store, |head| {
             head.mark_restored(None);
-            head.mark_starting(Some(&contents.id));
+            head.mark_starting(Some(&saved.contents.id));
         });
         marking.await?;
     }

@@ -233,6 +233,7 @@ impl<'a> NetworkHooks<'a> {
             let table = answer.table;
             rules.minimal |= table.minimal;
             rules.replicas.extend(table.replicas);
+            rules.restore_from_newest.extend(table.restore_from_newest);
             rules.snapshot_order.extend(table.snapshot_order);
             rules.answer.order.extend(table.answer.order);
             if rules.answer.requires_stop.is_empty() {

@@ -19,6 +19,7 @@ use crate::backup::replicas::Replica;
 use crate::backup::volumes::{self, NodeVolumes};
 use crate::backup::{AgeError, ArchiveReader, BackupEvent, part};
 use crate::journal;
+use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
 use chain_cluster::volume_pod;
@@ -34,13 +35,15 @@ type PendingPart = JoinHandle<Result<Vec<u8>, AgeError>>;
 /// Writes the data of all volumes in a backup into the chain's volumes.
 pub(super) async fn fill(
     request: &Request,
-    saved: &Saved,
+    saved: &mut Saved,
     chain: &ChainContext,
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<()> {
-    let contents = &saved.contents;
     let nodes = volumes::find(chain, progress).await?;
+    let (rules, _) = Box::pin(NetworkHooks::new(chain)?.backup_rules_and_risks()).await?;
+    saved.share_newest_copies(&rules.restore_from_newest, &nodes)?;
+    let contents = &saved.contents;
     for node in nodes
         .iter()
         .filter(|node| saved.truncated.contains(&node.id))

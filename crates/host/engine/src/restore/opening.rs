@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use chain_plugin_sdk::backup::Replicas;
 use rayon::prelude::*;
 
 use super::RestoreError;
@@ -11,6 +12,7 @@ use super::tar_end::TarEnd;
 use crate::backup::age::Identity;
 use crate::backup::contents::{FORMAT, HEIGHTS};
 use crate::backup::replicas::{self, Replica};
+use crate::backup::volumes::NodeVolumes;
 use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock, part};
 use crate::operate::network_hooks::Heights;
 use crate::{Error, ErrorContext as _, Result};
@@ -35,7 +37,7 @@ pub(super) struct Saved {
 }
 
 impl Saved {
-    /// The nodes that get the data of a copied node, beginning with that node.
+    /// The nodes that get the data of a copied node, beginning with that node unless it is a replica itself.
     pub(super) fn targets<'a>(
         &'a self,
         source: &'a NodeData,
@@ -44,8 +46,36 @@ impl Saved {
             .replicas
             .iter()
             .filter(move |replica| replica.source == source.id);
-        std::iter::once((&source.id, None))
+        let uses_own_copy = self.replicas.iter().all(|replica| replica.id != source.id);
+        let own = uses_own_copy.then_some((&source.id, None));
+        own.into_iter()
             .chain(replicas.map(|replica| (&replica.id, Some(replica))))
+    }
+
+    /// Makes the nodes of each group replicas of the group's newest complete copy.
+    pub(super) fn share_newest_copies(
+        &mut self,
+        groups: &[Replicas],
+        nodes: &[NodeVolumes],
+    ) -> Result<()> {
+        let Some(heights) = &mut self.heights else {
+            return Ok(());
+        };
+        let nodes: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, node)).collect();
+        let newest_first: Vec<&NodeVolumes> = self
+            .copied
+            .iter()
+            .rev()
+            .filter(|data| !self.truncated.contains(&data.id))
+            .filter_map(|data| nodes.get(&data.id).copied())
+            .collect();
+        for replica in replicas::select(groups, &newest_first, heights, &BTreeSet::new())? {
+            if let Some(newest) = heights.get(&replica.source).cloned() {
+                heights.insert(replica.id.clone(), newest);
+            }
+            self.replicas.push(replica);
+        }
+        Ok(())
     }
 }
 

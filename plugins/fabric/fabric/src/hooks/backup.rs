@@ -41,23 +41,22 @@ pub fn rules(topology: &Topology) -> Report {
         warning("backup", "", message)
     });
     let settings: Value = serde_json::from_str(&topology.extra).unwrap_or_default();
-    // A third-party peer may keep its identity on its volume.
-    let mut services = settings
-        .get("services")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let is_built_in = services
-        .any(|service| service.get("plugin").and_then(Value::as_str) == Some("fabric_peer"));
+    // Only built-in plugins share copies, because a third-party node may keep its identity on its volume.
+    let uses = |plugin: &str| {
+        let services = settings.get("services").and_then(Value::as_array);
+        let mut services = services.into_iter().flatten();
+        services.any(|service| service.get("plugin").and_then(Value::as_str) == Some(plugin))
+    };
     let rules = Rules {
         answer,
         minimal: Options::of(settings.get("options").unwrap_or(&Value::Null))
             .is_ok_and(|options| options.minimal_backups),
-        replicas: if is_built_in {
+        replicas: if uses("fabric_peer") {
             replicas(topology)
         } else {
             Vec::new()
         },
+        restore_from_newest: Vec::from_iter(uses("orderer_bft").then(|| bft_orderers(topology))),
         // A node rebuilds each of these volumes from a newer copy of the next one.
         snapshot_order: ["couchdb", "ledger", "raft", "bft"]
             .map(str::to_owned)
@@ -66,6 +65,22 @@ pub fn rules(topology: &Topology) -> Report {
     Report {
         notes: notes.collect(),
         ..report("peers are copied before orderers", &json!(rules))
+    }
+}
+
+/// A BFT orderer fetches only the blocks that f+1 orderers have, so older copies would never reach the newest copy. The write-ahead
+/// log has an orderer's own votes, and an orderer can start without it.
+fn bft_orderers(topology: &Topology) -> Replicas {
+    let subjects = topology.subjects.iter();
+    let orderers = subjects.filter(|subject| subject.kind == kind::ORDERER && !subject.foreign);
+    Replicas {
+        nodes: orderers.map(|orderer| orderer.id.clone()).collect(),
+        volumes: [
+            ("ledger".into(), vec![".discarded".into()]),
+            ("bft".into(), vec![".discarded".into(), "wal".into()]),
+        ]
+        .into(),
+        flags: Vec::new(),
     }
 }
 

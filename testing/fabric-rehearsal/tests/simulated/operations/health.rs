@@ -315,6 +315,7 @@ fn only_peers_of_one_organization_share_a_backup() {
         &json!({}),
     );
     let rules: chain_plugin_sdk::backup::Rules = serde_json::from_str(&report.table).unwrap();
+    assert!(rules.restore_from_newest.is_empty());
     let groups: Vec<_> = rules
         .replicas
         .iter()
