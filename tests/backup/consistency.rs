@@ -203,6 +203,48 @@ fn replace_tar(pod: &Path, script: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_does_not_recover_discards_only_an_incomplete_backup() {
+    let store = volumes(plane()).unwrap();
+    for (name, node, flags, is_complete) in [
+        ("first", 0, "--allow-quorum-loss", false),
+        ("last", 1, "--allow-quorum-loss", true),
+        ("together", 0, "--consistent", true),
+    ] {
+        let home = Operator::new(plane(), &format!("recover-{name}")).await;
+        write_keys(&home);
+        home.run("create q --stack quorum --nodes 2 --expose-type ClusterIP --wait");
+        write_data(&store, &home).await;
+        let hold = home.home.path().join("hold");
+        let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+        let script = format!(
+            r#"hold='{}'; : >"$hold"; while [ -e "$hold" ]; do sleep 0.1; done; command -p tar "$@""#,
+            hold.display()
+        );
+        replace_tar(&pods.join(format!("q-node{node}-volumes")), &script);
+        let line = format!("backup q -o q.age -R backup.pub --timeout 15s {flags}");
+        let mut command = home.command(&line);
+        let backup = tokio::task::spawn_blocking(move || command.output().unwrap());
+        while !backup.is_finished() {
+            if hold.exists() {
+                let workload = format!("statefulset/q-node{node}");
+                home.kubectl(&["set", "image", &workload], "*=neverready");
+                std::fs::remove_file(&hold).unwrap();
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+        let output = backup.await.unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{stderr}");
+        let is_saved = home.home.path().join("q.age").exists();
+        assert_eq!(is_saved, is_complete, "{name}: {stderr}");
+        if is_complete {
+            stderr.assert_contains("q.age is complete, but the chain did not recover");
+            home.run("backup verify q.age -i key.txt");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_failing_or_stalled_tar_ends_the_command() {
     let store = volumes(plane()).unwrap();
     let home = Operator::new(plane(), "full").await;

@@ -7,7 +7,7 @@ mod pauses;
 mod size;
 mod snapshot_copy;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -203,6 +203,7 @@ async fn write(
         chain,
         request,
         progress,
+        copied: Cell::new(0),
     };
     if let Some(node) = nodes.iter().find(is_paused)
         && !request.is_consistent()
@@ -215,13 +216,13 @@ async fn write(
         copier.check(node).await?;
     }
     copier.copy_together(stopped(&nodes)).await?;
-    if request.is_consistent() {
-        Box::pin(pauses.copy_all(&groups.concat(), &mut copier)).await?;
-    } else {
-        for group in groups {
-            Box::pin(pauses.copy_group(&group, &mut copier)).await?;
+    // A chain that does not recover after the last copy may need this backup.
+    let recovery = match pauses.copy(&groups, &mut copier).await {
+        Err(error) if pauses.copied.get() < groups.concat().len() || interrupt.check().is_err() => {
+            return Err(error);
         }
-    }
+        result => result,
+    };
     interrupt.check()?;
     let heights = serde_json::to_vec(&copier.order.heights)?;
     archive.add(HEIGHTS, &heights).context(&not_written)?;
@@ -229,6 +230,10 @@ async fn write(
     // After a takeover, a node may have run while it was copied.
     fence().await?;
     let bytes = target.commit(&request.output)?;
+    recovery.context(format!(
+        "the backup {} is complete, but the chain did not recover afterward",
+        request.output.display()
+    ))?;
     Ok(Outcome { bytes })
 }
 

@@ -1,6 +1,7 @@
 //! Pauses nodes one at a time while their data is copied. The chain keeps its quorum, and a node stops only when the previous
 //! node is back. Only a consistent backup pauses all nodes together.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use super::Request;
@@ -18,17 +19,31 @@ pub(super) struct Pauses<'a> {
     pub chain: &'a ChainContext,
     pub request: &'a Request,
     pub progress: &'a Progress,
+    /// How many running nodes have a complete copy in the archive.
+    pub copied: Cell<usize>,
 }
 
 impl Pauses<'_> {
+    /// Copies the groups of running nodes.
+    pub(super) async fn copy(&self, groups: &[Vec<&Node>], copier: &mut Copier<'_>) -> Result<()> {
+        if self.request.is_consistent() {
+            return Box::pin(self.copy_all(&groups.concat(), copier)).await;
+        }
+        for group in groups {
+            Box::pin(self.copy_group(group, copier)).await?;
+        }
+        Ok(())
+    }
+
     /// Copies a group of nodes in turn. The nodes that keep running come first.
-    pub(super) async fn copy_group(&self, group: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
+    async fn copy_group(&self, group: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
         let mut stopping = Vec::new();
         for &node in group {
             if let Method::Snapshot(classes) = &node.method {
                 copier.prepare(node).await?;
                 let taking = Box::pin(copier.take_snapshots(&node.own, classes));
                 if Box::pin(copier.copy_snapshots(&node.own, taking)).await? {
+                    self.copied.update(|count| count + 1);
                     continue;
                 }
                 self.check_others_run(node)?;
@@ -64,7 +79,7 @@ impl Pauses<'_> {
                     let work = Box::pin(copier.take_snapshots(&node.own, classes));
                     if self
                         .while_paused(&[&[*node]], copier.interrupt, work)
-                        .await?
+                        .await??
                     {
                         plan.wait_until_working(self.progress).await?;
                     }
@@ -72,7 +87,9 @@ impl Pauses<'_> {
                 };
                 is_copied = Box::pin(copier.copy_snapshots(&node.own, Box::pin(taking))).await?;
             }
-            if !is_copied && self.copy_paused(&[&[node]], copier).await? {
+            if is_copied {
+                self.copied.update(|count| count + 1);
+            } else if self.copy_paused(&[&[node]], copier).await? {
                 plan.wait_until_working(self.progress).await?;
             }
             waiting.remove(&node.own.id);
@@ -82,7 +99,7 @@ impl Pauses<'_> {
 
     /// Copies nodes while all of them are paused. A restore relies on the last copy to have every block, so the last node
     /// stops after the others.
-    pub(super) async fn copy_all(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
+    async fn copy_all(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
         let Some((last, others)) = nodes.split_last() else {
             return Ok(());
         };
@@ -121,17 +138,21 @@ impl Pauses<'_> {
             }
             Result::<()>::Ok(())
         };
-        self.while_paused(batches, copier.interrupt, Box::pin(work))
-            .await
+        let resumed = self
+            .while_paused(batches, copier.interrupt, Box::pin(work))
+            .await?;
+        self.copied.update(|count| count + batches.concat().len());
+        resumed
     }
 
-    /// Pauses the batches in order, runs `work`, and resumes them. Returns whether all nodes were ready before the pause.
+    /// Pauses the batches in order, runs `work`, and resumes them. The inner result is an error if only the resumption failed.
+    /// Otherwise, it is whether all nodes were ready before the pause.
     async fn while_paused(
         &self,
         batches: &[&[&Node]],
         interrupt: &Interrupt,
         work: impl Future<Output = Result<()>>,
-    ) -> Result<bool> {
+    ) -> Result<Result<bool>> {
         let (engine, chain, members) = (self.engine, self.chain, batches.concat());
         let copying = async {
             for batch in batches.iter().filter(|batch| !batch.is_empty()) {
@@ -174,11 +195,12 @@ impl Pauses<'_> {
             resumed =
                 Box::pin(engine.resume(chain, &nodes, self.request.timeout, self.progress)).await;
         }
-        result.and(resumed).map(|()| {
+        result?;
+        Ok(resumed.map(|()| {
             members
                 .iter()
                 .all(|node| paused.get(&node.own.id) == Some(&true))
-        })
+        }))
     }
 
     /// Fails if another tool, which ignores the lock, has started the node during the copy.
