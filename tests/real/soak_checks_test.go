@@ -16,7 +16,9 @@ var (
 	soakRemedyPattern = regexp.MustCompile(
 		"(?m)kubectl chain ((?:apply|repair|restart|rollback|rotate|run|start|doctor \\S+ --fix)\\b.*?)(?:[;`]|, |$)")
 	// urgentWarnings need their remedy before the next step. Other warnings are advice, which could undo a step.
-	urgentWarnings = []string{"command-interrupted", "health-check-pending", "upgrade-pending", "volume-full", "volume-resize-pending"}
+	urgentWarnings = []string{
+		"command-interrupted", "health-check-pending", "plugin/gateway-outdated", "upgrade-pending", "volume-full", "volume-resize-pending",
+	}
 )
 
 func (f finding) isError() bool { return f.Severity == "error" }

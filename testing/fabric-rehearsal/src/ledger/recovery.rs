@@ -31,6 +31,8 @@ pub(super) struct Damage {
     pub slow: BTreeMap<String, (u64, u64, u64)>,
     /// The channel and the blocks whose private data a peer lacks.
     pub skipped: BTreeMap<String, (String, std::ops::Range<u64>)>,
+    /// The config sequence of each channel when a peer's counters were reset, by peer ID and channel key.
+    pub counted_since: BTreeMap<(String, String), u64>,
     /// The ledgers that a peer cannot open, by peer: the key of each channel by its name.
     pub unloaded: BTreeMap<String, BTreeMap<String, String>>,
 }

@@ -31,6 +31,14 @@ impl Ledger {
         self.restarted.insert(node.to_owned(), self.clock_ms);
     }
 
+    /// Makes a peer report the number of config blocks from now on, like a new process.
+    pub fn reset_counters(&mut self, peer: &str) {
+        for (key, chain) in &self.chains {
+            let key = (peer.to_owned(), key.clone());
+            self.damage.counted_since.insert(key, chain.config.sequence);
+        }
+    }
+
     /// Time since the last restart of a node, in milliseconds.
     pub fn uptime_ms(&self, node: &str) -> u64 {
         let since = self.restarted.get(node);
@@ -100,6 +108,14 @@ impl Ledger {
                 .height()
                 .saturating_sub(missing_blocks)
                 .min(self.height_limit(node));
+            let counter = (node.to_owned(), key.clone());
+            if let Some(since) = self.damage.counted_since.get(&counter) {
+                let _ = writeln!(
+                    body,
+                    r#"ledger_transaction_count{{channel="{name}",transaction_type="CONFIG",validation_code="VALID"}} {}"#,
+                    chain.config.sequence.saturating_sub(*since)
+                );
+            }
             let mut line = |name_of: &str, value: u64| {
                 let _ = writeln!(body, "{name_of}{{channel=\"{name}\"}} {value}");
             };

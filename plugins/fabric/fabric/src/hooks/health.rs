@@ -4,6 +4,7 @@ pub mod consensus;
 mod drift;
 pub mod endorsement;
 mod forks;
+mod gateway;
 mod gossip;
 pub mod lag;
 mod notes;

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
+use crate::client::hint;
 use crate::config::change::{self, ChangeOutcome, change_report, indented};
 use crate::config::consenters::{
     BFT, RAFT, add_consenter, add_vote, is_founding_consenter, listed_as, remove_consenter,
@@ -362,6 +363,12 @@ pub async fn remove(
     entry.orderers = Some(Several::List(all));
     let says = format!("stopping orderer {name} of {org}");
     amend(context, &says, &spec::orgs_patch(&orgs)).await?;
+    if kind == BFT {
+        let message = format!("until they restart, peers may count {full} as a failed orderer");
+        let doctor = hint::command(&context.network, "doctor");
+        let hint = format!("to find the peers that need a restart, run: {doctor}");
+        notes.push(warning("orderer", "", message).hint(hint));
+    }
     lines.push(format!(
         "removed orderer {full} from all channels and from the chain{IN_FILE}"
     ));

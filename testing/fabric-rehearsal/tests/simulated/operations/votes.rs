@@ -2,7 +2,7 @@
 
 use chain_plugin_sdk::quorum::{Answer, Quorum};
 
-use super::health::{ORDERER0, ORDERER1, running, small};
+use super::health::{ORDERER0, ORDERER1, PEER, health, make_block, running, small};
 use super::*;
 
 fn quorum(network: &mut Network, ledger: &mut Ledger, ready: &[String]) -> Quorum {
@@ -75,6 +75,33 @@ fn an_added_orderer_votes_until_orderer_remove_has_run() {
             assert_eq!(answer.voters.len(), founders, "{answer:?}");
             assert!(!answer.voters.contains(&added), "{answer:?}");
         }
+    }
+}
+
+#[test]
+fn a_gateway_that_counts_a_removed_bft_orderer_needs_a_restart() {
+    let remedy = |network: &mut Network, ledger: &mut Ledger| {
+        let mut notes = health(network, ledger, &[]).into_iter();
+        notes.find(|note| note.code == "gateway-outdated")?.hint
+    };
+    let restart = "kubectl chain restart peer0.org1 --chain demo -n home";
+    for (spec, founders, expected) in [(small(), 3, None), (bft(), 4, Some(restart))] {
+        let (mut network, mut ledger) = brought_up(spec);
+        let args = json!({});
+        ledger.reset_counters(PEER);
+        run_operation(&mut network, &mut ledger, "orderer-add", "chain", &args);
+        amended(&mut network, &mut ledger);
+        assert_eq!(remedy(&mut network, &mut ledger), None);
+
+        let added = format!("orderer/orderer{founders}.orderer");
+        run_operation(&mut network, &mut ledger, "orderer-remove", &added, &args);
+        amended(&mut network, &mut ledger);
+        make_block(&mut network, &mut ledger, 3);
+        assert_eq!(remedy(&mut network, &mut ledger).as_deref(), expected);
+
+        ledger.reset_counters(PEER);
+        make_block(&mut network, &mut ledger, 1);
+        assert_eq!(remedy(&mut network, &mut ledger), None);
     }
 }
 

@@ -6,7 +6,7 @@ use fabric_channel::policy;
 
 use super::consensus::{Outage, active};
 use super::survey::{ChannelState, Member, Problem, Survey, greatest_height};
-use super::{NAME, endorsement, gossip, private_data};
+use super::{NAME, endorsement, gateway, gossip, private_data};
 use crate::client::context::{Node, OperationContext};
 use crate::client::hint;
 use crate::client::probe::{Availability, Probe};
@@ -59,9 +59,10 @@ pub async fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagn
                 .push(warning(NAME, "", message).hint(hint::command(&context.network, &command)));
         }
     }
-    // This check reads many blocks, so `--wait` must not repeat it.
+    // These checks read many blocks, so `--wait` must not repeat them.
     if findings.iter().all(|note| note.severity != Severity::Error) {
         for (state, chaincodes) in survey.channels.iter().zip(chaincodes) {
+            findings.extend(Box::pin(gateway::check(context, state)).await);
             let deployed = chaincodes
                 .map(|chaincodes| chaincodes.deployed)
                 .unwrap_or_default();
