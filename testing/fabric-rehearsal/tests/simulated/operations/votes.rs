@@ -106,6 +106,30 @@ fn a_gateway_that_counts_a_removed_bft_orderer_needs_a_restart() {
 }
 
 #[test]
+fn a_gateway_without_a_quorum_of_its_bft_orderers_is_an_error() {
+    let (mut network, mut ledger) = brought_up(bft());
+    let args = json!({});
+    for _ in 4..7 {
+        run_operation(&mut network, &mut ledger, "orderer-add", "chain", &args);
+        amended(&mut network, &mut ledger);
+    }
+    ledger.reset_counters(PEER);
+    // The quorum of seven orderers is five.
+    for (remaining, code) in [
+        (6, "gateway-outdated"),
+        (5, "gateway-outdated"),
+        (4, "permanent"),
+    ] {
+        let last = format!("orderer/orderer{remaining}.orderer");
+        run_operation(&mut network, &mut ledger, "orderer-remove", &last, &args);
+        amended(&mut network, &mut ledger);
+        let notes = health(&mut network, &mut ledger, &[]);
+        let note = notes.iter().find(|note| note.message.contains("Gateway"));
+        assert_eq!(note.map(|note| note.code.as_str()), Some(code), "{notes:?}");
+    }
+}
+
+#[test]
 fn a_bft_orderer_that_is_behind_does_not_hide_a_consenter_from_its_removal() {
     let (mut network, mut ledger) = brought_up(bft());
     let consenters = |ledger: &Ledger| {

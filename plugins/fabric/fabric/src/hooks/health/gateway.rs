@@ -5,7 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use chain_plugin_sdk::{Diagnostic, warning};
+use chain_plugin_sdk::health::PERMANENT;
+use chain_plugin_sdk::quorum::Needed;
+use chain_plugin_sdk::{Diagnostic, error, warning};
 use fabric_channel::read::orderer_endpoints;
 use fabric_channel::tree::bft_quorum;
 
@@ -13,10 +15,10 @@ use super::survey::{ChannelState, Member};
 use crate::client::blocks::number_of;
 use crate::client::context::OperationContext;
 use crate::client::hint;
-use crate::config::consenters::BFT;
+use crate::config::consenters::{BFT, Listed, listed};
 use crate::config::current::Source;
 
-/// Warns about the peers whose Gateway may tolerate fewer orderer failures than the channel.
+/// Reports the peers whose Gateway may tolerate fewer orderer failures than the channel, or may be unable to submit at all.
 pub async fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Diagnostic> {
     let mut peers: Vec<&Member<'_>> = state.peers.iter().collect();
     peers.retain(|peer| configs_since_start(peer) > 0);
@@ -33,22 +35,44 @@ pub async fn check(context: &OperationContext, state: &ChannelState<'_>) -> Opti
             && configs_since_start(peer) <= config.config.sequence
     });
     let current = orderer_endpoints(channel, &config.group);
+    let consenters = listed(&config.group).unwrap_or_default();
+    let (mut outdated_age, mut cannot_submit) = (None, false);
     for age in 1..=peers.iter().copied().map(configs_since_start).max()? {
-        config = source.config_before(number_of(&config.block)).await?;
-        if is_sufficient(&orderer_endpoints(channel, &config.group), &current, is_bft) {
-            continue;
+        let Some(former) = source.config_before(number_of(&config.block)).await else {
+            break;
+        };
+        config = former;
+        if !is_sufficient(&orderer_endpoints(channel, &config.group), &current, is_bft) {
+            outdated_age.get_or_insert(age);
+            cannot_submit |= is_bft
+                && listed(&config.group).is_some_and(|known| lacks_quorum(&known, &consenters));
         }
-        let outdated = peers.iter().filter(|peer| configs_since_start(peer) >= age);
-        let names: Vec<&str> = outdated.map(|peer| peer.node.name.as_str()).collect();
-        let message = format!(
-            "the Gateway of {} may still use the former orderers of channel {channel}, so transactions can fail although the \
-             channel has quorum",
-            names.join(", ")
-        );
-        let restart = hint::command(&context.network, &format!("restart {}", names.join(" ")));
-        return Some(warning("gateway-outdated", "", message).hint(restart));
     }
-    None
+    let age = outdated_age?;
+    peers.retain(|peer| configs_since_start(peer) >= age);
+    let names: Vec<&str> = peers.iter().map(|peer| peer.node.name.as_str()).collect();
+    let message = format!(
+        "the Gateway of {} may still use the former orderers of channel {channel}, so transactions can fail although the \
+         channel has quorum",
+        names.join(", ")
+    );
+    let finding = if cannot_submit {
+        error(PERMANENT, "", message)
+    } else {
+        warning("gateway-outdated", "", message)
+    };
+    let restart = format!("restart {}", names.join(" "));
+    Some(finding.hint(hint::command(&context.network, &restart)))
+}
+
+/// Whether too few of the `known` BFT consenters remain for their quorum. A moved orderer counts, because its old address may work.
+fn lacks_quorum(known: &[Listed], current: &[Listed]) -> bool {
+    let remaining = known.iter().filter(|former| {
+        let certificate = String::from_utf8_lossy(&former.certificate);
+        let is_same = |it: &Listed| it.address() == former.address() || it.has_key_of(&certificate);
+        current.iter().any(is_same)
+    });
+    remaining.count() < bft_quorum(known.len())
 }
 
 /// The number of config blocks that the peer's current process has committed.
@@ -64,7 +88,7 @@ fn is_sufficient(known: &BTreeSet<String>, current: &BTreeSet<String>, is_bft: b
     let (needed, quorum) = if is_bft {
         (bft_quorum(known.len()), bft_quorum(current.len()))
     } else {
-        (1, current.len() / 2 + 1)
+        (1, Needed::Majority.of(current.len()))
     };
     needed + current.difference(known).count() <= quorum
 }
