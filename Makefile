@@ -118,6 +118,7 @@ test-js: plugins
 	cargo test --workspace $(CRASHING) --test offline -- --ignored the_plugin_in_javascript_works
 
 ## lint                Check formatting, and run cargo-deny, clippy, go vet, oxlint, ruff, ty and shellcheck; warnings are errors
+# In the workspace, the plugins enable SDK features that the release binary lacks, so the SDK is also checked alone.
 # filter.js predates oxlint, and any edit of it restarts the nodes of existing chains.
 .PHONY: lint
 lint: setup-quietly
@@ -129,6 +130,7 @@ lint: setup-quietly
 	@command -v cargo-deny >/dev/null || cargo install --locked --debug --root "$(TOOLS)" cargo-deny@$(DENY_VERSION)
 	cargo deny --locked check licenses bans sources
 	cargo clippy --workspace $(CRASHING) --all-targets -- -D warnings
+	cargo clippy -p chain-plugin-sdk --no-default-features -- -D warnings
 	@if [[ -e sample-plugins/Cargo.toml ]]; then \
 		set -x; cargo fmt --manifest-path sample-plugins/Cargo.toml --all --check; fi
 	$(call if_installed,gofmt,files=$$(gofmt -l tests packaging) && [[ -z $$files ]])

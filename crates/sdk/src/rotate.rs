@@ -13,11 +13,13 @@
 
 use std::collections::BTreeMap;
 
+#[cfg(feature = "guest")]
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::descriptor::{Descriptor, Operation};
+#[cfg(feature = "guest")]
 use crate::{Diagnostics, Report, Request, error};
 
 /// The name of the hook.
@@ -123,6 +125,7 @@ pub struct Arguments<T = Value> {
     pub step: Option<T>,
 }
 
+#[cfg(feature = "guest")]
 impl<T: DeserializeOwned> Arguments<T> {
     /// Parses the arguments of a request.
     pub fn of(request: &Request) -> Result<Self, Diagnostics> {
@@ -188,6 +191,7 @@ impl Plan {
 }
 
 /// Marks the report of a step that waits for other parties. The host shows the report, and repeats the step in the next run.
+#[cfg(feature = "guest")]
 pub fn pending(report: Report) -> Report {
     Report {
         table: json!({"pending": true}).to_string(),
