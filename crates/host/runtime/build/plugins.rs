@@ -28,7 +28,7 @@ const FOREIGN: [&str; 5] = [
 
 /// Builds all plugins, precompiled for the target of this build, and returns their folder.
 ///
-/// The tool is a debug build, whose dependencies are optimised: it is ready sooner, and makes the same components. It and the
+/// The `test` profile optimizes only the tool's hot dependencies, and the tool makes the same components. The tool and the
 /// guests are kept for builds of other profiles and targets, in folders that no cargo around this one has locked.
 pub fn build(root: &Path, out: &Path) -> PathBuf {
     for source in SOURCES {
@@ -40,7 +40,7 @@ pub fn build(root: &Path, out: &Path) -> PathBuf {
     cargo
         .current_dir(root)
         .args(["run", "--locked", "--package", "chain-plugin-toolchain"])
-        .args(["--bin", "chain-plugin", "--target-dir"])
+        .args(["--profile", "test", "--bin", "chain-plugin", "--target-dir"])
         .arg(shared.join("toolchain"));
     if host != target {
         cargo.args(["--features", "all-targets"]);
