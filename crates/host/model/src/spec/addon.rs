@@ -1,12 +1,16 @@
 //! An entry of `spec.addons`.
 
+// The comments of the fields are the descriptions in the schema.
+#![allow(clippy::doc_markdown)]
+
 use std::collections::BTreeMap;
 use std::fmt;
 
+use schemars::{JsonSchema, Schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::{Expose, Placement, Service, Storage};
 
@@ -16,39 +20,67 @@ pub const MAX_ADDONS: usize = 64;
 pub const MAX_NAME: usize = 20;
 
 /// A plugin that runs beside the stack's nodes and fills none of the stack's roles.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields, remote = "Self")]
 pub struct Addon {
-    /// The add-on's name in this chain. Defaults to the plugin's name.
+    /// name of the add-on in this chain; defaults to the plugin's name
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"explorer")]
     pub name: Option<String>,
-    /// The name or path of the plugin. Defaults to `name`.
+    /// plugin of the add-on: a name or a path; defaults to `name`
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"blockscout")]
     pub plugin: Option<String>,
-    /// The plugin's options.
+    /// options of the plugin
     #[serde(skip_serializing_if = "Map::is_empty")]
+    #[schemars(example = json!({"NAME": "value"}))]
     pub options: Map<String, Value>,
-    /// The image of its main container.
+    /// image of the main container; `images.prefix` does not apply to it
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"mirror.example/node:v1")]
     pub image: Option<String>,
-    /// Its other images, by the names in its descriptor.
+    /// additional images, keyed by the names that `plugin info` shows
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"NAME": "mirror.example/tool:v1"}))]
     pub images: BTreeMap<String, String>,
-    /// Kubernetes `resources` of its main container.
+    /// resource requests and limits of the main container; defaults to the plugin's values
     #[serde(skip_serializing_if = "Value::is_null")]
+    #[schemars(example = json!({"requests": {"cpu": "500m", "memory": "1Gi"}, "limits": {"memory": "2Gi"}}))]
+    #[schemars(schema_with = "super::schema::resources")]
     pub resources: Value,
-    /// The identity whose connection settings the add-on receives.
+    /// identity whose connection settings the add-on receives; defaults to an ordinary user or account
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"NAME")]
     pub user: Option<String>,
-    /// The volumes of its own pods.
+    /// storage settings for the add-on's pods; `spec.storage.size` does not apply to them
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"size": "50Gi"}))]
     pub storage: Storage,
-    /// Where its own pods run.
+    /// scheduling constraints for the add-on's pods
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"nodeSelector": {"zone": "a"}}))]
     pub placement: Placement,
-    /// How its client ports are reached from outside the cluster.
+    /// access to the add-on from outside the cluster
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"type": "LoadBalancer"}), transform = describe_expose)]
     pub expose: Expose,
+}
+
+/// An add-on has other defaults than the chain.
+fn describe_expose(schema: &mut Schema) {
+    let mut describe = |key: &str, text: &str| {
+        if let Some(description) = schema.pointer_mut(&format!("/properties/{key}/description")) {
+            *description = text.into();
+        }
+    };
+    describe(
+        "type",
+        "type of a second Service with the add-on's client ports; by default, the add-on is not exposed",
+    );
+    describe(
+        "port",
+        "first NodePort of the add-on; by default, Kubernetes assigns the ports",
+    );
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -1,12 +1,18 @@
 //! The tree of chain.yaml. Every field has a default; the whole file could be `kubectl chain create`.
 
+// The comments of the fields are the descriptions in the schema.
+#![allow(clippy::doc_markdown)]
+
 use std::collections::{BTreeMap, BTreeSet};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::Addon;
+pub use super::placement::{Placement, Spread};
 use super::platform::{Platform, Routes};
+use super::schema::{NameOr, by_kind};
 
 /// `apiVersion` of the file.
 pub const API_VERSION: &str = "chain.dev/v1alpha1";
@@ -14,20 +20,24 @@ pub const API_VERSION: &str = "chain.dev/v1alpha1";
 pub const MAX_NODES: usize = 10_000;
 
 /// The file: `apiVersion`, `kind`, `metadata`, `spec`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ChainFile {
-    /// [`API_VERSION`].
+    /// version of the file format
     #[serde(default = "api_version")]
+    #[schemars(example = API_VERSION, extend("const" = API_VERSION))]
     pub api_version: String,
-    /// `Chain`.
+    /// type of object that the file describes
     #[serde(default = "kind")]
+    #[schemars(example = &"Chain", extend("const" = "Chain"))]
     pub kind: String,
-    /// Name and namespace.
+    /// name, namespace, labels and annotations of the chain
     #[serde(default)]
+    #[schemars(example = json!({"name": "demo"}))]
     pub metadata: Metadata,
-    /// The rest.
+    /// desired configuration of the chain
     #[serde(default)]
+    #[schemars(example = json!({"nodes": 4}))]
     pub spec: ChainSpec,
 }
 
@@ -51,92 +61,117 @@ impl Default for ChainFile {
 }
 
 /// Name and namespace.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Metadata {
-    /// The chain's name.
+    /// name of the chain, used as the prefix of its object names
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"demo", extend("default" = "test-chain"))]
     pub name: Option<String>,
-    /// Its home namespace; the context's when absent.
+    /// namespace of the chain; defaults to the namespace from `-n` or the kubeconfig context
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"team")]
     pub namespace: Option<String>,
-    /// Labels for every object.
+    /// labels to add to every object
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"team": "blue"}))]
     pub labels: BTreeMap<String, String>,
-    /// Annotations for every object.
+    /// annotations to add to every object
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"example.com/owner": "ann"}))]
     pub annotations: BTreeMap<String, String>,
 }
 
 /// What the user wants.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", remote = "Self")]
+#[schemars(rename = "ChainSpec")]
 pub struct ChainSpec {
-    /// The stack; chosen from the installed ones when absent, see `pipeline::resolve`.
+    /// type of blockchain network; cannot be changed after the chain is created
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"NAME")]
     pub stack: Option<String>,
-    /// Its release; the stack's default when absent.
+    /// release of the stack's software; defaults to the stack's default release
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"2.5", extend("type" = ["string", "number"]))]
     pub release: Option<String>,
-    /// How many nodes, or which.
+    /// number of nodes, or a list of nodes
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = json!([{"name": "east"}, {"name": "west"}]), extend("default" = 3))]
     pub nodes: Option<Nodes>,
-    /// The stack's own options.
+    /// options of the stack
     #[serde(default, skip_serializing_if = "Map::is_empty")]
+    #[schemars(example = json!({"NAME": "value"}))]
     pub options: Map<String, Value>,
-    /// Plugins by role.
+    /// plugin and settings for each role
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"ROLE": {"plugin": "NAME"}}))]
     pub services: BTreeMap<String, Services>,
-    /// Plugins that run beside the nodes and fill no role.
+    /// plugins that run beside the nodes, such as a gateway or an explorer; each entry is a plugin name or a map
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(alias = "chain.dev/addons")]
+    #[schemars(example = json!(["gateway"]), with = "Vec<NameOr<Addon>>")]
     pub addons: Vec<Addon>,
-    /// The plugins among them that are not built in, each with the build that the chain has.
+    /// pinned builds of the plugins that are not built in
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(alias = "chain.dev/plugins")]
+    #[schemars(example = json!([{"name": "mine", "version": "0.1.0"}]))]
     pub plugins: Vec<OutsidePlugin>,
-    /// Volumes.
+    /// storage settings for all nodes
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"class": "fast", "size": "20Gi"}), transform = by_kind(json!({"class": "fast"})))]
     pub storage: Storage,
-    /// How the chain is reached from outside.
+    /// access to the chain from outside the cluster
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"type": "NodePort", "port": 30004}))]
     pub expose: Expose,
-    /// Which objects route external traffic.
+    /// objects that replace the Ingresses of the chain
     #[serde(default, skip_serializing_if = "is_default")]
     #[serde(alias = "chain.dev/routes")]
+    #[schemars(example = json!({"gateway": "infra/public"}))]
     pub routes: Routes,
-    /// The type of the primary cluster; detected for a new chain, and otherwise unchanged, when absent.
+    /// type of the primary cluster; with `openshift`, pods set no user or group ID; if omitted, it is detected once and then kept
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(alias = "chain.dev/platform")]
+    #[schemars(example = &"openshift")]
     pub platform: Option<Platform>,
-    /// Where images come from.
+    /// image registry and pull settings
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"prefix": "mirror.example/", "pullSecrets": ["regcred"]}))]
     pub images: Images,
-    /// Where pods run.
+    /// scheduling constraints for all pods
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"nodeSelector": {"disk": "fast"}}))]
+    #[schemars(transform = by_kind(json!({"nodeSelector": {"disk": "fast"}})))]
     pub placement: Placement,
-    /// Other clusters in which nodes live, by name.
+    /// additional clusters that run nodes, keyed by a name that you choose
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"west": {"context": "west"}}))]
     pub clusters: BTreeMap<String, ClusterEntry>,
-    /// Subjects whose pods are stopped on purpose; unchanged when absent.
+    /// nodes to stop: a list of names, `true` for all or `false` for none; if omitted, nodes keep their current state
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = json!(["node0"]))]
     pub stopped: Option<Stopped>,
-    /// Secrets with connection settings for applications, by name; unchanged when absent.
+    /// Secrets with connection settings for pods, each named CHAIN-KEY; if omitted, existing Secrets are kept; `{}` deletes them
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(alias = "chain.dev/connectSecrets")]
+    #[schemars(example = json!({"app": {}}))]
     pub connect_secrets: Option<BTreeMap<String, ConnectSecret>>,
-    /// Backups and certificate renewals that run in the cluster, by name.
+    /// backups and certificate renewals that run in the cluster, each as a CronJob named CHAIN-KEY
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(alias = "chain.dev/schedules")]
+    #[schemars(example = json!({"nightly": {"cron": "0 2 * * *", "backup": {"claim": "backups", "recipients": ["age1…"]}}}))]
     pub schedules: super::schedule::Schedules,
-    /// Patches of the rendered objects, which win over everything else.
+    /// patches for object fields that have no chain.yaml key; patches are applied last, and `null` deletes a field
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(example = json!([{"target": {"kind": "StatefulSet"}, "patch": {"metadata": {"annotations": {"example.com/tier": "gold"}}}}]))]
     pub patches: Vec<Patch>,
     /// Which keys belong to the stack although the host has them too.
     #[serde(skip)]
     pub shared: super::shared_keys::SharedKeys,
     /// What the stack's kinds declare, each under its key.
     #[serde(flatten)]
+    #[schemars(skip)]
     pub kinds: BTreeMap<String, Value>,
 }
 
@@ -146,13 +181,13 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 /// `true` for the whole chain, or a list of subjects by id (`node/node0`) or name (`node0`), each with what is below
 /// it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Stopped {
     /// All of it, or nothing.
     All(bool),
     /// These.
-    Some(BTreeSet<String>),
+    Some(#[schemars(with = "Vec<String>")] BTreeSet<String>),
 }
 
 impl Default for Stopped {
@@ -162,76 +197,92 @@ impl Default for Stopped {
 }
 
 /// A Secret with the connection settings of one identity.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ConnectSecret {
-    /// The identity; the stack's default when absent.
+    /// identity whose credentials the Secret holds; defaults to an ordinary user or account
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"NAME")]
     pub user: Option<String>,
 }
 
 /// A number of nodes, or a list of them.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Nodes {
     /// That many, all alike.
-    Count(u64),
+    Count(#[schemars(range(min = 1, max = MAX_NODES))] u64),
     /// One entry each.
-    List(Vec<NodeEntry>),
+    List(#[schemars(with = "Vec<NameOr<NodeEntry>>")] Vec<NodeEntry>),
 }
 
 /// Another cluster in which nodes of the chain live.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ClusterEntry {
-    /// Context of the kubeconfig that leads there.
+    /// kubeconfig context of the cluster
+    #[schemars(example = &"west")]
     pub context: String,
-    /// Namespace there; that of the chain when absent.
+    /// namespace in this cluster; defaults to the chain's namespace
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"team")]
     pub namespace: Option<String>,
-    /// Address at which others reach its nodes from outside, where a node names none itself.
+    /// external address of the nodes in this cluster that do not set their own `host`
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"west.example.com")]
     pub host: Option<String>,
-    /// Like [`ChainSpec::platform`], for this cluster.
+    /// type of the cluster; with `openshift`, pods set no user or group ID; if omitted, it is detected once and then kept
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"openshift")]
     pub platform: Option<Platform>,
-    /// The stack's own options for this cluster.
+    /// stack options for this cluster
     #[serde(default, skip_serializing_if = "Map::is_empty")]
+    #[schemars(example = json!({"NAME": "value"}))]
     pub options: Map<String, Value>,
 }
 
 /// One node.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct NodeEntry {
-    /// Its name; the stack's own pattern when absent.
+    /// name of the node; defaults to the stack's naming pattern
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"east")]
     pub name: Option<String>,
-    /// Organisation that it belongs to.
+    /// organization that the node belongs to
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"org1")]
     pub org: Option<String>,
-    /// Cluster by its name under `clusters`.
+    /// cluster that runs the node, as named under `clusters`; defaults to the chain's primary cluster
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"west")]
     pub cluster: Option<String>,
-    /// Address at which others reach it from outside.
+    /// external hostname or IP address of the node
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"east.example.com")]
     pub host: Option<String>,
-    /// The stack's own options for this node.
+    /// stack options for this node
     #[serde(skip_serializing_if = "Map::is_empty")]
+    #[schemars(example = json!({"NAME": "value"}))]
     pub options: Map<String, Value>,
-    /// What differs in this node's services; provision and render follow it, configure does not.
+    // The overrides apply to `provision` and `render`, but not to `configure`.
+    /// service overrides for this node, keyed by role
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"ROLE": {"resources": {"requests": {"cpu": "1"}}}}))]
+    #[schemars(with = "BTreeMap<String, NameOr<Service>>")]
     pub services: BTreeMap<String, Service>,
-    /// Where its pod runs.
+    /// scheduling constraints for this node's pod
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"nodeSelector": {"zone": "a"}}))]
     pub placement: Placement,
-    /// Its volumes.
+    /// storage settings for this node
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(example = json!({"size": "100Gi"}))]
     pub storage: Storage,
 }
 
 /// One plugin for a role, or several instances.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Services {
     /// `kms: kms_sm`
@@ -243,169 +294,161 @@ pub enum Services {
 }
 
 /// A service: the plugin that fills a role, and what the user says about it.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     rename_all = "camelCase",
     default,
     deny_unknown_fields,
     remote = "Self"
 )]
+#[schemars(rename = "Service")]
 pub struct Service {
-    /// Name of the instance; the role's when it is the only one.
+    /// instance name, for a role with several services; defaults to the role name
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"second")]
     pub name: Option<String>,
-    /// Plugin name, or path of a `.wasm` file; the stack's default when absent.
+    /// plugin for the role: a name or the path of a .wasm file; defaults to the stack's plugin for the role
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"./mine.wasm")]
     pub plugin: Option<String>,
-    /// The plugin's own options.
+    /// options of the plugin
     #[serde(skip_serializing_if = "Map::is_empty")]
+    #[schemars(example = json!({"NAME": "value"}))]
     pub options: Map<String, Value>,
-    /// Image of its main container.
+    /// image of the main container; `images.prefix` does not apply to it
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"mirror.example/node:v1")]
     pub image: Option<String>,
-    /// Its other images, by the names in its descriptor.
+    /// additional images, keyed by the names that `plugin info` shows
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"NAME": "mirror.example/tool:v1"}))]
     pub images: BTreeMap<String, String>,
-    /// Kubernetes `resources` of its main container.
+    /// resource requests and limits of the main container; defaults to the plugin's values
     #[serde(skip_serializing_if = "Value::is_null")]
+    #[schemars(example = json!({"requests": {"cpu": "500m", "memory": "1Gi"}, "limits": {"memory": "2Gi"}}))]
+    #[schemars(schema_with = "super::schema::resources")]
     pub resources: Value,
 }
 
 /// A plugin that is not built in.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct OutsidePlugin {
-    /// Its name.
+    /// name of the plugin
+    #[schemars(example = &"mine")]
     pub name: String,
-    /// Its version, for people.
+    /// version of the plugin; informational only
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"0.1.0")]
     pub version: Option<String>,
-    /// `sha256:` and 64 hex digits of the component; any build when absent.
+    /// digest of the required build; if omitted, any build is accepted
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"sha256:…")]
     pub digest: Option<String>,
-    /// Where this build can be had, as `plugin install` takes it. Nothing is read from there without that command.
+    /// location from which `plugin install` can get this build; informational only
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"oci://registry.example/mine:0.1.0")]
     pub source: Option<String>,
-    /// The public key or certificate identity that signed this build. Install hints repeat it.
+    /// public key or certificate identity that signed this build
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"ann@acme.example (https://accounts.example)")]
     pub signed_by: Option<String>,
 }
 
 /// Volumes.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Storage {
-    /// StorageClass; the cluster's default when absent.
+    /// StorageClass of the volumes; defaults to the cluster's default StorageClass
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"fast")]
     pub class: Option<String>,
-    /// Size of each volume; the plugin's when absent.
+    /// size of each volume; defaults to the plugin's value
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"20Gi", extend("type" = ["string", "number"]))]
     pub size: Option<String>,
-    /// A claim that already exists and that all nodes share, each in its own folder.
+    /// existing PVC that all nodes share, each in a separate directory; no other PVC is created
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"local-pvc")]
     pub claim: Option<String>,
-    /// Access modes; `ReadWriteOnce` when absent.
+    /// access modes of the PVCs
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(example = json!(["ReadWriteOnce"]), extend("default" = ["ReadWriteOnce"]))]
+    #[schemars(extend("items" = {"enum": ["ReadWriteOnce", "ReadWriteOncePod", "ReadWriteMany", "ReadOnlyMany"]}))]
     pub access_modes: Vec<String>,
-    /// Annotations of the claims.
+    /// annotations to add to the PVCs
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"example.com/backup": "daily"}))]
     pub annotations: BTreeMap<String, String>,
     /// What differs for subjects of a kind: `{"orderer": {"class": …}}`. Said for the whole chain only.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(skip)]
     pub by_kind: BTreeMap<String, Storage>,
 }
 
 /// How the chain is reached from outside.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Expose {
-    /// `ClusterIP`, `NodePort` or `LoadBalancer`; the stack's default when absent.
+    /// type of the external Services; defaults to the stack's value
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"LoadBalancer", extend("enum" = ["ClusterIP", "NodePort", "LoadBalancer"]))]
     pub kind: Option<String>,
-    /// First port of the block.
+    /// first port of the chain's port range; defaults to the stack's standard port, or to a free port
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = 30004, range(min = 1))]
     pub port: Option<u16>,
-    /// Annotations of the Services that face outside.
+    /// annotations to add to the external Services
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"example.com/internal": "true"}))]
     pub annotations: BTreeMap<String, String>,
 }
 
 /// Where images come from.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Images {
-    /// Put before every image that the user did not name himself, e.g. `mirror.example/`.
+    /// prefix for every image that is not set explicitly, such as a registry mirror
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"mirror.example/")]
     pub prefix: Option<String>,
-    /// Names of pull secrets that exist in the namespace.
+    /// image pull Secrets in the namespace
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(example = json!(["regcred"]))]
     pub pull_secrets: Vec<String>,
-    /// `IfNotPresent` when absent.
+    /// image pull policy
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"Always", extend("enum" = ["Always", "IfNotPresent", "Never"], "default" = "IfNotPresent"))]
     pub pull_policy: Option<String>,
-    /// Image of the init container that seeds volumes; the service's own when absent.
+    /// image of the init container that populates volumes before a node starts; defaults to the node's image
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"mirror.example/busybox:1.37")]
     pub seed: Option<String>,
 }
 
-/// How the scheduler spreads the pods of a group, such as the validators.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Spread {
-    /// Across zones and Kubernetes nodes, where possible.
-    #[default]
-    Preferred,
-    /// A pod stays Pending unless it keeps its group even across zones and Kubernetes nodes.
-    Strict,
-    /// Like `Strict`, but zones are only preferred.
-    StrictNodes,
-}
-
-/// Where pods run, in Kubernetes' own words.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
-pub struct Placement {
-    /// `nodeSelector` of the pod.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub node_selector: BTreeMap<String, String>,
-    /// `affinity` of the pod.
-    #[serde(skip_serializing_if = "Value::is_null")]
-    pub affinity: Value,
-    /// `tolerations` of the pod.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub tolerations: Vec<Value>,
-    /// How strictly the pods of each group are spread.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub spread: Option<Spread>,
-    /// `topologySpreadConstraints` of the pod. They replace `spread`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub topology_spread_constraints: Vec<Value>,
-    /// `priorityClassName` of the pod.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub priority_class_name: Option<String>,
-    /// What differs for subjects of a kind: `{"kafka": {"nodeSelector": …}}`. Said for the whole chain only.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub by_kind: BTreeMap<String, Placement>,
-}
-
 /// A patch: which objects, and what is merged into them by the API's own list keys; `null` deletes.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Patch {
-    /// Which objects.
+    /// objects to patch
+    #[schemars(example = json!({"kind": "Service", "name": "demo-0"}))]
     pub target: PatchTarget,
-    /// What is merged.
+    /// fields to merge into the objects; lists are merged by their Kubernetes merge keys
+    #[schemars(example = json!({"spec": {"minReadySeconds": 10}}), with = "Map<String, Value>")]
     pub patch: Value,
 }
 
 /// Objects by kind, and by name if only one is meant.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PatchTarget {
-    /// Kind, e.g. `StatefulSet`.
+    /// kind of the objects to patch
+    #[schemars(example = &"StatefulSet")]
     pub kind: String,
-    /// Name; all of that kind when absent. `{chain}` in it stands for the name of the chain.
+    /// name of the object to patch, where `{chain}` expands to the chain name and a final `*` matches any suffix; if omitted, all
+    /// objects of the kind are patched
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"demo-0")]
     pub name: Option<String>,
 }
 

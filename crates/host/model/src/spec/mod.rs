@@ -16,6 +16,7 @@ pub mod labels;
 pub mod load;
 pub mod locate;
 pub mod names;
+mod placement;
 mod platform;
 mod raw;
 pub mod redact;

@@ -1,11 +1,15 @@
 //! The settings that adapt a chain to its clusters: `platform` and `routes`.
 
+// The comments of the fields are the descriptions in the schema.
+#![allow(clippy::doc_markdown)]
+
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ChainSpec;
 
 /// The type of a cluster.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Platform {
     /// Pods set their user and group IDs.
@@ -16,7 +20,7 @@ pub enum Platform {
 }
 
 /// The API that routes external traffic to the chain.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum RouteType {
     /// Ingresses, as plugins render them.
     Ingress,
@@ -27,17 +31,21 @@ pub enum RouteType {
 }
 
 /// Which objects replace the Ingresses that plugins render.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Routes {
-    /// See [`Routes::route_type`].
+    /// `Gateway` creates HTTPRoutes and TLSRoutes, and `Route` creates OpenShift Routes; defaults to `Gateway` if `gateway` is set,
+    /// otherwise to `Ingress`
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"Route")]
     pub kind: Option<RouteType>,
-    /// The Gateway, as `NAME` or `NAMESPACE/NAME`.
+    /// existing Gateway that the routes attach to, as NAME or NAMESPACE/NAME
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"infra/public")]
     pub gateway: Option<String>,
-    /// The Gateway's listener; all matching listeners when absent.
+    /// listener of the Gateway; defaults to all matching listeners
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"https")]
     pub listener: Option<String>,
 }
 

@@ -1,11 +1,15 @@
 //! An entry of `spec.schedules`: a task that a `CronJob` runs with this program.
 
+// The comments of the fields are the descriptions in the schema.
+#![allow(clippy::doc_markdown)]
+
 mod cron;
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub use self::cron::{is_cron, next_run};
 
@@ -40,27 +44,35 @@ pub struct Approval {
 }
 
 /// A task and the times at which it runs. Exactly one of `backup` and `renew` is set.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+#[schemars(extend("required" = ["cron"]))]
 pub struct Schedule {
-    /// A cron expression, in UTC.
+    /// cron expression, in UTC
+    #[schemars(example = &"0 2 * * *")]
     pub cron: String,
-    /// Starts no new runs.
+    /// start no new runs
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(example = true, extend("default" = false))]
     pub suspend: bool,
-    /// The time after which Kubernetes ends a run.
+    /// minutes after which Kubernetes ends a run
+    #[schemars(example = 60, range(min = 1))]
     pub deadline_minutes: u32,
-    /// Replaces the image of this program.
+    /// image of this program; defaults to the image of its release
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"mirror.example/kubectl-chain:v0.2.0")]
     pub image: Option<String>,
-    /// Kubernetes `resources` of the container.
+    /// resource requests and limits of the container
     #[serde(skip_serializing_if = "Value::is_null")]
+    #[schemars(example = json!({"limits": {"memory": "1Gi"}}), schema_with = "super::schema::resources")]
     pub resources: Value,
-    /// Backs up the chain.
+    /// back up the chain
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = json!({"claim": "backups", "recipients": ["age1…"]}))]
     pub backup: Option<BackupTask>,
-    /// Renews certificates.
+    /// renew certificates, instead of `backup`
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = json!({"daysBefore": 45}))]
     pub renew: Option<RenewTask>,
 }
 
@@ -79,35 +91,47 @@ impl Default for Schedule {
 }
 
 /// A scheduled backup. Exactly one of `url` and `claim` is set.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+#[schemars(extend("required" = ["recipients"]))]
 pub struct BackupTask {
-    /// `s3://BUCKET` or `s3://BUCKET/FOLDER`.
+    /// S3 bucket and folder that store the backups
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"s3://backups/demo")]
     pub url: Option<String>,
-    /// An existing Secret with the `AWS_*` variables for `url`.
+    /// existing Secret with the `AWS_*` variables for `url`
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"s3-credentials")]
     pub secret: Option<String>,
-    /// An existing PVC that stores the backups.
+    /// existing PVC that stores the backups, instead of `url`
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"backups")]
     pub claim: Option<String>,
-    /// The public keys for which backups are encrypted.
+    /// age or SSH public keys for which the backups are encrypted
+    #[schemars(example = json!(["age1…"]))]
     pub recipients: Vec<String>,
-    /// The number of backups to keep.
+    /// number of backups to keep
+    #[schemars(example = 30, range(min = 1))]
     pub keep: u32,
-    /// Whether backups include volume data.
+    /// include volume data; `false` saves only the state and keys
+    #[schemars(example = false)]
     pub volumes: bool,
-    /// The `VolumeSnapshotClass`. A Role cannot grant the permissions to look it up.
+    // The user must name the class, because a Role cannot grant the permissions to look it up.
+    /// VolumeSnapshotClass for copying volumes; by default, nodes are stopped in turn
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"csi-snapshots")]
     pub snapshot_class: Option<String>,
-    /// An image with `sh` and `tar` to use instead of each node's image.
+    /// image with `sh` and `tar` for copying volumes; defaults to each node's image
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"debian:13")]
     pub copy_image: Option<String>,
-    /// Stops nodes even if the chain loses quorum.
+    /// stop nodes even if the chain loses quorum
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(example = true, extend("default" = false))]
     pub allow_quorum_loss: bool,
-    /// Stops all nodes until all volumes are copied.
+    /// stop all nodes until all volumes are copied
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(example = true, extend("default" = false))]
     pub consistent: bool,
 }
 
@@ -129,10 +153,11 @@ impl Default for BackupTask {
 }
 
 /// A scheduled renewal of certificates.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RenewTask {
-    /// A certificate is renewed when it expires within this number of days.
+    /// renew the certificates that expire within this number of days
+    #[schemars(example = 45, range(min = 1))]
     pub days_before: u32,
 }
 
