@@ -1,14 +1,30 @@
-//! The commit that a release binary was built from, as `CHAIN_COMMIT`.
+//! Sets the stack size on Windows, and records the commit of a release binary.
 
 #![allow(clippy::print_stdout)]
 
 use std::path::Path;
 use std::process::Command;
 
+fn main() {
+    set_stack_size();
+    set_commit();
+}
+
+/// Plugins run on the main thread. Its stack is 8 MiB on Linux and macOS, but only 1 or 2 MiB on Windows.
+fn set_stack_size() {
+    let target = std::env::var("TARGET").unwrap_or_default();
+    let flag = match target.split_once("-windows-") {
+        Some((_, "msvc")) => "/STACK:",
+        Some(_) => "-Wl,--stack,",
+        None => return,
+    };
+    println!("cargo::rustc-link-arg-bins={flag}{}", 8 << 20);
+}
+
 /// Sets `CHAIN_COMMIT` for the crate: what the environment says, else what git says of this checkout, else nothing.
 ///
 /// Debug builds have none: each commit would compile the host again.
-fn main() {
+fn set_commit() {
     println!("cargo::rerun-if-env-changed=CHAIN_COMMIT");
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     if !is_release || std::env::var_os("CHAIN_COMMIT").is_some() {

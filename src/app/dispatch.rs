@@ -32,6 +32,10 @@ fn typed_timeout(matches: &ArgMatches) -> Option<Duration> {
 ///
 /// Not generic, because all commands would be compiled again in the calling crate.
 pub fn main(args: Vec<OsString>) -> ExitCode {
+    #[cfg(windows)]
+    anstyle_query::windows::enable_ansi_colors();
+    #[cfg(windows)]
+    let args = completion::install::link::with_request(args);
     if may_take_plugin_flags(&args) {
         prepare_validators();
     }

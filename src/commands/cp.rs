@@ -49,8 +49,10 @@ enum Side<'a> {
 }
 
 /// Reads `NODE:PATH`, or a local path. What has a slash before the colon is local, and so is what begins with a dot.
+/// On Windows, a path such as `C:\data` is local too.
 fn side(text: &str) -> Side<'_> {
     match text.split_once(':') {
+        _ if Path::new(text).is_absolute() => Side::Local(Path::new(text)),
         Some((node, path)) if !node.is_empty() && !node.contains('/') && !node.starts_with('.') => {
             Side::Node { node, path }
         }

@@ -27,6 +27,7 @@ impl Name {
     /// None for the usual name, and for one by which kubectl finds no plugin.
     fn of(argv0: &OsStr) -> Option<Self> {
         let binary = Path::new(argv0).file_name()?.to_str()?;
+        let binary = binary.trim_end_matches(std::env::consts::EXE_SUFFIX);
         let words = binary.strip_prefix("kubectl-")?;
         let is_letter = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
         let can_be_typed = |word: &str| {

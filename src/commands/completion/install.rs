@@ -2,19 +2,26 @@
 //!
 //! A file that this program did not write is never overwritten, and neither is what a link leads to.
 
+#[cfg(windows)]
+pub(crate) mod link;
+
+use std::env::consts::EXE_SUFFIX;
 use std::ffi::OsStr;
-use std::io::Write as _;
+#[cfg(unix)]
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::Args;
 
-use super::script::{file_name, is_ours, script};
+use super::script::file_name;
+#[cfg(unix)]
+use super::script::{is_ours, script};
 use crate::ui::{Printer, program};
 use chain_process::suggestion::{Suggestion, suggest};
 
 /// Everybody may run the script, and its owner may change it.
+#[cfg(unix)]
 const MODE: u32 = 0o755;
 
 /// Enable completion through kubectl
@@ -56,17 +63,25 @@ impl Install {
                 )
             })?,
         };
-        let file = folder.join(file_name(binary));
-        let outcome = match write(&file, &script(binary))? {
+        let file = folder.join(file_name(binary) + EXE_SUFFIX);
+        #[cfg(unix)]
+        let outcome = write(&file, &script(binary))?;
+        #[cfg(windows)]
+        let outcome = link::create(&file, binary)?;
+        let outcome = match outcome {
             Outcome::Written => "written",
             Outcome::Unchanged => "unchanged",
         };
         printer.line(&format!("{} {outcome}", file.display()))?;
         if !is_on_path(&folder, &path) {
             let folder = std::path::absolute(&folder).unwrap_or(folder);
+            let line = if cfg!(windows) {
+                format!("$env:PATH += \";{}\"", folder.display())
+            } else {
+                format!("export PATH=\"$PATH:{}\"", folder.display())
+            };
             printer.note(&format!(
-                "kubectl cannot find the script: the directory is not on PATH\nhint: add this line to your shell profile: export PATH=\"$PATH:{}\"",
-                folder.display()
+                "kubectl cannot find the script: the directory is not on PATH\nhint: add this line to your shell profile: {line}"
             ));
         }
         Ok(())
@@ -76,8 +91,10 @@ impl Install {
 /// The first folder of PATH that has the program. A link counts where it lies, not where it leads.
 fn folder_of(binary: &str, path: &OsStr) -> Option<PathBuf> {
     std::env::split_paths(path).find(|folder| {
-        let program = folder.join(binary).metadata();
-        program.is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
+        let program = folder.join(format!("{binary}{EXE_SUFFIX}")).metadata().ok();
+        #[cfg(unix)]
+        let program = program.filter(|it| it.permissions().mode() & 0o111 != 0);
+        program.is_some_and(|it| it.is_file())
     })
 }
 
@@ -92,7 +109,9 @@ fn is_on_path(folder: &Path, path: &OsStr) -> bool {
 ///
 /// # Errors
 /// The file is somebody else's, or cannot be written.
+#[cfg(unix)]
 fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
+    use std::io::Write as _;
     let there = match std::fs::symlink_metadata(file) {
         Ok(there) => Some(there),
         Err(fault) if fault.kind() == std::io::ErrorKind::NotFound => None,
@@ -105,7 +124,7 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
             Vec::new()
         };
         if !is_ours(&content) {
-            bail!(
+            anyhow::bail!(
                 "{} already exists and was not written by this program\nhint: move it away, or choose another directory on PATH: {}",
                 file.display(),
                 install_elsewhere()
@@ -137,6 +156,7 @@ fn install_elsewhere() -> Suggestion {
     suggest!("completion", "install", "--dir", "DIR")
 }
 
+#[cfg(unix)]
 fn cannot_write(file: &Path) -> String {
     format!(
         "cannot write {}\nhint: choose a writable directory on PATH: {}",
@@ -146,6 +166,7 @@ fn cannot_write(file: &Path) -> String {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::os::unix::fs::symlink;
 

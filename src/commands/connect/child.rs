@@ -24,6 +24,9 @@ pub(super) async fn run(
     signals: &mut Signals,
 ) -> anyhow::Result<()> {
     let variables = variables.iter().map(|it| (&it.name, &it.value));
+    // `Command` finds only `.exe` files on PATH, but `npm` and `npx` are `.cmd` files.
+    #[cfg(windows)]
+    let program = &which::which(program).unwrap_or_else(|_| program.into());
     let spawned = Command::new(program).args(args).envs(variables).spawn();
     let mut child = spawned.map_err(|error| Exit {
         code: match error.kind() {

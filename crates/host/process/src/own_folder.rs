@@ -18,6 +18,9 @@ use cap_std::fs::{Dir, File, Metadata, OpenOptions};
 /// The name of our folder in each base directory.
 const PROGRAM: &str = "kubectl-chain";
 
+/// The environment variable that names the user's home directory.
+pub const HOME: &str = if cfg!(windows) { "USERPROFILE" } else { "HOME" };
+
 /// The folder for data of this program: in `$XDG_DATA_HOME`, else in `$HOME/.local/share`. None for a user without a home.
 pub fn data_of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
     of_user(variable, "XDG_DATA_HOME", ".local/share")
@@ -35,7 +38,7 @@ pub fn of_user(
             .filter(|path| path.is_absolute())
     };
     // For users without a home, such as those of containers, HOME is `/` or a folder that does not exist.
-    let home = || absolute("HOME").filter(|home| home.parent().is_some() && home.is_dir());
+    let home = || absolute(HOME).filter(|home| home.parent().is_some() && home.is_dir());
     absolute(base)
         .or_else(|| home().map(|home| home.join(in_home)))
         .map(|base| base.join(PROGRAM))
@@ -49,7 +52,7 @@ pub fn grants_of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<Pat
             .filter(|value| !value.is_empty())
             .map(PathBuf::from)
     };
-    let base = path("XDG_CONFIG_HOME").or_else(|| Some(path("HOME")?.join(".config")))?;
+    let base = path("XDG_CONFIG_HOME").or_else(|| Some(path(HOME)?.join(".config")))?;
     Some(base.join(PROGRAM))
 }
 
@@ -162,9 +165,16 @@ fn fill(mut file: File, parts: &[&[u8]]) -> io::Result<()> {
 /// Waits until no other process holds a folder, and holds it until the value is dropped. None where the file system has no
 /// locks: files stay whole there, too, but of two changes at the same moment one may be lost.
 pub fn lock(path: &Path) -> Option<std::fs::File> {
-    let folder = std::fs::File::open(path).ok()?;
-    folder.lock().ok()?;
-    Some(folder)
+    let file = if cfg!(windows) {
+        // Windows cannot lock a directory.
+        let mut options = std::fs::OpenOptions::new();
+        options.write(true).create(true).truncate(false);
+        options.open(path.join(".lock")).ok()?
+    } else {
+        std::fs::File::open(path).ok()?
+    };
+    file.lock().ok()?;
+    Some(file)
 }
 
 #[cfg(test)]

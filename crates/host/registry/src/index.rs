@@ -144,7 +144,10 @@ impl PluginIndexes {
         open_or_create(&self.path).map_err(refuse)?;
         if Path::new(place).is_dir() {
             let folder = std::fs::canonicalize(place).map_err(refuse)?;
+            #[cfg(unix)]
             std::os::unix::fs::symlink(folder, &index.path).map_err(refuse)?;
+            #[cfg(windows)]
+            std::os::windows::fs::symlink_dir(folder, &index.path).map_err(refuse)?;
             return Ok(index);
         }
         if let Ok(url) = Url::parse(place)
@@ -172,12 +175,8 @@ impl PluginIndexes {
     /// There is none of that name, or it cannot be removed.
     pub fn remove(&self, name: &str) -> Result<(), RegistryError> {
         let path = self.find(name)?.path;
-        let removed = if path.is_symlink() {
-            std::fs::remove_file(&path)
-        } else {
-            std::fs::remove_dir_all(&path)
-        };
-        removed.map_err(|source| RegistryError::File { path, source })
+        // This call removes a symbolic link without following it.
+        std::fs::remove_dir_all(&path).map_err(|source| RegistryError::File { path, source })
     }
 
     /// Returns `INDEX/PLUGIN` for each plugin that is the stack `name`. Unreadable entries are skipped.

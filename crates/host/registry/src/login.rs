@@ -57,7 +57,8 @@ fn config_file() -> Option<PathBuf> {
         let value = std::env::var_os(name).filter(|value| !value.is_empty());
         value.map(PathBuf::from)
     };
-    let folder = variable("DOCKER_CONFIG").or_else(|| Some(variable("HOME")?.join(".docker")))?;
+    let home = variable(chain_process::own_folder::HOME);
+    let folder = variable("DOCKER_CONFIG").or_else(|| Some(home?.join(".docker")))?;
     Some(folder.join("config.json"))
 }
 

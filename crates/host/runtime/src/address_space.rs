@@ -16,7 +16,10 @@ pub const RECOMMENDED_GIB: u64 = (HOST_BYTES + 3 * SANDBOX_BYTES).div_ceil(1 << 
 
 /// The limit in bytes, if there is one.
 pub fn limit() -> Option<u64> {
-    rustix::process::getrlimit(rustix::process::Resource::As).current
+    cfg_select! {
+        unix => rustix::process::getrlimit(rustix::process::Resource::As).current,
+        _ => None,
+    }
 }
 
 /// How many sandboxes may work in parallel, or `None` without a limit.
@@ -52,7 +55,10 @@ pub async fn when_available<T>(operation: impl Future<Output = T>) -> T {
 
 /// Whether the operating system refused to map memory.
 pub(super) fn is_exhausted(error: &wasmtime::Error) -> bool {
-    error.downcast_ref::<rustix::io::Errno>() == Some(&rustix::io::Errno::NOMEM)
+    cfg_select! {
+        unix => error.downcast_ref::<rustix::io::Errno>() == Some(&rustix::io::Errno::NOMEM),
+        _ => error.downcast_ref().map(std::io::Error::kind) == Some(std::io::ErrorKind::OutOfMemory),
+    }
 }
 
 #[cfg(test)]

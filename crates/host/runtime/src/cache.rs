@@ -92,7 +92,7 @@ pub fn embedded(engine: &Engine, code: Code) -> Result<Component> {
     // built, and are part of the binary itself, packed with a checksum or not: aligned to a page, they live as long as
     // the process and are never written.
     unsafe {
-        if crate::code::RUNS_IN_PLACE && is_first {
+        if crate::engine::RUNS_IN_PLACE && is_first {
             Component::deserialize_raw(engine, NonNull::from(code))
         } else {
             Component::deserialize(engine, code)

@@ -5,10 +5,6 @@ use std::sync::Arc;
 use rustix::mm::{MprotectFlags, mprotect};
 use wasmtime::{CustomCodeMemory, Result};
 
-/// Only Linux lets a program execute its own read-only data, and only x86-64 needs no flush of the instruction cache afterward.
-/// Elsewhere, wasmtime copies and publishes the code, which costs about a millisecond per component.
-pub const RUNS_IN_PLACE: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
-
 /// Makes code executable in place.
 pub fn in_place() -> Arc<dyn CustomCodeMemory> {
     Arc::new(InPlace)

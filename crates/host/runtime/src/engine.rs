@@ -8,10 +8,13 @@ use wasmtime::Engine;
 use wasmtime::component::{HasSelf, Linker};
 
 use super::cache::Cache;
-use super::code;
 use super::contract::{Diagnostic, host};
 use super::limits::Ticker;
 use super::sandbox::StoreData;
+
+/// Only Linux lets a program execute its own read-only data, and only x86-64 needs no flush of the instruction cache afterward.
+/// Elsewhere, wasmtime copies and publishes the code, which costs about a millisecond per component.
+pub(super) const RUNS_IN_PLACE: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
 
 /// The engine of this process. Cheap to clone.
 #[derive(Clone)]
@@ -32,11 +35,10 @@ impl std::fmt::Debug for Runtime {
 impl Runtime {
     /// Starts the engine, which takes about 30 µs, and a thread that advances its epoch.
     pub fn new() -> wasmtime::Result<Self> {
-        let mut config = chain_plugin_toolchain::engine::config()?;
-        if code::RUNS_IN_PLACE {
-            config.with_custom_code_memory(Some(code::in_place()));
-        }
-        let engine = Engine::new(&config)?;
+        let config = &mut chain_plugin_toolchain::engine::config()?;
+        #[cfg(unix)]
+        config.with_custom_code_memory(RUNS_IN_PLACE.then(super::code::in_place));
+        let engine = Engine::new(config)?;
         let mut linker = Linker::new(&engine);
         host::add_to_linker::<StoreData, HasSelf<StoreData>>(&mut linker, |data| data)?;
         let ticker = Arc::new(Ticker::start(&engine));

@@ -5,6 +5,7 @@ pub mod address_space;
 pub mod builtin;
 pub mod cache;
 pub mod catalog;
+#[cfg(unix)]
 mod code;
 pub mod component;
 pub mod contract;

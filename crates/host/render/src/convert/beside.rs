@@ -129,7 +129,9 @@ fn search(location: &str, sources: &[(&Path, &str)]) -> Option<String> {
         .iter()
         .chain(&enclosing)
         .find(|root| is_name && root.join(name).is_dir())?;
-    Some(format!("{}/{name}", root.canonicalize().ok()?.to_str()?))
+    // Plugins split paths at `/`, also on Windows.
+    let path = dunce::canonicalize(root).ok()?.join(name);
+    Some(path.to_str()?.replace(std::path::MAIN_SEPARATOR, "/"))
 }
 
 /// The text under a pointer, when there is one.

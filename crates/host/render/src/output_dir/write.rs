@@ -148,13 +148,13 @@ fn stage(dir: &Dir, file: &OutputFile, batch: &Batch) -> io::Result<()> {
     let _ = dir.remove_file(&temporary);
     let (target, linked) = match link {
         Link::Hard(target) => (target, dir.hard_link(target, dir, &temporary)),
+        // Windows gets a copy, because a symbolic link needs a privilege there.
+        #[cfg(windows)]
+        Link::Symbolic(target) => (target, Err(io::ErrorKind::Unsupported.into())),
+        #[cfg(not(windows))]
         Link::Symbolic(target) => {
             let relative = relative_target(file, target);
-            #[cfg(windows)]
-            let linked = dir.symlink_file(relative, &temporary);
-            #[cfg(not(windows))]
-            let linked = dir.symlink(relative, &temporary);
-            (target, linked)
+            (target, dir.symlink(relative, &temporary))
         }
     };
     linked.or_else(|_| {

@@ -8,18 +8,8 @@ use wasmtime::{Config, Engine};
 /// Stack of a guest in bytes.
 pub const GUEST_STACK: usize = 1 << 20;
 
-/// The target for which this build precompiles: its own.
-pub const TARGET: &str = if cfg!(all(target_arch = "x86_64", target_os = "linux")) {
-    "x86_64-unknown-linux-gnu"
-} else if cfg!(all(target_arch = "aarch64", target_os = "linux")) {
-    "aarch64-unknown-linux-gnu"
-} else if cfg!(all(target_arch = "aarch64", target_os = "macos")) {
-    "aarch64-apple-darwin"
-} else if cfg!(all(target_arch = "x86_64", target_os = "macos")) {
-    "x86_64-apple-darwin"
-} else {
-    "x86_64-pc-windows-msvc"
-};
+/// The target of this build. wasmtime runs code only with the exact triple, including the suffix such as `gnu` or `msvc`.
+pub const TARGET: &str = env!("CHAIN_TARGET");
 
 /// The configuration for the target of this build.
 pub fn config() -> wasmtime::Result<Config> {

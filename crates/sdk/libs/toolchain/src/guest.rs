@@ -59,7 +59,8 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
     let package = metadata
         .packages
         .iter()
-        .find(|package| package.manifest_path.as_std_path() == manifest)
+        // On Windows, a canonical path has a prefix that Cargo may omit.
+        .find(|package| package.manifest_path.canonicalize().ok().as_ref() == Some(&manifest))
         .ok_or_else(|| BuildError::NoLibrary {
             path: manifest.clone(),
         })?;

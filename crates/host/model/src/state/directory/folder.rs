@@ -170,6 +170,7 @@ impl Folder {
                 )));
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound && make.is_some() => {
+                #[cfg_attr(not(unix), allow(unused_mut))]
                 let mut builder = cap_std::fs::DirBuilder::new();
                 #[cfg(unix)]
                 cap_std::fs::DirBuilderExt::mode(&mut builder, make.unwrap_or(0o700));
