@@ -6,6 +6,7 @@
 #   {{URL}}, {{SHA256}}            URL and checksum of the archive for {{OS}}, {{ARCH}}
 #
 # The entry below `platforms` is repeated for each archive. It has no `files`, so krew installs the whole archive.
+# For Windows, `bin` gets the suffix `.exe`.
 apiVersion: krew.googlecontainertools.github.com/v1alpha2
 kind: Plugin
 metadata:

@@ -56,3 +56,18 @@ jobs:
           echo "$(go env GOPATH)/bin" >> "$GITHUB_PATH"
       - run: make test-registry
       - run: make test-age
+
+  # The tests compile the whole workspace, in which dependencies have more features than in the release binary.
+  release-features:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    strategy:
+      matrix:
+        target: [x86_64-unknown-linux-gnu, x86_64-pc-windows-gnu]
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target ${{ matrix.target }}
+      - run: sudo apt-get update -qq && sudo apt-get install -qq gcc-mingw-w64-x86-64 nasm
+      - run: cargo check --locked --package kubectl-chain --target ${{ matrix.target }}

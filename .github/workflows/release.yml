@@ -84,8 +84,31 @@ jobs:
           if-no-files-found: error
           compression-level: 0
 
+  windows:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Set the name of the image
+        run: echo "CHAIN_IMAGE=ghcr.io/$(tr '[:upper:]' '[:lower:]' <<<"$GITHUB_REPOSITORY")" >>"$GITHUB_ENV"
+      - name: Install the compilers
+        run: |
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal \
+            --target x86_64-pc-windows-gnu,wasm32-unknown-unknown
+          sudo apt-get update
+          sudo apt-get install --yes gcc-mingw-w64-x86-64 nasm
+      - run: packaging/dist windows_amd64
+      - uses: actions/upload-artifact@v7
+        with:
+          name: archives-windows
+          path: dist/*.tar.gz
+          if-no-files-found: error
+          compression-level: 0
+
   assemble:
-    needs: [linux, macos]
+    needs: [linux, macos, windows]
     runs-on: ubuntu-latest
     timeout-minutes: 10
     steps:
@@ -122,6 +145,10 @@ jobs:
           - {platform: linux_arm64, runner: ubuntu-24.04-arm}
           - {platform: darwin_amd64, runner: macos-26-intel}
           - {platform: darwin_arm64, runner: macos-26}
+          - {platform: windows_amd64, runner: windows-2025}
+    defaults:
+      run:
+        shell: bash
     steps:
       - uses: actions/checkout@v7
         with:
