@@ -3,10 +3,9 @@
 //! The doc comment of a field is its description in `explain`. The schema describes the usual form of each value, not every
 //! spelling that the parser accepts.
 
-use schemars::generate::SchemaSettings;
 use schemars::transform::transform_subschemas;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::{ChainFile, Service};
 use crate::object::set;
@@ -66,21 +65,16 @@ pub(super) fn by_kind(example: Value) -> impl FnMut(&mut Schema) {
 }
 
 fn derive<T: JsonSchema>() -> Value {
-    let settings = SchemaSettings::default().with(|settings| settings.inline_subschemas = true);
-    let mut schema = T::json_schema(&mut settings.into_generator());
-    simplify(&mut schema);
-    schema.into()
+    let mut schema = chain_plugin_sdk::schema::of::<T>();
+    if let Ok(schema) = (&mut schema).try_into() {
+        simplify(schema);
+    }
+    schema
 }
 
-/// Removes the details of the Rust types, and forbids unknown keys.
+/// Removes keywords that tell users nothing, and forbids unknown keys at every level.
 fn simplify(schema: &mut Schema) {
     if let Some(map) = schema.as_object_mut() {
-        remove_null(map);
-        // An enum with doc comments has one schema for each variant.
-        if let Some(Value::Array(variants)) = map.remove("oneOf") {
-            let names = variants.iter().filter_map(|variant| variant.get("const"));
-            map.insert("enum".to_owned(), names.cloned().collect());
-        }
         // Only fields have examples. The comments of types are not written for users.
         let is_field = map.contains_key("examples");
         let lists_values = map.contains_key("enum") || map.contains_key("const");
@@ -88,34 +82,14 @@ fn simplify(schema: &mut Schema) {
             "additionalProperties" => *value != true,
             "default" => ![json!(""), json!([]), json!({})].contains(value),
             "description" => is_field,
-            "format" => false,
             "type" => !lists_values,
             _ => true,
         });
-        if let Some(Value::String(description)) = map.get_mut("description") {
-            *description = description.replace('\n', " ");
-        }
         if map.contains_key("properties") {
             map.insert("additionalProperties".to_owned(), false.into());
         }
     }
     transform_subschemas(&mut simplify, schema);
-}
-
-/// Replaces the schema of an `Option` with the schema of its value.
-fn remove_null(schema: &mut Map<String, Value>) {
-    let mut only_choice = |keyword: &str, null: Value| {
-        let choices = schema.get_mut(keyword)?.as_array_mut()?;
-        choices.retain(|choice| *choice != null);
-        (choices.len() == 1).then(|| choices.remove(0))
-    };
-    if let Some(kind) = only_choice("type", json!("null")) {
-        schema.insert("type".to_owned(), kind);
-    } else if let Some(Value::Object(mut inner)) = only_choice("anyOf", json!({"type": "null"})) {
-        schema.remove("anyOf");
-        inner.append(schema);
-        *schema = inner;
-    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
 use jsonschema::validator_for as validator;
+use serde_json::Map;
 
 use super::*;
 
