@@ -22,6 +22,11 @@ TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kubectl-chain/tools
 DENY_VERSION := 0.19.0
 export PATH := $(PATH):$(TOOLS)/bin
 
+# Huge pages make rustc faster, and cost some memory.
+ifneq ($(wildcard /sys/kernel/mm/transparent_hugepage),)
+export MALLOC_CONF ?= thp:always,metadata_thp:always
+endif
+
 # $(call if_installed,PROGRAM,COMMAND): runs the command. A missing program skips the command, or fails if CI is set.
 if_installed = @if command -v $(1) >/dev/null; then set -x; $(2); \
 	else echo '$(1) is not installed$(if $(CI),,: skipped)' >&2; exit $(if $(CI),1,0); fi
@@ -42,7 +47,7 @@ PUBLISHED := -p plugin-yaml -p plugin-ethereum -p chain-plugin-sdk
 
 # $(call embed,PROFILE): builds the plugins; the build script of the host embeds what is in that folder.
 define embed
-	@$(TARGET)/$(1)/chain-plugin $(if $(filter release,$(1)),--release) $(BUILTINS) $(PLUGINS)
+	@$(TARGET)/$(1)/chain-plugin $(BUILTINS) $(PLUGINS)
 endef
 
 ## help                List these targets

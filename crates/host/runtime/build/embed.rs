@@ -10,8 +10,8 @@ use crate::descriptor;
 /// The package of the template engine. It is not a plugin, and the host needs its component as well as its code.
 const TEMPLATE_ENGINE: &str = "template_engine";
 
-/// Writes `builtin.rs` into `out`, with every `<name>.wasm` of `folder` and its code: `<name>.zst` if that file exists,
-/// otherwise `<name>.cwasm`. Without any plugin, the binary works with `.wasm` files alone, and says so.
+/// Writes `builtin.rs` into `out`, with every `<name>.wasm` of `folder` and its code, `<name>.cwasm`.
+/// Without any plugin, the binary works with `.wasm` files alone, and says so.
 ///
 /// `is_watched`: whether somebody else writes the folder. What this build script wrote itself is always younger than its start,
 /// so cargo would run it again each time.
@@ -50,8 +50,6 @@ struct Page<const N: usize>([u8; N]);
 pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
     );
     let mut template_engine = "None".to_owned();
-    let dictionary_package = std::fs::read_to_string(folder.join("dictionary")).unwrap_or_default();
-    let mut dictionary = "&[]".to_owned();
     for wasm in &names {
         watch(wasm);
         let bytes = std::fs::read(wasm).expect("the component is readable");
@@ -65,21 +63,7 @@ pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
         let code = wasm.with_extension("cwasm");
         let code = code.canonicalize().expect("the component is precompiled");
         watch(&code);
-        let compressed = code.with_extension("zst");
-        let value = if compressed.exists() {
-            let length = code.metadata().expect("the code is readable").len();
-            format!(
-                "Code::Compressed({{ static CODE: Compressed = Compressed::new(include_bytes!({compressed:?}), {length}); &CODE }})"
-            )
-        } else if wasm
-            .file_stem()
-            .is_some_and(|name| *name == *dictionary_package)
-        {
-            dictionary = format!("&Page(*include_bytes!({code:?})).0");
-            "Code::Ready(DICTIONARY)".to_owned()
-        } else {
-            format!("Code::Ready(&Page(*include_bytes!({code:?})).0)")
-        };
+        let value = format!("Code::Ready(&Page(*include_bytes!({code:?})).0)");
         if wasm.file_stem().is_some_and(|name| name == TEMPLATE_ENGINE) {
             let component = wasm.canonicalize().expect("the component exists");
             template_engine = format!("Some((include_bytes!({component:?}), {value}))");
@@ -90,9 +74,7 @@ pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
     let _ = writeln!(
         table,
         "];\n\n/// The component and the precompiled code of the template engine.\n\
-         pub static TEMPLATE_ENGINE: Option<(&[u8], Code)> = {template_engine};\n\n\
-         /// The code of an uncompressed plugin, to which the compressed plugins refer.\n\
-         static DICTIONARY: &[u8] = {dictionary};"
+         pub static TEMPLATE_ENGINE: Option<(&[u8], Code)> = {template_engine};"
     );
     std::fs::write(out.join("builtin.rs"), table).expect("OUT_DIR is writable");
 }

@@ -1,7 +1,9 @@
 //! Compiles the built-in plugins as part of a build of the host: `chain-plugin` is built for this machine and run.
 
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, ExitStatus, Stdio};
 
 use crate::variable;
 
@@ -45,20 +47,36 @@ pub fn build(root: &Path, out: &Path) -> PathBuf {
     if host != target {
         cargo.args(["--features", "all-targets"]);
     }
-    cargo.args(["--", "--release", "--target", &target]);
+    cargo.args(["--", "--target", &target]);
     cargo.arg(&folder).args(manifests(root));
     // The guests go to the folder `guests` in there.
     cargo.env("CARGO_TARGET_DIR", &shared);
     for name in FOREIGN {
         cargo.env_remove(name);
     }
-    let status = cargo.status().expect("cargo starts");
+    let status = run_with_progress(&mut cargo).expect("cargo starts");
     assert!(
         status.success(),
         "the built-in plugins could not be built: see above\n\
          hint: they are compiled for wasm32-unknown-unknown: `rustup target add wasm32-unknown-unknown`"
     );
     folder
+}
+
+/// Runs `command`, and copies its messages to the terminal, because Cargo shows a build script's output only after a failure.
+fn run_with_progress(command: &mut Command) -> io::Result<ExitStatus> {
+    let Ok(mut terminal) = File::options().write(true).open("/dev/tty") else {
+        return command.status();
+    };
+    let mut child = command.stderr(Stdio::piped()).spawn()?;
+    let messages = BufReader::new(child.stderr.take().expect("stderr is piped"));
+    for line in messages.split(b'\n') {
+        let line = String::from_utf8_lossy(&line?).into_owned();
+        writeln!(io::stderr(), "{line}")?;
+        // The escape sequence erases Cargo's progress bar. A closed terminal must not fail the build.
+        let _ = writeln!(terminal, "\r\x1b[K{line}");
+    }
+    child.wait()
 }
 
 /// The target folder that `out`, the folder of this build script, is in.

@@ -16,7 +16,7 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use wasmtime::component::Component;
 use wasmtime::{Engine, Result};
 
-use super::builtin::{Code, ready};
+use super::builtin::Code;
 use super::contract::{Diagnostic, Severity};
 
 /// Compiled components of `.wasm` files, kept for the next command.
@@ -79,17 +79,17 @@ impl Cache {
     }
 }
 
-/// Loads a component that this binary carries, from where it lies or was unpacked to. wasmtime registers code by its address, so
+/// Loads a component that this binary carries, in place if possible. wasmtime registers code by its address, so
 /// a second engine gets a copy.
 #[allow(unsafe_code)]
 pub fn embedded(engine: &Engine, code: Code) -> Result<Component> {
     static LOADED: Mutex<BTreeSet<usize>> = Mutex::new(BTreeSet::new());
-    let code = ready(code)?;
+    let code = code.bytes();
     let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
     let is_first = loaded.insert(code.as_ptr().addr());
     drop(loaded);
     // SAFETY: the bytes were made by `Engine::precompile_component` of the same pinned wasmtime when this binary was
-    // built, and are part of the binary itself, packed with a checksum or not: aligned to a page, they live as long as
+    // built, and are part of the binary itself: aligned to a page, they live as long as
     // the process and are never written.
     unsafe {
         if crate::engine::RUNS_IN_PLACE && is_first {
@@ -162,7 +162,7 @@ mod tests {
         } else {
             "wasm32"
         };
-        let mut bytes = ready(*code).unwrap().to_vec();
+        let mut bytes = code.bytes().to_vec();
         // The processor stands in the header of the ELF file, and in the target's name.
         bytes[18..20].copy_from_slice(&243_u16.to_le_bytes());
         let at = bytes

@@ -33,8 +33,8 @@ pub struct Guest {
     pub sdk: Option<PathBuf>,
     /// Whether the library is also one for Rust, such as for its tests.
     pub is_rust_library: bool,
-    /// Whether to optimize this crate for size, which also compiles faster. Its dependencies are always optimized for speed.
-    pub optimize_for_size: bool,
+    /// The Cargo profile. Other profiles than `release` should inherit from it, to get the settings that all guests need.
+    pub profile: &'static str,
 }
 
 /// Finds the package of `manifest` (a Cargo.toml, or the folder of one) and its library.
@@ -78,7 +78,7 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
         target: metadata.target_directory.into_std_path_buf(),
         root: metadata.workspace_root.into_std_path_buf(),
         is_rust_library: library.crate_types.len() > 1,
-        optimize_for_size: false,
+        profile: "release",
         sdk: package
             .dependencies
             .iter()
@@ -88,7 +88,7 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
     })
 }
 
-/// Builds guests that share a workspace, in one run of cargo, and returns the path of each module.
+/// Builds guests that share a workspace and a profile, in one run of cargo, and returns the path of each module.
 pub fn build(guests: &[Guest], target: Option<&Path>) -> Result<Vec<PathBuf>, BuildError> {
     let Some(first) = guests.first() else {
         return Ok(Vec::new());
@@ -101,7 +101,7 @@ pub fn build(guests: &[Guest], target: Option<&Path>) -> Result<Vec<PathBuf>, Bu
 /// Where cargo puts the module of a guest.
 fn module(guest: &Guest, target: &Path) -> PathBuf {
     let file = format!("{}.wasm", guest.library);
-    target.join(TRIPLE).join("release").join(file)
+    target.join(TRIPLE).join(guest.profile).join(file)
 }
 
 /// Runs cargo in the workspace of `first`. Its messages go to stderr.
@@ -109,7 +109,7 @@ fn compile(guests: &[Guest], first: &Guest, target: &Path) -> Result<(), BuildEr
     let mut cargo = cargo_for_wasm()?;
     cargo
         .arg("build")
-        .arg("--release")
+        .args(["--profile", first.profile])
         .arg("--target")
         .arg(TRIPLE)
         .arg("--lib");
@@ -120,10 +120,6 @@ fn compile(guests: &[Guest], first: &Guest, target: &Path) -> Result<(), BuildEr
         .arg(target);
     for guest in guests {
         cargo.arg("--package").arg(&guest.package);
-        if guest.optimize_for_size {
-            let setting = format!("profile.release.package.{}.opt-level='s'", guest.package);
-            cargo.arg("--config").arg(setting);
-        }
     }
     // Cargo skips link-time optimization for a library that is also an rlib, but would still prepare the dependencies for it.
     let skips_lto = guests.iter().any(|guest| guest.is_rust_library);

@@ -1,6 +1,5 @@
-//! `chain-plugin [--release] [--target TRIPLE] OUT MANIFEST...`: builds plugin crates into a folder, for the host to embed.
+//! `chain-plugin [--target TRIPLE] OUT MANIFEST...`: builds plugin crates into a folder, for the host to embed.
 
-mod compress;
 mod folder;
 
 use std::ffi::OsString;
@@ -11,8 +10,6 @@ use chain_plugin_toolchain::{BuildError, engine};
 
 /// What the command line asks for.
 struct Arguments {
-    /// Compress as well as possible, which takes half a minute; else quickly.
-    is_release: bool,
     /// The target to compile the components for.
     target: String,
     /// The folder for the results. Files of plugins that are not among the manifests are removed from it.
@@ -35,11 +32,10 @@ fn main() -> ExitCode {
 }
 
 fn parse(mut words: impl Iterator<Item = OsString>) -> Option<Arguments> {
-    let (mut is_release, mut target) = (false, engine::TARGET.to_owned());
+    let mut target = engine::TARGET.to_owned();
     let out = loop {
         let word = words.next()?;
         match word.to_str() {
-            Some("--release") => is_release = true,
             Some("--target") => target = words.next()?.into_string().ok()?,
             Some(flag) if flag.starts_with('-') => return None,
             _ => break PathBuf::from(word),
@@ -47,7 +43,6 @@ fn parse(mut words: impl Iterator<Item = OsString>) -> Option<Arguments> {
     };
     let manifests: Vec<PathBuf> = words.map(PathBuf::from).collect();
     (!manifests.is_empty()).then_some(Arguments {
-        is_release,
         target,
         out,
         manifests,
@@ -56,7 +51,7 @@ fn parse(mut words: impl Iterator<Item = OsString>) -> Option<Arguments> {
 
 #[allow(clippy::print_stderr)]
 fn usage() -> ExitCode {
-    eprintln!("usage: chain-plugin [--release] [--target TRIPLE] OUT MANIFEST...");
+    eprintln!("usage: chain-plugin [--target TRIPLE] OUT MANIFEST...");
     ExitCode::from(2)
 }
 
