@@ -9,6 +9,7 @@ pub mod component;
 pub mod engine;
 pub mod guest;
 pub mod guest_panic;
+mod prune;
 pub mod section;
 pub mod template;
 pub mod warm;

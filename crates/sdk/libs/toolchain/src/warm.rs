@@ -11,6 +11,7 @@ use std::task::{Context, Poll, Waker};
 use wasmtime::{Engine, Instance, Linker, Module, OptLevel, Store, Val};
 use wasmtime_wizer::{InstanceState, SnapshotVal, ValType, Wizer};
 
+use crate::prune::prune;
 use crate::{BuildError, guest_panic};
 
 /// The export of the module that is called; the component does not export it.
@@ -25,12 +26,26 @@ fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     let mut wizer = Wizer::new();
     wizer.init_func(EXPORT);
     let (context, instrumented) = wizer.instrument(module)?;
+    // Most plugins run only a few functions here. An indirect call or a panic needs the whole module.
+    let mut initialized = prune(&instrumented, EXPORT)
+        .map_err(wasmtime::Error::from)
+        .and_then(|pruned| initialize(&pruned))
+        .or_else(|_| initialize(&instrumented))?;
+    poll_once(wizer.snapshot(&context, &mut initialized)).unwrap_or_else(|| {
+        Err(wasmtime::Error::msg(
+            "the snapshot did not complete synchronously",
+        ))
+    })
+}
+
+/// Calls [`EXPORT`] in a new instance of `module`.
+fn initialize(module: &[u8]) -> wasmtime::Result<InitializedInstance> {
     // The module runs once, for milliseconds.
     let engine = Engine::new(crate::engine::config()?.cranelift_opt_level(OptLevel::None))?;
     let mut store = Store::new(&engine, ());
     // No time limit: the epoch never advances. Who builds a plugin can stop the build.
     store.set_epoch_deadline(1);
-    let module = Module::new(&engine, &instrumented)?;
+    let module = Module::new(&engine, module)?;
     let mut linker = Linker::new(&engine);
     guest_panic::hear_module(&mut linker)?;
     linker.define_unknown_imports_as_traps(&module)?;
@@ -38,12 +53,7 @@ fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     instance
         .get_typed_func::<(), ()>(&mut store, EXPORT)?
         .call(&mut store, ())?;
-    let mut initialized = InitializedInstance { store, instance };
-    poll_once(wizer.snapshot(&context, &mut initialized)).unwrap_or_else(|| {
-        Err(wasmtime::Error::msg(
-            "the snapshot did not complete synchronously",
-        ))
-    })
+    Ok(InitializedInstance { store, instance })
 }
 
 /// The result of a future that is ready at the first poll; none otherwise.

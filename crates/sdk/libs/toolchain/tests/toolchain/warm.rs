@@ -49,3 +49,24 @@ fn a_guest_that_asks_its_host_while_it_is_built_is_refused() {
     .unwrap();
     assert!(warm::warm("x", &module).is_err());
 }
+
+#[test]
+fn initialization_with_an_indirect_call_takes_effect_once() {
+    let module = wat::parse_str(format!(
+        r#"(module
+            (table funcref (elem $indirect))
+            (global $count (export "count") (mut i32) (i32.const 0))
+            (func $add (param i32) (global.set $count (i32.add (global.get $count) (local.get 0))))
+            (func $indirect (call $add (i32.const 10)))
+            (func (export "{}") (call $add (i32.const 1)) (call_indirect (i32.const 0))))"#,
+        warm::EXPORT
+    ))
+    .unwrap();
+    let engine = engine::engine().unwrap();
+    let module = Module::new(&engine, warm::warm("x", &module).unwrap()).unwrap();
+    let mut store = Store::new(&engine, ());
+    store.set_epoch_deadline(1);
+    let instance = Instance::new(&mut store, &module, &[]).unwrap();
+    let count = instance.get_global(&mut store, "count").unwrap();
+    assert_eq!(count.get(&mut store).i32(), Some(11));
+}
