@@ -86,3 +86,17 @@ fn manifests_are_alone_in_a_folder_and_an_older_folder_gets_it() {
         .run("create demo --stack fabric --orgs 1 --output-dir out")
         .assert_contains("unchanged");
 }
+
+#[test]
+fn a_failed_write_releases_the_lock() {
+    let place = Place::new();
+    let obstacle = place.path().join("out/demo-secrets.yaml");
+    std::fs::create_dir_all(obstacle.join("file")).unwrap();
+    let create = "create demo --output-dir out";
+    assert!(!place.command(create).output().unwrap().status.success());
+    let state = std::fs::read_to_string(place.path().join("out/state/demo/head.json")).unwrap();
+    state.assert_lacks("\"lock\"");
+    std::fs::remove_dir_all(&obstacle).unwrap();
+    place.run(create);
+    assert!(obstacle.is_file());
+}

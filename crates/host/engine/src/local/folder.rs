@@ -12,6 +12,7 @@ use chain_render::gitops::vault_files;
 use chain_render::manifest::{Finished, Object, yaml};
 use chain_render::output_dir::{Link, OutputDir, OutputFile, manifests_of, subject_files};
 use chain_render::quorum::broken_quorums;
+use chain_transaction::Transaction;
 use serde_json::json;
 
 use super::{FolderError, gitops, key_secret};
@@ -44,10 +45,30 @@ impl Folder {
 
     /// Creates or changes the chain in this folder.
     pub async fn write(&self, request: &ResolvedRequest, progress: &Progress) -> Result<Written> {
+        let chain = &request.resolved.chain;
+        self.check_keys(chain)?;
+        let store = DirectoryStore::open(&self.output().state(chain), chain)?;
+        let mut transaction = None;
+        let result = self
+            .write_to(request, &store, &mut transaction, progress)
+            .await;
+        if let Some(failed) = transaction {
+            // The first error matters more, and the lock also expires.
+            let _ = failed.end(&store).await;
+        }
+        result
+    }
+
+    /// Writes the state and the files. After an error, `transaction` may still hold the lock.
+    async fn write_to(
+        &self,
+        request: &ResolvedRequest,
+        store: &DirectoryStore,
+        transaction: &mut Option<Transaction>,
+        progress: &Progress,
+    ) -> Result<Written> {
         let (resolved, output) = (&request.resolved, self.output());
         let chain = &resolved.chain;
-        self.check_keys(chain)?;
-        let store = DirectoryStore::open(&output.state(chain), chain)?;
         // Only one user works on a folder, so `create` may change an existing chain, like `apply`.
         let verb = match (store.load_head().await?, request.options.verb) {
             (Some(_), Verb::Create) => Verb::Apply,
@@ -58,7 +79,7 @@ impl Folder {
             keep_files: true,
             ..request.prepare_options(&clusters)
         };
-        let mut prepared = request.prepare(&store, verb, &options).await?;
+        let mut prepared = request.prepare(store, verb, &options).await?;
         request.report_notes(&prepared, progress);
         if !request.options.allow_quorum_loss {
             // This is no error: the folder may never have been applied, and the voters may have changed in the cluster.
@@ -70,16 +91,15 @@ impl Folder {
         // `.gitignore` comes before the first key.
         let gitignore = output.ignore_secrets(&[])?;
         let head = &prepared.head;
-        let mut transaction = None;
         if prepared.writes() || head.applied < head.revision || head.lock.is_some() {
             let records = prepared.records(resolved)?;
             transaction
-                .insert(records.begin(&store, lock_request).await?)
-                .commit(&store, &records)
+                .insert(records.begin(store, lock_request).await?)
+                .commit(store, &records)
                 .await?;
         }
         // An earlier run may have stopped after it stored the keys. Read them all, so that no file is missing.
-        let vaults = all_vaults(&store).await?;
+        let vaults = all_vaults(store).await?;
         let kept = vaults.iter().map(|(_, _, vault)| vault);
         let mut files = subject_files(&prepared, &prepared.outcome.files, kept);
         let mut secrets = vaults
@@ -101,13 +121,14 @@ impl Folder {
         let gitignore = output.ignore_secrets(&files)?.or(gitignore);
         let mut paths = output.write(&files)?;
         if let Some(transaction) = transaction {
-            transaction.mark_applied(&store, &prepared.revision).await?;
-            transaction.end(&store).await?;
+            transaction.mark_applied(store, &prepared.revision).await?;
+            transaction.end(store).await?;
         }
+        *transaction = None;
         // The GitOps files contain the final state records, so they come last.
         let applied = namespaces.iter().chain(&objects).collect();
         paths.extend(
-            gitops::write(&self.path, &store, resolved, &prepared, applied, &secrets).await?,
+            gitops::write(&self.path, store, resolved, &prepared, applied, &secrets).await?,
         );
         Ok(Written {
             gitignore,
