@@ -22,9 +22,9 @@ TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kubectl-chain/tools
 DENY_VERSION := 0.19.0
 export PATH := $(PATH):$(TOOLS)/bin
 
-# Huge pages make rustc faster, and cost some memory.
+# rustc is a little faster if its allocator uses huge pages and keeps freed memory.
 ifneq ($(wildcard /sys/kernel/mm/transparent_hugepage),)
-export MALLOC_CONF ?= thp:always,metadata_thp:always
+export MALLOC_CONF ?= thp:always,metadata_thp:always,dirty_decay_ms:-1
 endif
 
 # $(call if_installed,PROGRAM,COMMAND): runs the command. A missing program skips the command, or fails if CI is set.
