@@ -64,6 +64,10 @@ pub fn build(root: &Path, out: &Path) -> PathBuf {
 }
 
 /// Runs `command`, and copies its messages to the terminal, because Cargo shows a build script's output only after a failure.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a build script reports on stderr"
+)]
 fn run_with_progress(command: &mut Command) -> io::Result<ExitStatus> {
     let Ok(mut terminal) = File::options().write(true).open("/dev/tty") else {
         return command.status();
