@@ -5,7 +5,6 @@
 //! Unchanged files are not written, so that cargo does not rebuild the host.
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use chain_plugin_toolchain::{BuildError, component, guest};
@@ -19,6 +18,7 @@ use crate::Arguments;
 const EXTENSIONS: [&str; 2] = ["wasm", "cwasm"];
 
 /// Builds the plugins that the arguments name.
+#[allow(clippy::print_stderr)]
 pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
     let out = &arguments.out;
     let mut guests = arguments
@@ -45,7 +45,7 @@ pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
             let [wasm, cwasm] = EXTENSIONS.map(|extension| out.join(format!("{name}.{extension}")));
             let is_same = is_same_tool && old.plugins.get(name) == Some(&digest);
             if !(is_same && wasm.exists() && cwasm.exists()) {
-                let _ = writeln!(std::io::stderr(), "Precompiling {name}");
+                eprintln!("Precompiling {name}");
                 let (component, code) = component::compile(name, &module, &arguments.target)?;
                 write_if_changed(&wasm, &component)?;
                 write_if_changed(&cwasm, &code)?;
