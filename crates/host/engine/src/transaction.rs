@@ -169,8 +169,8 @@ pub(crate) async fn edit_separately<S: Store>(
     let editing = async {
         let transaction =
             Transaction::begin(store, draw()?.lock_request(command), WhenBusy::Fail).await?;
-        transaction.edit(store, edit).await?;
-        Result::<()>::Ok(transaction.end(store).await?)
+        let writing = transaction.edit(store, edit);
+        Result::<()>::Ok(transaction.end_after(store, writing).await?)
     };
     editing.await.map_err(|error| match error {
         Error::Store(error) | Error::Lock(LockError::Store(error)) => error,

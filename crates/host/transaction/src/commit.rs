@@ -106,9 +106,11 @@ impl Commit<'_> {
         request: LockRequest,
     ) -> Result<(), CommitError> {
         let transaction = self.begin(store, request).await?;
-        transaction.commit(store, self).await?;
-        transaction.mark_applied(store, self.revision).await?;
-        Ok(transaction.end(store).await?)
+        let storing = async {
+            transaction.commit(store, self).await?;
+            Ok(transaction.mark_applied(store, self.revision).await?)
+        };
+        transaction.end_after(store, storing).await
     }
 
     fn conflict(&self) -> CommitError {

@@ -72,6 +72,17 @@ async fn a_second_command_fails_until_the_first_has_ended() {
 }
 
 #[tokio::test]
+async fn a_failed_write_releases_the_lock() {
+    let (store, alice) = chain().await;
+    let outdated = head(&store).await;
+    commit(&alice, &store, &outdated, json!({})).await.unwrap();
+    let conflicting = commit(&alice, &store, &outdated, json!({"nodes": 2}));
+    let result = alice.end_after(&store, conflicting).await;
+    assert!(matches!(result, Err(CommitError::Conflict(_))));
+    assert_eq!(head(&store).await.lock, None);
+}
+
+#[tokio::test]
 async fn the_former_holder_cannot_write_after_a_takeover() {
     let (store, alice) = chain().await;
     assert!(alice.lost().now_or_never().is_none());

@@ -282,6 +282,19 @@ impl Transaction {
         }
     }
 
+    /// Runs `work` and releases the lock, even after an error. An error of `work` takes precedence.
+    pub async fn end_after<S: Store, T, E: From<StoreError>>(
+        &self,
+        store: &S,
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let result = work.await;
+        let released = self.end(store).await;
+        let value = result?;
+        released?;
+        Ok(value)
+    }
+
     /// Deletes the state record, and the lock with it.
     pub async fn delete<S: Store>(&self, store: &S) -> Result<(), LockError> {
         self.0.has_ended.store(true, Ordering::Relaxed);

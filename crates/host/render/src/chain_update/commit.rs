@@ -182,6 +182,6 @@ pub async fn finish<S: Store>(
         operation: "apply".to_owned(),
     };
     let transaction = Transaction::begin(store, request, WhenBusy::Fail).await?;
-    transaction.mark_applied(store, revision).await?;
-    Ok(transaction.end(store).await?)
+    let marking = transaction.mark_applied(store, revision);
+    Ok(transaction.end_after(store, marking).await?)
 }
