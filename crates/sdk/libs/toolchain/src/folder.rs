@@ -21,15 +21,12 @@ const EXTENSIONS: [&str; 2] = ["wasm", "cwasm"];
 #[allow(clippy::print_stderr)]
 pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
     let out = &arguments.out;
-    let mut guests = arguments
+    let guests = arguments
         .manifests
         .iter()
         .map(|manifest| guest::find(manifest))
         .collect::<Result<Vec<_>, _>>()?;
-    for guest in &mut guests {
-        guest.profile = "plugins";
-    }
-    let modules = guest::build(&guests, None)?;
+    let modules = guest::build_with_profile(&guests, None, "plugins")?;
     std::fs::create_dir_all(out).map_err(fault_at(out))?;
     let stamp = out.join("made.json");
     let old = Made::read(&stamp);

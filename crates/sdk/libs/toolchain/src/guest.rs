@@ -33,8 +33,6 @@ pub struct Guest {
     pub sdk: Option<PathBuf>,
     /// Whether the library is also one for Rust, such as for its tests.
     pub is_rust_library: bool,
-    /// The Cargo profile. Other profiles than `release` should inherit from it, to get the settings that all guests need.
-    pub profile: &'static str,
 }
 
 /// Finds the package of `manifest` (a Cargo.toml, or the folder of one) and its library.
@@ -78,7 +76,6 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
         target: metadata.target_directory.into_std_path_buf(),
         root: metadata.workspace_root.into_std_path_buf(),
         is_rust_library: library.crate_types.len() > 1,
-        profile: "release",
         sdk: package
             .dependencies
             .iter()
@@ -88,28 +85,38 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
     })
 }
 
-/// Builds guests that share a workspace and a profile, in one run of cargo, and returns the path of each module.
+/// Builds guests that share a workspace, in one run of cargo, and returns the path of each module.
 pub fn build(guests: &[Guest], target: Option<&Path>) -> Result<Vec<PathBuf>, BuildError> {
+    build_with_profile(guests, target, "release")
+}
+
+/// Like [`build`], with a Cargo profile. The profile must inherit from `release`, to get the settings that all guests need.
+pub fn build_with_profile(
+    guests: &[Guest],
+    target: Option<&Path>,
+    profile: &str,
+) -> Result<Vec<PathBuf>, BuildError> {
     let Some(first) = guests.first() else {
         return Ok(Vec::new());
     };
     let target = target.map_or_else(|| first.target.join("guests"), Path::to_path_buf);
-    compile(guests, first, &target)?;
-    Ok(guests.iter().map(|guest| module(guest, &target)).collect())
-}
-
-/// Where cargo puts the module of a guest.
-fn module(guest: &Guest, target: &Path) -> PathBuf {
-    let file = format!("{}.wasm", guest.library);
-    target.join(TRIPLE).join(guest.profile).join(file)
+    compile(guests, first, &target, profile)?;
+    let folder = target.join(TRIPLE).join(profile);
+    let module = |guest: &Guest| folder.join(format!("{}.wasm", guest.library));
+    Ok(guests.iter().map(module).collect())
 }
 
 /// Runs cargo in the workspace of `first`. Its messages go to stderr.
-fn compile(guests: &[Guest], first: &Guest, target: &Path) -> Result<(), BuildError> {
+fn compile(
+    guests: &[Guest],
+    first: &Guest,
+    target: &Path,
+    profile: &str,
+) -> Result<(), BuildError> {
     let mut cargo = cargo_for_wasm()?;
     cargo
         .arg("build")
-        .args(["--profile", first.profile])
+        .args(["--profile", profile])
         .arg("--target")
         .arg(TRIPLE)
         .arg("--lib");

@@ -1,5 +1,6 @@
 //! Custom sections of a component: read and written without running or compiling anything.
 
+use wasm_encoder::{CustomSection, RawSection, Section as _};
 use wasmparser::{Parser, Payload};
 
 /// Section with the contract version: three big-endian 16-bit numbers.
@@ -49,30 +50,13 @@ pub fn without(component: &[u8], names: &[&str]) -> Result<Vec<u8>, wasmparser::
 
 /// Appends a custom section.
 pub fn append(binary: &mut Vec<u8>, name: &str, data: &[u8]) {
-    let mut body = Vec::new();
-    leb128(&mut body, name.len());
-    body.extend_from_slice(name.as_bytes());
-    body.extend_from_slice(data);
-    put(binary, 0, &body);
+    let (name, data) = (name.into(), data.into());
+    CustomSection { name, data }.append_to(binary);
 }
 
 /// Writes one section of any kind: its id, its length, its body.
 pub(crate) fn put(binary: &mut Vec<u8>, id: u8, body: &[u8]) {
-    binary.push(id);
-    leb128(binary, body.len());
-    binary.extend_from_slice(body);
-}
-
-pub(crate) fn leb128(out: &mut Vec<u8>, mut value: usize) {
-    loop {
-        let byte = u8::try_from(value & 0x7f).unwrap_or_default();
-        value >>= 7;
-        if value == 0 {
-            out.push(byte);
-            return;
-        }
-        out.push(byte | 0x80);
-    }
+    RawSection { id, data: body }.append_to(binary);
 }
 
 #[cfg(test)]

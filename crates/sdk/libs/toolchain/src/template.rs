@@ -3,6 +3,7 @@
 //! The engine (`plugins/template/template_engine`) reserves memory after a marker. A new data segment fills that memory, so the
 //! result is an ordinary component that any host can run.
 
+use wasm_encoder::Encode as _;
 use wasmparser::{BinaryReader, BinaryReaderError, DataKind, DataSectionReader, Operator};
 
 use crate::section;
@@ -71,7 +72,8 @@ fn fill(module: &[u8], bundle: &[u8]) -> Option<Vec<u8>> {
         // Both sections start with the number of segments.
         let mut reader = BinaryReader::new(body, 0);
         let mut longer = Vec::new();
-        section::leb128(&mut longer, reader.read_var_u32().ok()? as usize + 1);
+        let count = reader.read_var_u32().ok()?.checked_add(1)?;
+        count.encode(&mut longer);
         longer.extend(body.get(reader.current_position()..)?);
         if id == MODULE_DATA {
             longer.extend(&segment);
@@ -112,7 +114,7 @@ fn segment(address: usize, bundle: &[u8]) -> Option<Vec<u8>> {
     }
     segment.extend([highest >> 4, END]);
     let length = u32::try_from(bundle.len()).ok()?.to_le_bytes();
-    section::leb128(&mut segment, length.len() + bundle.len());
+    (length.len() + bundle.len()).encode(&mut segment);
     segment.extend(length);
     segment.extend(bundle);
     Some(segment)
