@@ -45,9 +45,9 @@ CRASHING := --features kubectl-chain/crash-points
 # The SDK, and what it is made of: the only crates that may be published.
 PUBLISHED := -p plugin-yaml -p plugin-ethereum -p chain-plugin-sdk
 
-# $(call embed,PROFILE): builds the plugins; the build script of the host embeds what is in that folder.
+# $(call embed,PROFILE,FLAGS): builds the plugins; the build script of the host embeds what is in that folder.
 define embed
-	@$(TARGET)/$(1)/chain-plugin $(BUILTINS) $(PLUGINS)
+	@$(TARGET)/$(1)/chain-plugin $(2) $(BUILTINS) $(PLUGINS)
 endef
 
 ## help                List these targets
@@ -271,7 +271,7 @@ plugins-release: setup-quietly
 build-demo: BUILTINS := $(TARGET)/demo/builtins
 build-demo: setup-quietly
 	@$(CARGO_HOST) --profile demo --bin chain-plugin
-	$(call embed,demo)
+	$(call embed,demo,--profile demo-plugins)
 	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) $(CARGO_HOST) --profile demo --bin kubectl-chain
 
 ## setup               Check and install the build dependencies

@@ -26,7 +26,7 @@ pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
         .iter()
         .map(|manifest| guest::find(manifest))
         .collect::<Result<Vec<_>, _>>()?;
-    let modules = guest::build_with_profile(&guests, None, "plugins")?;
+    let modules = guest::build_with_profile(&guests, None, &arguments.profile)?;
     std::fs::create_dir_all(out).map_err(fault_at(out))?;
     let stamp = out.join("made.json");
     let old = Made::read(&stamp);

@@ -1,4 +1,4 @@
-//! `chain-plugin [--target TRIPLE] OUT MANIFEST...`: builds plugin crates into a folder, for the host to embed.
+//! `chain-plugin [--target TRIPLE] [--profile NAME] OUT MANIFEST...`: builds plugin crates into a folder, for the host to embed.
 
 mod folder;
 
@@ -12,6 +12,8 @@ use chain_plugin_toolchain::{BuildError, engine};
 struct Arguments {
     /// The target to compile the components for.
     target: String,
+    /// The Cargo profile of the plugins.
+    profile: String,
     /// The folder for the results. Files of plugins that are not among the manifests are removed from it.
     out: PathBuf,
     /// The plugins' Cargo.toml files.
@@ -33,10 +35,12 @@ fn main() -> ExitCode {
 
 fn parse(mut words: impl Iterator<Item = OsString>) -> Option<Arguments> {
     let mut target = engine::TARGET.to_owned();
+    let mut profile = "plugins".to_owned();
     let out = loop {
         let word = words.next()?;
         match word.to_str() {
             Some("--target") => target = words.next()?.into_string().ok()?,
+            Some("--profile") => profile = words.next()?.into_string().ok()?,
             Some(flag) if flag.starts_with('-') => return None,
             _ => break PathBuf::from(word),
         }
@@ -44,6 +48,7 @@ fn parse(mut words: impl Iterator<Item = OsString>) -> Option<Arguments> {
     let manifests: Vec<PathBuf> = words.map(PathBuf::from).collect();
     (!manifests.is_empty()).then_some(Arguments {
         target,
+        profile,
         out,
         manifests,
     })
@@ -51,7 +56,7 @@ fn parse(mut words: impl Iterator<Item = OsString>) -> Option<Arguments> {
 
 #[allow(clippy::print_stderr)]
 fn usage() -> ExitCode {
-    eprintln!("usage: chain-plugin [--target TRIPLE] OUT MANIFEST...");
+    eprintln!("usage: chain-plugin [--target TRIPLE] [--profile NAME] OUT MANIFEST...");
     ExitCode::from(2)
 }
 
