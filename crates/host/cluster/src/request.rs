@@ -11,6 +11,7 @@ mod without_field;
 
 use std::fmt::Write as _;
 
+use bytes::Bytes;
 use http::Method;
 use serde_json::Value;
 
@@ -64,6 +65,25 @@ pub struct ListQuery<'a> {
     pub metadata_only: bool,
     /// Without `metadata.managedFields`. The server sends them all the same, but they are most of the work of reading a pod.
     pub without_managed_fields: bool,
+}
+
+/// Parses one page of a list. A large page takes tens of milliseconds, so it gets a thread while the command's other requests continue.
+async fn parse_page(page: Bytes, without_managed_fields: bool) -> serde_json::Result<Value> {
+    const LARGE_BYTES: usize = 64 << 10;
+    let is_small = page.len() < LARGE_BYTES;
+    let parse = move || {
+        if without_managed_fields {
+            without_field::parse(&page, &["items", "metadata", "managedFields"])
+        } else {
+            serde_json::from_slice(&page)
+        }
+    };
+    if is_small {
+        return parse();
+    }
+    tokio::task::spawn_blocking(parse)
+        .await
+        .map_err(serde::de::Error::custom)?
 }
 
 impl Connection {
@@ -144,11 +164,7 @@ impl Connection {
                 }
                 other => other?,
             };
-            let answer = if query.without_managed_fields {
-                without_field::parse(&answer, &["items", "metadata", "managedFields"])
-            } else {
-                serde_json::from_slice(&answer)
-            };
+            let answer = parse_page(answer, query.without_managed_fields).await;
             let mut answer = answer.map_err(|source| call.invalid_response(source))?;
             if let Some(Value::Array(mut page)) = answer.get_mut("items").map(Value::take) {
                 // Items of a list have no `apiVersion` and `kind`.
