@@ -405,6 +405,22 @@ pub(super) fn escape(text: &str) -> String {
 mod tests {
     use super::*;
 
+    #[tokio::test]
+    async fn small_and_large_pages_are_parsed_alike() {
+        use serde_json::json;
+        for count in [1, 5000] {
+            let list =
+                |metadata: Value| json!({"items": vec![json!({"metadata": metadata}); count]});
+            let full = list(json!({"name": "a", "managedFields": []}));
+            let page = Bytes::from(full.to_string());
+            assert_eq!(parse_page(page.clone(), false).await.unwrap(), full);
+            let reduced = parse_page(page.clone(), true).await.unwrap();
+            assert_eq!(reduced, list(json!({"name": "a"})));
+            let truncated = parse_page(page.slice(..page.len() - 1), true).await;
+            assert!(truncated.unwrap_err().is_eof());
+        }
+    }
+
     #[test]
     fn selectors_are_escaped() {
         assert_eq!(escape("a.b/c=d,e!=f"), "a.b%2Fc%3Dd%2Ce%21%3Df");
