@@ -167,7 +167,7 @@ install: build
 	@mkdir -p "$(BINDIR)"
 	@install -m 0755 $(TARGET)/release/kubectl-chain "$(BINDIR)/kubectl-chain"
 	@echo "installed $(BINDIR)/kubectl-chain"
-	@"$(BINDIR)/kubectl-chain" completion install --dir "$(BINDIR)"
+	@PATH="$(BINDIR):$$PATH" kubectl-chain completion install --dir "$(BINDIR)"
 	@case ":$$PATH:" in *":$(BINDIR):"*) echo 'to get started, run: kubectl chain --help';; \
 		*) echo "$(BINDIR) is not on PATH, so kubectl cannot find the plugin;"; \
 		   echo "add this line to your shell profile: export PATH=\"$(BINDIR):\$$PATH\"";; esac
