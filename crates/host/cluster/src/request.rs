@@ -7,7 +7,7 @@
 mod call;
 mod call_error;
 mod foreign;
-mod without_field;
+pub(crate) mod without_field;
 
 use std::fmt::Write as _;
 
@@ -16,6 +16,7 @@ use http::Method;
 use serde_json::Value;
 
 use self::call::Call;
+use self::without_field::{MANAGED_FIELDS, Skip};
 use super::connect::Connection;
 use super::error::ClusterError;
 use super::object_api::ApiKind;
@@ -68,16 +69,10 @@ pub struct ListQuery<'a> {
 }
 
 /// Parses one page of a list. A large page takes tens of milliseconds, so it gets a thread while the command's other requests continue.
-async fn parse_page(page: Bytes, without_managed_fields: bool) -> serde_json::Result<Value> {
+async fn parse_page(page: Bytes, skipped: &'static [Skip]) -> serde_json::Result<Value> {
     const LARGE_BYTES: usize = 64 << 10;
     let is_small = page.len() < LARGE_BYTES;
-    let parse = move || {
-        if without_managed_fields {
-            without_field::parse(&page, &["items", "metadata", "managedFields"])
-        } else {
-            serde_json::from_slice(&page)
-        }
-    };
+    let parse = move || without_field::parse(&page, &[Skip::Inside("items", skipped)]);
     if is_small {
         return parse();
     }
@@ -134,6 +129,22 @@ impl Connection {
         namespace: &str,
         query: ListQuery<'_>,
     ) -> Result<Vec<Value>, ClusterError> {
+        let skipped: &[Skip] = if query.without_managed_fields {
+            &[MANAGED_FIELDS]
+        } else {
+            &[]
+        };
+        self.list_without(kind, namespace, query, skipped).await
+    }
+
+    /// Like [`list`](Self::list), but only `skipped` determines which fields of each object are left out.
+    pub(crate) async fn list_without(
+        &self,
+        kind: &ApiKind,
+        namespace: &str,
+        query: ListQuery<'_>,
+        skipped: &'static [Skip],
+    ) -> Result<Vec<Value>, ClusterError> {
         let mut items = Vec::new();
         let mut next = String::new();
         loop {
@@ -164,7 +175,7 @@ impl Connection {
                 }
                 other => other?,
             };
-            let answer = parse_page(answer, query.without_managed_fields).await;
+            let answer = parse_page(answer, skipped).await;
             let mut answer = answer.map_err(|source| call.invalid_response(source))?;
             if let Some(Value::Array(mut page)) = answer.get_mut("items").map(Value::take) {
                 // Items of a list have no `apiVersion` and `kind`.
@@ -413,10 +424,10 @@ mod tests {
                 |metadata: Value| json!({"items": vec![json!({"metadata": metadata}); count]});
             let full = list(json!({"name": "a", "managedFields": []}));
             let page = Bytes::from(full.to_string());
-            assert_eq!(parse_page(page.clone(), false).await.unwrap(), full);
-            let reduced = parse_page(page.clone(), true).await.unwrap();
+            assert_eq!(parse_page(page.clone(), &[]).await.unwrap(), full);
+            let reduced = parse_page(page.clone(), &[MANAGED_FIELDS]).await.unwrap();
             assert_eq!(reduced, list(json!({"name": "a"})));
-            let truncated = parse_page(page.slice(..page.len() - 1), true).await;
+            let truncated = parse_page(page.slice(..page.len() - 1), &[MANAGED_FIELDS]).await;
             assert!(truncated.unwrap_err().is_eof());
         }
     }

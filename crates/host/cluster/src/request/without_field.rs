@@ -1,23 +1,34 @@
-//! Reads JSON without one of its fields, which is passed over instead of being built and dropped.
+//! Parses JSON without some of its fields. Skipping a field is much faster than building and dropping it.
 
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
-/// The JSON of `bytes` without the field at `path`. A list on the way stands for each of its entries.
+/// Selects the fields of an object to skip. In a list, it applies to each entry.
+pub(crate) enum Skip {
+    /// The field with this name.
+    Field(&'static str),
+    /// Some fields inside the field with this name.
+    Inside(&'static str, &'static [Skip]),
+}
+
+/// The largest part of an object's metadata.
+pub(crate) const MANAGED_FIELDS: Skip = Skip::Inside("metadata", &[Skip::Field("managedFields")]);
+
+/// Parses `bytes` without the `skipped` fields.
 ///
 /// # Errors
 /// It is no JSON, or something on the way is neither a map, a list nor null.
-pub(super) fn parse(bytes: &[u8], path: &[&str]) -> serde_json::Result<Value> {
+pub(super) fn parse(bytes: &[u8], skipped: &[Skip]) -> serde_json::Result<Value> {
     let mut json = serde_json::Deserializer::from_slice(bytes);
-    let value = Without(path).deserialize(&mut json)?;
+    let value = Without(skipped).deserialize(&mut json)?;
     json.end()?;
     Ok(value)
 }
 
 #[derive(Clone, Copy)]
-struct Without<'a>(&'a [&'a str]);
+struct Without<'a>(&'a [Skip]);
 
 impl<'de> DeserializeSeed<'de> for Without<'_> {
     type Value = Value;
@@ -45,13 +56,14 @@ impl<'de> Visitor<'de> for Without<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
         let mut map = Map::new();
         while let Some(key) = fields.next_key::<String>()? {
-            let value = match self.0 {
-                [last] if *last == key => {
+            let has_key = |(Skip::Field(name) | Skip::Inside(name, _)): &&Skip| *name == key;
+            let value = match self.0.iter().find(has_key) {
+                Some(Skip::Field(_)) => {
                     fields.next_value::<IgnoredAny>()?;
                     continue;
                 }
-                [first, rest @ ..] if *first == key => fields.next_value_seed(Without(rest))?,
-                _ => fields.next_value()?,
+                Some(Skip::Inside(_, skipped)) => fields.next_value_seed(Without(skipped))?,
+                None => fields.next_value()?,
             };
             map.insert(key, value);
         }
@@ -66,14 +78,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_field_at_the_path_is_left_out() {
-        let read =
-            |value: Value| parse(value.to_string().as_bytes(), &["items", "a", "b"]).unwrap();
+    fn only_the_selected_fields_are_skipped() {
+        const ITEM: &[Skip] = &[Skip::Inside("a", &[Skip::Field("b")]), Skip::Field("c")];
+        let skipped = [Skip::Inside("items", ITEM)];
+        let read = |value: Value| parse(value.to_string().as_bytes(), &skipped).unwrap();
         assert_eq!(
-            read(json!({"b": 1, "items": [{"a": {"b": [{}], "c": {"b": 2}}, "b": 3}, {}]})),
+            read(json!({"b": 1, "items": [{"a": {"b": [{}], "c": {"b": 2}}, "b": 3}, {"c": 4}]})),
             json!({"b": 1, "items": [{"a": {"c": {"b": 2}}, "b": 3}, {}]})
         );
         assert_eq!(read(json!({"items": null})), json!({"items": null}));
-        assert!(parse(b"{} <html>", &["a"]).is_err());
+        assert!(parse(b"{} <html>", &skipped).is_err());
     }
 }

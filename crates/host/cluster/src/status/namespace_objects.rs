@@ -1,6 +1,6 @@
 //! The objects of chains in one namespace: one list request for each kind, all at once.
 //!
-//! Workloads, pods, Services and Ingresses are read whole; of all other kinds only the metadata, above all of Secrets.
+//! Workloads and pods are read without [`UNUSED_FIELDS`]. For most other kinds, including Secrets, only the metadata is read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +14,8 @@ use crate::object_api::ApiKind;
 use crate::outage::{self, Outage};
 use crate::readiness::readiness;
 use crate::request::ListQuery;
+use crate::request::without_field::MANAGED_FIELDS;
+use crate::request::without_field::Skip::{self, Field, Inside};
 use crate::watch::list_events;
 use chain_model::state::ObjectId;
 
@@ -30,6 +32,30 @@ const DEPLOYMENTS: (&str, &str) = ("apps", "Deployment");
 
 /// The kinds without which there is no status of a node.
 const NEEDED: [&str; 2] = ["StatefulSet", "Pod"];
+
+/// The largest fields of workloads and pods that the status does not need. A pod keeps its volumes, which explain an [`Outage`].
+const UNUSED_FIELDS: &[Skip] = {
+    const CONTAINER: &[Skip] = &[
+        Field("args"),
+        Field("command"),
+        Field("env"),
+        Field("lifecycle"),
+        Field("livenessProbe"),
+        Field("ports"),
+        Field("readinessProbe"),
+        Field("resources"),
+        Field("securityContext"),
+        Field("startupProbe"),
+        Field("volumeMounts"),
+    ];
+    const MAIN: Skip = Inside("containers", CONTAINER);
+    const INIT: Skip = Inside("initContainers", CONTAINER);
+    const TEMPLATE: &[Skip] = &[Inside("spec", &[MAIN, INIT, Field("volumes")])];
+    &[
+        MANAGED_FIELDS,
+        Inside("spec", &[MAIN, INIT, Inside("template", TEMPLATE)]),
+    ]
+};
 
 /// The objects of chains in one namespace.
 #[derive(Debug, Clone, Default)]
@@ -236,10 +262,17 @@ async fn list_kind(
     let query = ListQuery {
         labels,
         metadata_only: !whole,
-        without_managed_fields: true,
         ..ListQuery::default()
     };
-    match connection.list(&api, namespace, query).await {
+    let skipped = if is_of_nodes(group, kind) {
+        UNUSED_FIELDS
+    } else {
+        &[MANAGED_FIELDS]
+    };
+    match connection
+        .list_without(&api, namespace, query, skipped)
+        .await
+    {
         Err(error) if error.is_forbidden() && !NEEDED.contains(&kind.as_str()) => Ok(None),
         found => {
             let named = |it: Value| (meta(&it, "name").to_owned(), it);
