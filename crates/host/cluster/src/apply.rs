@@ -178,7 +178,7 @@ pub async fn apply<H: Hooks>(
     let mut total = Applied::default();
     let mut waves: Vec<Vec<&Item<'_>>> = vec![Vec::new(); WAVE_COUNT];
     for item in &items {
-        if applier.is_unchanged(item) {
+        if item.is_unchanged {
             hooks.done(&item.id, Outcome::Unchanged);
             total.unchanged += 1;
         } else if let Some(wave) = waves.get_mut(wave_of(&item.kind)) {

@@ -219,6 +219,7 @@ mod tests {
         let (runs, stopped) = (workload("keeper", 1), workload("keeper", 0));
         let broker = workload("broker", 0);
         let item = |name: &str, object, live| Item {
+            is_unchanged: false,
             id: id(name),
             kind: ApiKind::known("apps", "StatefulSet").unwrap(),
             object,

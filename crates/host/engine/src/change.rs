@@ -198,6 +198,8 @@ impl Engine {
                 Status::Checked => {
                     let result = Box::pin(Rollout::new(&mut plan, progress).run(self)).await;
                     let Err(error) = result else {
+                        // Freeing the objects of a large chain takes a tenth of the command, so another thread does it.
+                        tokio::task::spawn_blocking(move || drop(plan.parts));
                         return Ok(Outcome {
                             chain: plan.request.resolved.chain,
                             revision: plan.prepared.revision.number,

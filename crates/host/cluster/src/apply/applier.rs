@@ -8,11 +8,10 @@ use tokio::time::Instant;
 
 use super::owners::Owners;
 use super::{ApplyPlan, Hooks, Item, Outcome};
-use crate::compare::is_unchanged;
 use crate::connect::Connection;
 use crate::error::ClusterError;
 use crate::labels::meta;
-use crate::live::{finalizers, is_of_chain, is_terminating};
+use crate::live::{finalizers, is_terminating};
 use crate::object_api::{ApiKind, show_object};
 use crate::request::ApplyMode;
 use crate::wakeup::Wakeup;
@@ -45,17 +44,6 @@ const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 const MAX_CONCURRENT_SERVICES: usize = 16;
 
 impl<H: Hooks> Applier<'_, H> {
-    /// Whether applying would change nothing. The values of Secrets are not read, so Secrets are always applied.
-    pub fn is_unchanged(&self, item: &Item<'_>) -> bool {
-        let secret = item.kind.group.is_empty() && item.kind.kind == "Secret";
-        item.live.is_some_and(|live| {
-            !secret
-                && is_of_chain(live, self.plan.uid)
-                && !is_terminating(live)
-                && is_unchanged(item.object, live)
-        })
-    }
-
     /// Applies items concurrently. After an error of one object the others of the wave are still tried; after a fatal
     /// one nothing new is started.
     pub(super) async fn apply_all(

@@ -6,12 +6,14 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::ApplyPlan;
+use crate::compare::is_unchanged;
 use crate::connect::Connection;
 use crate::error::ClusterError;
 use crate::labels::meta;
-use crate::live::LiveObjects;
+use crate::live::{LiveObjects, is_of_chain, is_terminating};
 use crate::object_api::{ApiKind, identify};
 use chain_model::state::ObjectId;
+use chain_process::parallel;
 
 /// One object of the plan, and the live one of the same name if there is one.
 pub(crate) struct Item<'a> {
@@ -19,6 +21,8 @@ pub(crate) struct Item<'a> {
     pub kind: ApiKind,
     pub object: &'a Value,
     pub live: Option<&'a Value>,
+    /// Whether applying would change nothing. The values of Secrets are not read, so Secrets are always applied.
+    pub is_unchanged: bool,
 }
 
 pub(super) async fn kinds_of(
@@ -64,18 +68,25 @@ pub(super) fn items<'a>(
     live: &'a LiveObjects,
 ) -> Result<Vec<Item<'a>>, ClusterError> {
     let pairs = plan.objects.iter().zip(kinds);
-    pairs
-        .map(|(object, kind)| {
-            let mut id = identify(object, plan.cluster, &connection.namespace)?;
-            if !kind.namespaced {
-                id.namespace.clear();
-            }
-            Ok(Item {
-                live: live.get(&id),
-                id,
-                kind: kind.clone(),
-                object,
-            })
+    let items = parallel::map(pairs, 64, |(object, kind)| {
+        let mut id = identify(object, plan.cluster, &connection.namespace)?;
+        if !kind.namespaced {
+            id.namespace.clear();
+        }
+        let live = live.get(&id);
+        let is_secret = kind.group.is_empty() && kind.kind == "Secret";
+        Ok(Item {
+            is_unchanged: live.is_some_and(|live| {
+                !is_secret
+                    && is_of_chain(live, plan.uid)
+                    && !is_terminating(live)
+                    && is_unchanged(object, live)
+            }),
+            live,
+            id,
+            kind: kind.clone(),
+            object,
         })
-        .collect()
+    });
+    items.into_iter().collect()
 }

@@ -37,10 +37,19 @@ pub async fn preview(
     plan: &ApplyPlan<'_>,
     all: bool,
 ) -> Result<Vec<Preview>, ClusterError> {
-    preview_matching(connection, plan, |applier, item| {
-        all || !applier.is_unchanged(item)
-    })
-    .await
+    let kinds = kinds_of(connection, plan).await?;
+    let live = list_live(connection, plan, &kinds).await?;
+    let items = items(connection, plan, &kinds, &live)?;
+    let applier = Applier::new(connection, plan, &NoHooks);
+    let asked: Vec<_> = items
+        .iter()
+        .filter(|item| all || !item.is_unchanged)
+        .map(|item| applier.preview_one(item))
+        .collect();
+    Ok(stream::iter(asked)
+        .buffered(plan.options.concurrency.max(1))
+        .collect()
+        .await)
 }
 
 impl Preview {
@@ -115,7 +124,7 @@ pub async fn compared_outcomes(
                 // The name of an immutable object contains a hash of its content.
                 let immutable = item.object.get("immutable") == Some(&Value::Bool(true));
                 let is_synced = is_applied_from_git(there) && covers(there, item.object);
-                if immutable || is_synced || applier.is_unchanged(&item) {
+                if immutable || is_synced || item.is_unchanged {
                     Outcome::Unchanged
                 } else {
                     Outcome::Configured
@@ -157,7 +166,7 @@ pub async fn preview_samples(
     let mut seen = BTreeSet::new();
     let mut asked = Vec::new();
     let mut started = Vec::new();
-    for item in items.iter().filter(|item| !applier.is_unchanged(item)) {
+    for item in items.iter().filter(|item| !item.is_unchanged) {
         let starts = starts_pods(item);
         let is_sampled = item
             .live
@@ -220,26 +229,6 @@ fn shape(object: &Value) -> String {
         text.chars().filter(|c| !c.is_ascii_hexdigit()).collect()
     }
     plain(object).to_string()
-}
-
-async fn preview_matching(
-    connection: &Connection,
-    plan: &ApplyPlan<'_>,
-    wanted: impl Fn(&Applier<'_, NoHooks>, &Item<'_>) -> bool,
-) -> Result<Vec<Preview>, ClusterError> {
-    let kinds = kinds_of(connection, plan).await?;
-    let live = list_live(connection, plan, &kinds).await?;
-    let items = items(connection, plan, &kinds, &live)?;
-    let applier = Applier::new(connection, plan, &NoHooks);
-    let asked: Vec<_> = items
-        .iter()
-        .filter(|item| wanted(&applier, item))
-        .map(|item| applier.preview_one(item))
-        .collect();
-    Ok(stream::iter(asked)
-        .buffered(plan.options.concurrency.max(1))
-        .collect()
-        .await)
 }
 
 impl<H: Hooks> Applier<'_, H> {

@@ -9,6 +9,7 @@ use chain_cluster::apply::DisruptionGroup;
 use chain_cluster::compare::is_unchanged;
 use chain_cluster::object_api::identify;
 use chain_model::state::ObjectId;
+use chain_process::parallel;
 use chain_render::chain_update::Prepared;
 use chain_render::disruption::AllowedDown;
 
@@ -38,16 +39,19 @@ impl Updates {
         let mut restarted = Vec::new();
         for part in parts {
             let (listed, _) = part.listed.as_ref()?;
+            let mut existing = Vec::new();
             for sent in &part.objects {
                 let id = identify(sent, &part.cluster, &part.connection.namespace).ok()?;
-                let Some(live) = listed.get(&id) else {
-                    continue;
-                };
                 // Secret values are never read, and the name of an immutable object contains a hash of its content.
                 let is_immutable = sent.get("immutable") == Some(&Value::Bool(true));
-                if id.kind == "Secret" || is_immutable || is_unchanged(sent, live) {
-                    continue;
+                if id.kind != "Secret" && !is_immutable {
+                    existing.extend(listed.get(&id).map(|live| (id, sent, live)));
                 }
+            }
+            let changed = parallel::map(existing, 64, |(id, sent, live)| {
+                (!is_unchanged(sent, live)).then_some((id, sent, live))
+            });
+            for (id, sent, live) in changed.into_iter().flatten() {
                 objects += 1;
                 if id.group == "apps" && replaces_pods(sent, live) {
                     let labels = [
