@@ -48,6 +48,11 @@ func main() {
 	for _, group := range wanted {
 		kept, figures := table[group.name], group.run()
 		for attempt := 1; attempt < attempts && slices.ContainsFunc(figures, kept.isWorse); attempt++ {
+			for _, figure := range figures {
+				if kept.isWorse(figure) {
+					fmt.Fprintln(os.Stderr, "bench: measuring again:", kept.complaint(figure))
+				}
+			}
 			figures = bestByName(figures, group.run())
 		}
 		for _, figure := range figures {
