@@ -1,4 +1,4 @@
-//! An optional extension of the hook [`observe`](crate::observe), which reports recent transactions to the dashboard.
+//! An optional extension of the hook [`observe`], which reports recent transactions to the dashboard.
 //!
 //! A plugin keeps no state between calls. It returns a cursor for each ledger, and the host passes that cursor to the next
 //! call, so that each transaction is reported once. Skip older transactions instead of sending many requests.
