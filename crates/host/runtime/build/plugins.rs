@@ -31,7 +31,7 @@ const FOREIGN: [&str; 5] = [
 /// Builds all plugins, precompiled for the target of this build, and returns their folder.
 ///
 /// The `test` profile optimizes only the tool's hot dependencies, and the tool makes the same components. The tool and the
-/// guests are kept for builds of other profiles and targets, in folders that no cargo around this one has locked.
+/// guests are kept for other builds of the same target, in folders that no cargo around this one has locked.
 pub fn build(root: &Path, out: &Path) -> PathBuf {
     for source in SOURCES {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
