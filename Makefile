@@ -10,11 +10,11 @@ PREFIX ?= $(HOME)/.local
 BINDIR ?= $(PREFIX)/bin
 
 TARGET := $(or $(CARGO_TARGET_DIR),target)
-# Where build.rs looks for the plugins to embed.
+# Debug and release builds share the compiled plugins.
 BUILTINS := $(or $(CHAIN_BUILTINS),target/builtins)
 # Every crate under plugins/ that can become a component.
 PLUGINS ?= $(shell grep -lE '^crate-type.*"cdylib"' plugins/*/*/Cargo.toml 2>/dev/null)
-SCRIPTS := setup .ci/cache .ci/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
+SCRIPTS := setup .cargo/runner .ci/cache .ci/run tests/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
 	$(filter-out %.go %.py,$(wildcard packaging/*))
 
 # Where `make lint` installs its tools: all of them with micromamba or conda, or else only cargo-deny.
@@ -31,24 +31,13 @@ endif
 if_installed = @if command -v $(1) >/dev/null; then set -x; $(2); \
 	else echo '$(1) is not installed$(if $(CI),,: skipped)' >&2; exit $(if $(CI),1,0); fi
 
-# Which features a dependency has depends on the packages that one run of cargo chooses; with another choice cargo compiles
-# it, and all that stands on it, a second time. So what is linted and tested is always the whole workspace. The release
-# binary alone is made of the host's own packages, so that no guest adds to it.
-# Naming a test makes cargo include the features of dev-dependencies. This test does not depend on the host, which needs the plugins first.
-CARGO_DEV := cargo build --profile test --workspace --test toolchain
+# Only these packages select the features of dependencies in the release binary. Debug builds use testing/workspace-hack.
 CARGO_HOST := cargo build -p kubectl-chain -p chain-plugin-toolchain
 # Messages of panics name source files: not by this machine's folders, so that others build the same bytes. As in packaging/dist.
 NO_PATHS := --config "build.rustflags=['--remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo', '--remap-path-prefix=$(abspath $(TARGET))=target']"
 CARGO_RELEASE := $(CARGO_HOST) --release $(NO_PATHS)
-# Tests run a build that can be stopped at each write: crates/host/process/src/crash.rs.
-CRASHING := --features kubectl-chain/crash-points
 # The SDK, and what it is made of: the only crates that may be published.
 PUBLISHED := -p plugin-yaml -p plugin-ethereum -p chain-plugin-sdk
-
-# $(call embed,PROFILE,FLAGS): builds the plugins; the build script of the host embeds what is in that folder.
-define embed
-	@$(TARGET)/$(1)/chain-plugin $(2) $(BUILTINS) $(PLUGINS)
-endef
 
 ## help                List these targets
 .PHONY: help
@@ -61,32 +50,26 @@ help:
 demo: $(if $(filter current,$(CLUSTER)),setup-quietly,setup-go)
 	@CLUSTER=$(CLUSTER) tests/demo/run
 
-## test                Run the tests on a local control plane, which is built on first use
-# Most cluster tests wait for the control plane, so more tests run at once than there are cores.
+## test                Run the quick tests, which need only Rust
 .PHONY: test
-test: export RUST_TEST_THREADS ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
-test: setup-go plugins
-ifndef CHAIN_TEST_KUBECONFIG
-	@tests/controlplane/build >/dev/null
-endif
-	@status=0; \
-	run() { echo "$$*"; "$$@" 2>&1 | tee -a $(TARGET)/test.log || status=1; }; \
-	: > $(TARGET)/test.log; \
-	run cargo test --workspace $(CRASHING) --no-fail-fast; \
-	[[ ! -e sample-plugins/Cargo.toml ]] || \
-		run cargo test --manifest-path sample-plugins/Cargo.toml --target-dir $(TARGET)/sample-plugins/target \
-			--workspace --no-fail-fast; \
-	! command -v go >/dev/null || run env CGO_ENABLED=0 go -C tests/bench/tools test .; \
-	sed -n '/^---- .* stdout ----$$/,/^failures:$$/p' $(TARGET)/test.log; \
-	awk '/^test result:/ { programs++; passed += $$4; failed += $$6; ignored += $$8 } \
-		END { printf "make test: %d passed, %d failed, %d ignored, in %d programs\n", \
-			passed, failed, ignored, programs }' $(TARGET)/test.log; \
-	exit $$status
+test:
+	@tests/run test
 
-## test-all            Run the tests with every crash point instead of a sample, and with more generated scenarios
+## test-integration    Run the other tests, with plugins and a local control plane (requires Go and Chromium)
+.PHONY: test-integration
+test-integration: setup-go plugins
+	@tests/run test-integration
+
+## test-all            Run both suites with every injected failure instead of a sample, and with more generated scenarios
 .PHONY: test-all
 test-all:
-	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory test
+	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26,35 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory --keep-going test test-integration
+
+## test-api            Check that the Rust libraries are compatible with the last release (requires cargo-semver-checks)
+.PHONY: test-api
+test-api: RELEASE ?= c61bde3
+test-api:
+	@packaging/test-api $(RELEASE)
 
 ## test-real           Run both test suites with real nodes; see docs/contributing/testing.md
 .PHONY: test-real
@@ -120,7 +103,7 @@ test-real-programs: plugins
 ## test-js             Build and test the JavaScript sample plugin (requires npm)
 .PHONY: test-js
 test-js: plugins
-	cargo test --workspace $(CRASHING) --test offline -- --ignored the_plugin_in_javascript_works
+	cargo test --test offline -- --ignored the_plugin_in_javascript_works
 
 ## lint                Check formatting, and run cargo-deny, clippy, go vet, oxlint, ruff, ty and shellcheck; warnings are errors
 # In the workspace, the plugins enable SDK features that the release binary lacks, so the SDK is also checked alone.
@@ -134,7 +117,8 @@ lint: setup-quietly
 			cargo-deny=$(DENY_VERSION) oxlint ruff shellcheck ty; fi
 	@command -v cargo-deny >/dev/null || cargo install --locked --debug --root "$(TOOLS)" cargo-deny@$(DENY_VERSION)
 	cargo deny --locked check licenses bans sources
-	cargo clippy --workspace $(CRASHING) --all-targets -- -D warnings
+	cargo clippy --workspace --all-targets -- -D warnings
+	cargo clippy --test cluster -- -D warnings
 	cargo clippy -p chain-plugin-sdk --no-default-features -- -D warnings
 	@if [[ -e sample-plugins/Cargo.toml ]]; then \
 		set -x; cargo fmt --manifest-path sample-plugins/Cargo.toml --all --check; fi
@@ -158,7 +142,7 @@ vet:
 ## build               Build the release binary with the built-in plugins
 .PHONY: build
 build: plugins-release
-	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) $(CARGO_RELEASE) --bin kubectl-chain
+	@CHAIN_MAIN_BUILTINS=$(abspath $(BUILTINS)) $(CARGO_RELEASE) --bin kubectl-chain
 	@ls -l $(TARGET)/release/kubectl-chain | awk '{ printf "%s, %.1f MB\n", $$NF, $$5 / 1e6 }'
 
 ## install             Install the release binary into BINDIR (default: ~/.local/bin)
@@ -205,22 +189,22 @@ test-publish: setup-quietly
 	RUSTDOCFLAGS='-D warnings' cargo doc --no-deps --all-features $(PUBLISHED)
 
 ## test-registry       Test pushing and installing a plugin with a real OCI registry and oras
-# With the program of the tests: after `make test` nothing is compiled again.
+# With the program of the tests: after `make test-integration` nothing is compiled again.
 .PHONY: test-registry
 test-registry: plugins
-	@$(CARGO_DEV) $(CRASHING) --bin kubectl-chain
+	@cargo build --bin kubectl-chain
 	@packaging/test-registry $(TARGET)/debug/kubectl-chain
 
 ## test-signatures     Test signatures from the real cosign and minisign; set COSIGN="PATH..." for several versions
 .PHONY: test-signatures
 test-signatures: plugins
-	@$(CARGO_DEV) $(CRASHING) --bin kubectl-chain
+	@cargo build --bin kubectl-chain
 	@packaging/test-signatures $(TARGET)/debug/kubectl-chain $(BUILTINS)/goleveldb.wasm $(COSIGN)
 
 ## test-age            Test backups with the real age, and the passphrase prompt (requires script)
 .PHONY: test-age
 test-age: plugins
-	cargo test --workspace $(CRASHING) --tests -- --ignored backup::age::interop the_prompt_hides_the_passphrase
+	cargo test -p chain-engine -p kubectl-chain --lib --test cluster -- --ignored backup::age::interop the_prompt_hides_the_passphrase
 
 ## fuzz                Fuzz the hand-written parsers (requires cargo-fuzz); set FUZZ="yaml pem" or FUZZ_SECONDS
 .PHONY: fuzz
@@ -239,10 +223,11 @@ fuzz:
 
 ## bench               Measure time, memory and size; fail on regressions from tests/bench/README.md
 .PHONY: bench
-bench: setup-go build
+bench: setup-go build plugins
 ifdef CHAIN_TEST_KUBECONFIG
 	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
 endif
+	@tests/run timing
 	@tests/bench/run
 
 ## profile             Profile the release binary (requires perf); set the command with ARGS="create ..."
@@ -250,29 +235,21 @@ endif
 profile: ARGS ?= create profile --nodes 1000 --dry-run=client -o yaml
 profile: plugins-release
 	@command -v perf >/dev/null || { echo 'perf is not installed; on Debian, install linux-perf'; exit 1; }
-	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) cargo rustc --release $(NO_PATHS) --bin kubectl-chain -- -C strip=none
+	@CHAIN_MAIN_BUILTINS=$(abspath $(BUILTINS)) cargo rustc --release $(NO_PATHS) --bin kubectl-chain -- -C strip=none
 	perf record --quiet --freq 10000 --output $(TARGET)/perf.data $(TARGET)/release/kubectl-chain $(ARGS) >/dev/null
 	@perf report --stdio --quiet --input $(TARGET)/perf.data --sort dso --percent-limit 1
 	@perf report --stdio --quiet --input $(TARGET)/perf.data --sort symbol --percent-limit 0.5
 
-## plugins             Build only the plugins, which `cargo build` and `cargo test` embed
+## plugins             Build only the plugins; `cargo test` and `cargo run` do this by themselves
 .PHONY: plugins
 plugins: setup-quietly
-	@$(CARGO_DEV) --bin chain-plugin
-	$(call embed,debug)
+	@cargo build -p workspace-hack -p chain-plugin-toolchain --bin chain-plugin
+	@$(TARGET)/debug/chain-plugin $(BUILTINS) $(PLUGINS)
 
 .PHONY: plugins-release
 plugins-release: setup-quietly
 	@$(CARGO_RELEASE) --bin chain-plugin
-	$(call embed,release)
-
-# The program of the demo, with the plugins that it names in PLUGINS.
-.PHONY: build-demo
-build-demo: BUILTINS := $(TARGET)/demo/builtins
-build-demo: setup-quietly
-	@$(CARGO_HOST) --profile demo --bin chain-plugin
-	$(call embed,demo,--profile demo-plugins)
-	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) $(CARGO_HOST) --profile demo --bin kubectl-chain
+	@$(TARGET)/release/chain-plugin $(BUILTINS) $(PLUGINS)
 
 ## setup               Check and install the build dependencies
 .PHONY: setup

@@ -1,4 +1,4 @@
-//! Sets the stack size on Windows, and records the commit of a release binary.
+//! Sets the stack size on Windows, records the commit of a release binary, and lets `make build` embed the plugins in `main.rs`.
 
 #![allow(clippy::print_stdout)]
 
@@ -8,6 +8,11 @@ use std::process::Command;
 fn main() {
     set_stack_size();
     set_commit();
+    println!("cargo::rustc-check-cfg=cfg(main_builtins)");
+    println!("cargo::rerun-if-env-changed=CHAIN_MAIN_BUILTINS");
+    if std::env::var_os("CHAIN_MAIN_BUILTINS").is_some() {
+        println!("cargo::rustc-cfg=main_builtins");
+    }
 }
 
 /// Plugins run on the main thread. Its stack is 8 MiB on Linux and macOS, but only 1 or 2 MiB on Windows.

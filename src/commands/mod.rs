@@ -116,7 +116,11 @@ pub(crate) fn built_in(catalog: &Catalog) -> impl Iterator<Item = &SharedPlugin>
 
 /// What a program that was built without plugins says.
 pub(crate) fn without_plugins(level: Level) -> Message {
-    let hint = "to include the plugins, build it with `make build` or `cargo install --locked --git URL kubectl-chain`";
+    let hint = if cfg!(debug_assertions) {
+        "to build the plugins, run: make plugins"
+    } else {
+        "to include the plugins, build it with `make build` or `cargo install --locked --git URL kubectl-chain`"
+    };
     Message::new(level, "this program was built without plugins").hint(Some(hint))
 }
 

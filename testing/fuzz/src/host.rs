@@ -6,7 +6,7 @@ use regex_lite::Regex;
 
 use crate::included::challenge::Challenge;
 use crate::included::reference::OciReference;
-use crate::included::{descriptor, image, link, names, pattern};
+use crate::included::{image, link, names, pattern};
 use crate::{Parser, check_text, grammar, text_seeds};
 
 /// A pattern matches the same names as its translation to a regular expression. The input is `PATTERN/NAME`.
@@ -169,33 +169,5 @@ pub const LINK_HEADER: Parser = Parser {
             assert_eq!(link::next_link(&extended), Some(target));
             true
         })
-    },
-};
-
-/// The descriptor is the text that follows its section name, and later sections do not change it.
-pub const WASM_DESCRIPTOR: Parser = Parser {
-    seeds: || {
-        let header = b"\0asm\x0d\0\x01\0".as_slice();
-        // A custom section whose length takes two bytes.
-        let other = [b"\0\x86\x01\x05other".as_slice(), &[0; 128]].concat();
-        let descriptor = b"\0\x20\x10chain:descriptor{\"name\":\"demo\"}";
-        vec![
-            [header, descriptor].concat(),
-            [header, &other, descriptor].concat(),
-        ]
-    },
-    check: |component| {
-        let Some(text) = descriptor::read(component) else {
-            return false;
-        };
-        let section = format!("chain:descriptor{text}");
-        assert!(
-            component
-                .windows(section.len())
-                .any(|bytes| bytes == section.as_bytes())
-        );
-        let extended = [component, b"\0\x13\x10chain:descriptor{}"].concat();
-        assert_eq!(descriptor::read(&extended), Some(text));
-        true
     },
 };

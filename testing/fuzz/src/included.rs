@@ -6,8 +6,6 @@
 
 #[path = "../../../crates/host/registry/src/challenge.rs"]
 pub(crate) mod challenge;
-#[path = "../../../crates/host/runtime/build/descriptor.rs"]
-pub mod descriptor;
 #[path = "../../../crates/cita-cloud/formats/src/syncthing/device_id.rs"]
 pub(crate) mod device_id;
 #[path = "../../../crates/host/model/src/spec/image.rs"]

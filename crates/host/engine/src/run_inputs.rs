@@ -25,7 +25,7 @@ pub struct RunEntropy {
 pub fn draw() -> Result<RunEntropy> {
     let (mut seed, mut uid) = (random()?, random()?);
     let fixed = std::env::var("CHAIN_TEST_SEED").ok();
-    if cfg!(feature = "crash-points")
+    if chain_process::crash::IS_TEST_BUILD
         && let Some(fixed) = fixed.and_then(|text| text.bytes().next())
     {
         seed = [fixed; 32];

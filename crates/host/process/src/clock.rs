@@ -14,7 +14,7 @@ pub fn now_ms() -> u64 {
 
 /// Returns the milliseconds in an environment variable. Only a build with crash points reads the variable.
 pub fn test_override(variable: &str) -> Option<u64> {
-    if !cfg!(feature = "crash-points") {
+    if !crate::crash::IS_TEST_BUILD {
         return None;
     }
     std::env::var(variable).ok()?.parse().ok()

@@ -1,8 +1,8 @@
 //! Crash points: a test build can stop before and after every write, to prove that a second run finishes the work.
 //!
-//! Each API write and each file write passes two points. With the cargo feature `crash-points`, the process exits with
+//! Each API write and each file write passes two points. In a test build, the process exits with
 //! [`EXIT_CODE`] at the point whose number is in `CHAIN_CRASH_AT` (counted from 1), and every point passed is appended
-//! as a line to the file named by `CHAIN_CRASH_COUNT`. Without the feature nothing of this is compiled in.
+//! as a line to the file named by `CHAIN_CRASH_COUNT`. Other builds ignore these variables.
 //!
 //! `CHAIN_HOLD_AT` holds the command at a point instead: the process creates the file `CHAIN_HOLD_FILE`, and continues when
 //! the test removes that file. The value `7` is the seventh point, and `2,after,POST` is the second point whose name contains
@@ -10,13 +10,17 @@
 
 use std::fmt;
 
+/// Whether this build has the feature `crash-points`, or is a debug build in a clone (`.cargo/config.toml`).
+#[doc(hidden)]
+pub const IS_TEST_BUILD: bool = cfg!(feature = "crash-points")
+    || (cfg!(debug_assertions) && option_env!("CHAIN_CLONE").is_some());
+
 /// Exit code of a process that stopped at a crash point; nothing else in `kubectl chain` uses it.
 pub const EXIT_CODE: i32 = 86;
 
 /// Passes one crash point. `name` says what is about to happen or has just happened, e.g. `before POST secrets/x`.
 ///
 /// Call it as `crash::point(format_args!("before {what}"))`: the arguments are formatted in a test build only.
-#[cfg(feature = "crash-points")]
 pub fn point(name: fmt::Arguments<'_>) {
     use std::io::Write as _;
     use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,7 +29,7 @@ pub fn point(name: fmt::Arguments<'_>) {
     static CRASH_MATCHES: AtomicU64 = AtomicU64::new(0);
     static HOLD_MATCHES: AtomicU64 = AtomicU64::new(0);
 
-    if tokio::task::try_id().is_some() {
+    if !IS_TEST_BUILD || tokio::task::try_id().is_some() {
         return;
     }
     let number = PASSED.fetch_add(1, Ordering::SeqCst) + 1;
@@ -55,7 +59,6 @@ pub fn point(name: fmt::Arguments<'_>) {
 }
 
 /// Counts the points that have the words in `variable`, and returns whether this point also has its number.
-#[cfg(feature = "crash-points")]
 fn is_selected(variable: &str, matches: &std::sync::atomic::AtomicU64, name: &str) -> bool {
     use std::sync::atomic::Ordering;
 
@@ -65,8 +68,3 @@ fn is_selected(variable: &str, matches: &std::sync::atomic::AtomicU64, name: &st
     words.all(|word| name.contains(word))
         && number == Some(matches.fetch_add(1, Ordering::SeqCst) + 1)
 }
-
-/// Passes one crash point: nothing, in this build.
-#[cfg(not(feature = "crash-points"))]
-#[inline]
-pub fn point(_name: fmt::Arguments<'_>) {}

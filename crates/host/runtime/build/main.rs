@@ -1,44 +1,68 @@
-//! Embeds the built-in plugins.
+//! Selects where the built-in plugins come from. The first row that applies counts.
 //!
-//! The plugins come from `$CHAIN_BUILTINS` if it is set: `make build` names the folder that it has just filled. Otherwise a
-//! release build compiles them itself, so that `cargo install` and `cargo build --release` give a whole program. A debug
-//! build, which editors and `cargo clippy` start all the time, takes what `make plugins` left in `target/builtins`.
+//! | Build | Source of the plugins |
+//! | --- | --- |
+//! | `make build`, which sets `CHAIN_MAIN_BUILTINS` | The binary's `main.rs` embeds them, so a change to a plugin rebuilds no library. |
+//! | With `CHAIN_BUILTINS` | This crate embeds that folder. |
+//! | Release, such as `cargo install` | This script builds them, and this crate embeds them. |
+//! | Debug, in a clone (`.cargo/config.toml`) | The program loads `target/builtins` when it starts. |
+//! | Debug, as a dependency | This crate embeds `target/builtins`, if `make plugins` has filled it. |
 //!
 //! Components are not committed: that would save minutes of each first build, but every change of a plugin or of the SDK would
 //! add three megabytes to the history that nobody can review, and two branches could not be merged.
 
-#![allow(
-    clippy::expect_used,
-    clippy::panic,
-    clippy::print_stdout,
-    clippy::format_collect,
-    clippy::unnecessary_debug_formatting
-)]
+#![allow(clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
-mod descriptor;
-mod embed;
 mod plugins;
 
 use std::path::PathBuf;
 
 fn main() {
-    println!("cargo::rerun-if-env-changed=CHAIN_BUILTINS");
     println!("cargo::rerun-if-changed=build");
     let package = PathBuf::from(variable("CARGO_MANIFEST_DIR"));
     let root = package
         .ancestors()
         .nth(3)
         .expect("the package is in crates/host");
-    let out = PathBuf::from(variable("OUT_DIR"));
-    let is_release = variable("PROFILE") == "release";
-    let ready = match std::env::var_os("CHAIN_BUILTINS") {
-        Some(folder) => Some(PathBuf::from(folder)),
-        None if is_release => None,
-        None => Some(root.join("target/builtins")),
+    let default = root.join("target/builtins");
+    let embedded = if setting("CHAIN_MAIN_BUILTINS").is_some() {
+        None
+    } else if let Some(folder) = setting("CHAIN_BUILTINS") {
+        Some(folder)
+    } else if variable("PROFILE") == "release" {
+        Some(plugins::build(root, variable("OUT_DIR").as_ref()))
+    } else if setting("CHAIN_CLONE").is_some() {
+        println!(
+            "cargo::rustc-env=CHAIN_BUILTINS_FOLDER={}",
+            default.display()
+        );
+        None
+    } else {
+        Some(default)
     };
-    let is_watched = ready.is_some();
-    let folder = ready.unwrap_or_else(|| plugins::build(root, &out));
-    embed::write_table(&folder, is_watched, &out);
+    let table = embedded
+        .map(|folder| folder.join("table.rs"))
+        .filter(|table| {
+            if !table.exists() {
+                println!("cargo::rerun-if-changed={}", table.display());
+                println!(
+                    "cargo::warning={} is missing: run `make plugins` first",
+                    table.display()
+                );
+            }
+            table.exists()
+        });
+    let table = table.unwrap_or_else(|| "build/empty_table.rs".into());
+    println!(
+        "cargo::rustc-env=CHAIN_BUILTINS_TABLE={}",
+        package.join(table).display()
+    );
+}
+
+/// Reads an optional variable, and makes Cargo run this script again when it changes.
+fn setting(name: &str) -> Option<PathBuf> {
+    println!("cargo::rerun-if-env-changed={name}");
+    std::env::var_os(name).map(PathBuf::from)
 }
 
 /// A variable that cargo sets for each build script.

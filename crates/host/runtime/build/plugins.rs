@@ -30,7 +30,7 @@ const FOREIGN: [&str; 5] = [
 
 /// Builds all plugins, precompiled for the target of this build, and returns their folder.
 ///
-/// The `test` profile optimizes only the tool's hot dependencies, and the tool makes the same components. The tool and the
+/// The `dev` profile optimizes only the tool's hot dependencies, and the tool makes the same components. The tool and the
 /// guests are kept for other builds of the same target, in folders that no cargo around this one has locked.
 pub fn build(root: &Path, out: &Path) -> PathBuf {
     for source in SOURCES {
@@ -42,7 +42,7 @@ pub fn build(root: &Path, out: &Path) -> PathBuf {
     cargo
         .current_dir(root)
         .args(["run", "--locked", "--package", "chain-plugin-toolchain"])
-        .args(["--profile", "test", "--bin", "chain-plugin", "--target-dir"])
+        .args(["--bin", "chain-plugin", "--target-dir"])
         .arg(shared.join("toolchain"));
     if host != target {
         cargo.args(["--features", "all-targets"]);

@@ -1,8 +1,12 @@
-//! The plugins in this binary: descriptor, digest and precompiled code of each, put here by the build script.
+//! The plugins in this binary: descriptor, digest and precompiled code of each. `build/main.rs` selects their source.
 //!
 //! The code is not compressed, so the operating system reads only the pages that a command uses.
 
 use std::io;
+use std::path::Path;
+use std::sync::OnceLock;
+
+use chain_plugin_toolchain::index;
 
 /// Precompiled code of a component.
 #[derive(Debug, Clone, Copy)]
@@ -29,7 +33,64 @@ impl Code {
     }
 }
 
-include!(concat!(env!("OUT_DIR"), "/builtin.rs"));
+include!(env!("CHAIN_BUILTINS_TABLE"));
+
+/// The built-in plugins of this process, in the form of [`BUILT_IN`] and [`TEMPLATE_ENGINE`].
+pub(crate) struct Table {
+    pub plugins: &'static [(&'static str, &'static str, Code)],
+    pub template_engine: Option<(&'static [u8], Code)>,
+}
+
+static TABLE: OnceLock<Table> = OnceLock::new();
+
+/// Registers the plugins that the binary embeds. It has no effect once a built-in plugin was used.
+#[doc(hidden)]
+pub fn register(
+    plugins: &'static [(&'static str, &'static str, Code)],
+    template_engine: Option<(&'static [u8], Code)>,
+) {
+    TABLE.get_or_init(|| Table {
+        plugins,
+        template_engine,
+    });
+}
+
+/// Returns the built-in plugins. A debug build has none if their folder is missing or incomplete.
+pub(crate) fn table() -> &'static Table {
+    TABLE.get_or_init(|| {
+        option_env!("CHAIN_BUILTINS_FOLDER")
+            .and_then(|folder| load(Path::new(folder)).ok())
+            .unwrap_or(Table {
+                plugins: BUILT_IN,
+                template_engine: TEMPLATE_ENGINE,
+            })
+    })
+}
+
+fn load(folder: &Path) -> io::Result<Table> {
+    let (mut plugins, mut template_engine) = (Vec::new(), None);
+    for (name, entry) in index::read(folder)? {
+        let code = Code::Ready(map(&folder.join(format!("{name}.cwasm")))?);
+        if name == index::TEMPLATE_ENGINE {
+            template_engine = Some((map(&folder.join(format!("{name}.wasm")))?, code));
+        } else {
+            plugins.push((&*entry.descriptor.leak(), &*entry.digest.leak(), code));
+        }
+    }
+    Ok(Table {
+        plugins: plugins.leak(),
+        template_engine,
+    })
+}
+
+/// Maps a file for the rest of the process. The bytes are aligned to a page.
+#[allow(unsafe_code)]
+fn map(path: &Path) -> io::Result<&'static [u8]> {
+    let file = std::fs::File::open(path)?;
+    // SAFETY: the file is build output, as trusted as this program. `chain-plugin` replaces it, and never writes it in place.
+    let mapping = unsafe { memmap2::Mmap::map(&file)? };
+    Ok(Box::leak(Box::new(mapping)))
+}
 
 /// Returns the bytes of `code`, and never fails.
 #[deprecated = "use `Code::bytes`"]
@@ -53,9 +114,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn code_starts_at_a_page() {
-        assert!(!BUILT_IN.is_empty());
-        for (_, _, code) in BUILT_IN {
+    fn needs_plugins_code_starts_at_a_page() {
+        assert!(!table().plugins.is_empty());
+        for (_, _, code) in table().plugins {
             assert!(code.bytes().starts_with(b"\x7fELF"));
             assert_eq!(code.bytes().as_ptr().addr() % 4096, 0);
             assert!(!is_for_another_processor(*code));

@@ -89,7 +89,7 @@ pub fn embedded(engine: &Engine, code: Code) -> Result<Component> {
     let is_first = loaded.insert(code.as_ptr().addr());
     drop(loaded);
     // SAFETY: the bytes were made by `Engine::precompile_component` of the same pinned wasmtime when this binary was
-    // built, and are part of the binary itself: aligned to a page, they live as long as
+    // built, and are part of the binary itself or mapped from its build folder: aligned to a page, they live as long as
     // the process and are never written.
     unsafe {
         if crate::engine::RUNS_IN_PLACE && is_first {
@@ -137,25 +137,22 @@ fn name(engine: &Engine, digest: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::builtin::BUILT_IN;
+    use crate::builtin::table;
     use crate::component::Plugin;
     use crate::engine::Runtime;
 
     #[test]
-    fn every_built_in_plugin_loads() {
+    fn needs_plugins_every_built_in_plugin_loads() {
         let runtime = Runtime::new().unwrap();
-        for (_, digest, code) in BUILT_IN {
+        for (_, digest, code) in table().plugins {
             let loaded = embedded(&runtime.engine, *code);
             assert!(loaded.is_ok(), "{digest}: {:?}", loaded.err());
         }
     }
 
     #[test]
-    fn a_program_with_code_for_another_processor_says_so() {
-        // A build without plugins has nothing to look at.
-        let Some((descriptor, digest, code)) = BUILT_IN.first() else {
-            return;
-        };
+    fn needs_plugins_a_program_with_code_for_another_processor_says_so() {
+        let (descriptor, digest, code) = &table().plugins[0];
         let target = chain_plugin_toolchain::engine::TARGET;
         let other = if cfg!(target_arch = "aarch64") {
             "riscv64"

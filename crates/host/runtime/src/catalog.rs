@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 
 use chain_plugin_sdk::descriptor::Descriptor;
 
-use super::builtin::BUILT_IN;
+use super::builtin;
 use super::component::{Plugin, SharedPlugin};
 use super::error::PluginError;
 use super::installed::{InstalledError, InstalledPlugins, KeptBuilds};
@@ -36,7 +36,8 @@ impl Catalog {
     /// The plugins that this binary carries.
     pub fn built_in() -> Result<Self, PluginError> {
         let mut catalog = Self::default();
-        let read = chain_process::parallel::map(BUILT_IN, 24, |(descriptor, digest, code)| {
+        let plugins = builtin::table().plugins;
+        let read = chain_process::parallel::map(plugins, 24, |(descriptor, digest, code)| {
             Plugin::built_in(descriptor, digest, *code)
         });
         for plugin in read {

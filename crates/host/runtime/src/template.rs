@@ -11,7 +11,7 @@ use chain_plugin_toolchain::section;
 use chain_plugin_toolchain::template::{MAX_BUNDLE_BYTES, SECTION, attach};
 use serde_json::json;
 
-use crate::builtin::{Code, TEMPLATE_ENGINE};
+use crate::builtin::{self, Code};
 use crate::error::PluginError;
 
 /// The file that makes a folder a template plugin.
@@ -49,7 +49,8 @@ pub fn build(folder: &Path) -> Result<Vec<u8>, PluginError> {
         return Err(files::too_large(folder));
     }
     let descriptor = serde_json::to_vec(&manifest.descriptor).unwrap_or_default();
-    TEMPLATE_ENGINE
+    builtin::table()
+        .template_engine
         .and_then(|(engine, _)| attach(engine, bundle.as_bytes(), &descriptor))
         .ok_or_else(|| {
             let message =
@@ -61,7 +62,7 @@ pub fn build(folder: &Path) -> Result<Vec<u8>, PluginError> {
 /// Returns the precompiled engine and the bundle, if `component` is exactly what [`build`] produces with this binary's engine.
 /// Such a component need not be compiled.
 pub(crate) fn precompiled(component: &[u8]) -> Option<(Code, &str)> {
-    let (engine, code) = TEMPLATE_ENGINE?;
+    let (engine, code) = builtin::table().template_engine?;
     let bundle = section::read(component, SECTION).ok()??;
     let descriptor = section::read(component, section::DESCRIPTOR).ok()??;
     if attach(engine, bundle, descriptor)? != component {

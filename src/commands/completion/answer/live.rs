@@ -111,7 +111,8 @@ fn ask<T: Default>(
     answer: impl Future<Output = Result<T, ClusterError>>,
 ) -> T {
     let deadline = match kubeconfig::login(&kubeconfig::read(flags), flags) {
-        Login::Direct => DEADLINE,
+        Login::Direct => chain_process::clock::test_override("CHAIN_TEST_COMPLETION_MS")
+            .map_or(DEADLINE, Duration::from_millis),
         Login::Program => DEADLINE_WITH_LOGIN,
         Login::Dialogue => return T::default(),
     };

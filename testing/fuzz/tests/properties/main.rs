@@ -52,7 +52,6 @@ fuzzed! {
     revocation_list: REVOCATION_LIST,
     rlp: RLP,
     sqlite: SQLITE,
-    wasm_descriptor: WASM_DESCRIPTOR,
     yaml: YAML,
     yaml_repair: YAML_REPAIR,
 }

@@ -5,8 +5,7 @@ use cita_cloud_formats::syncthing::device_id::DeviceId;
 use kubectl_chain::cli::selector;
 use kubectl_chain::plugin::signature::Signer;
 use kubectl_chain::spec::text;
-use parser_properties::included::descriptor;
-use parser_properties::{Parser, WASM_DESCRIPTOR, check_text, text_seeds};
+use parser_properties::{Parser, check_text, text_seeds};
 use proptest::prelude::*;
 
 use crate::mutation::{config, run};
@@ -86,18 +85,20 @@ proptest! {
 }
 
 #[test]
-fn the_build_script_reads_the_same_descriptor_as_wasmparser() {
+fn a_descriptor_can_be_replaced() {
     run(Parser {
-        seeds: WASM_DESCRIPTOR.seeds,
+        seeds: || vec![b"\0asm\x0d\0\x01\0\0\x20\x10chain:descriptor{\"name\":\"demo\"}".to_vec()],
         check: |component| {
             let Ok(mut stamped) = section::without(component, &[section::DESCRIPTOR]) else {
                 return false;
             };
-            let expected = section::read(component, section::DESCRIPTOR).unwrap();
-            let expected = expected.and_then(|bytes| str::from_utf8(bytes).ok());
-            assert_eq!(descriptor::read(component).as_deref(), expected);
             section::append(&mut stamped, section::DESCRIPTOR, b"{}");
-            assert_eq!(descriptor::read(&stamped).as_deref(), Some("{}"));
+            assert_eq!(
+                section::read(&stamped, section::DESCRIPTOR)
+                    .unwrap()
+                    .unwrap(),
+                b"{}"
+            );
             true
         },
     });

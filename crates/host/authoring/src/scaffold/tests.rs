@@ -53,7 +53,7 @@ fn rustfmt(args: &[&str], path: &Path) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_role_of_every_stack_has_a_project() {
+async fn needs_plugins_every_role_of_every_stack_has_a_project() {
     let catalog = Catalog::built_in().unwrap();
     let runtime = Runtime::new().unwrap();
     let home = tempfile::tempdir().unwrap();

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rollback_reopens_what_a_newer_option_closed() {
+    fn needs_plugins_a_rollback_reopens_what_a_newer_option_closed() {
         let now = json!({"stack": "evm", "options": {"rpcProxy": true, "rpcAdmin": false}});
         let mut then = json!({"stack": "evm", "options": {"rpcProxy": true}});
         reset(&mut then, &now, &Catalog::built_in().unwrap());

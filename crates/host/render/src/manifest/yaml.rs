@@ -339,7 +339,8 @@ mod tests {
     }
 
     #[test]
-    fn kubectl_reads_what_was_meant() {
+    #[ignore = "needs kubectl; run make test-integration"]
+    fn needs_tools_kubectl_reads_what_was_meant() {
         use std::process::{Command, Stdio};
         let words: serde_json::Map<String, Value> = NASTY
             .iter()
@@ -347,15 +348,13 @@ mod tests {
             .map(|(i, w)| (format!("k{i:03}"), json!(w)))
             .collect();
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c"}, "data": words});
-        let child = Command::new("kubectl")
+        let mut child = Command::new("kubectl")
+            .env("KUBECONFIG", "/dev/null")
             .args(["annotate", "--local", "-f", "-", "a=b", "-o", "json"])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .spawn();
-        let Ok(mut child) = child else {
-            eprintln!("skipped: there is no kubectl");
-            return;
-        };
+            .spawn()
+            .expect("this test needs kubectl");
         let mut stdin = child.stdin.take().unwrap();
         stdin.write_all(value(&map).unwrap().as_bytes()).unwrap();
         drop(stdin);

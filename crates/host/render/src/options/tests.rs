@@ -105,7 +105,7 @@ fn a_secret_comes_from_a_file_and_an_empty_one_is_refused() {
 }
 
 #[test]
-fn the_defaults_of_built_in_plugins_are_what_a_check_gives() {
+fn needs_plugins_the_defaults_of_built_in_plugins_are_what_a_check_gives() {
     let catalog = chain_runtime::Catalog::built_in().unwrap();
     for plugin in catalog.all() {
         let schema = &plugin.descriptor.options;

@@ -1,15 +1,16 @@
 //! Fills a folder with the components of plugin crates.
 //!
 //! Each crate becomes the component `<package>.wasm` and its precompiled code `<package>.cwasm`.
-//! `made.json` records the inputs, so that only changed plugins are built again.
-//! Unchanged files are not written, so that cargo does not rebuild the host.
+//! `index.json` lists them for a debug build of the host, and records their inputs so that only changed plugins are built again.
+//! `table.rs` embeds them in a release build. Unchanged files are not written, so that Cargo does not rebuild the host.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use chain_plugin_toolchain::{BuildError, component, guest};
+use chain_plugin_toolchain::index::{self, Entry};
+use chain_plugin_toolchain::{BuildError, CONTRACT, component, guest, section};
 use rayon::prelude::*;
-use serde_json::{Value, json};
+use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use crate::Arguments;
@@ -17,52 +18,109 @@ use crate::Arguments;
 /// The file extensions of a component and of its precompiled code.
 const EXTENSIONS: [&str; 2] = ["wasm", "cwasm"];
 
+/// The inputs of this tool. Its debug and release builds produce the same files, so the executable is not an input.
+const SOURCES: [&str; 16] = [
+    CONTRACT,
+    include_str!("../../../../../Cargo.lock"),
+    include_str!("../../../../../Cargo.toml"),
+    include_str!("../Cargo.toml"),
+    include_str!("component.rs"),
+    include_str!("engine.rs"),
+    include_str!("folder.rs"),
+    include_str!("guest.rs"),
+    include_str!("guest_panic.rs"),
+    include_str!("index.rs"),
+    include_str!("lib.rs"),
+    include_str!("main.rs"),
+    include_str!("prune.rs"),
+    include_str!("section.rs"),
+    include_str!("template.rs"),
+    include_str!("warm.rs"),
+];
+
 /// Builds the plugins that the arguments name.
 #[allow(clippy::print_stderr)]
 pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
     let out = &arguments.out;
-    let guests = arguments
-        .manifests
-        .iter()
-        .map(|manifest| guest::find(manifest))
-        .collect::<Result<Vec<_>, _>>()?;
+    let guests = guest::find_all(&arguments.manifests)?;
     let modules = guest::build_with_profile(&guests, None, &arguments.profile)?;
     std::fs::create_dir_all(out).map_err(fault_at(out))?;
-    let stamp = out.join("made.json");
-    let old = Made::read(&stamp);
-    let tool = digest_of_this_program()?;
-    let is_same_tool = old.tool == tool && old.target == arguments.target;
-    let plugins = guests
+    let lock = std::fs::File::create(out.join("lock")).map_err(fault_at(out))?;
+    lock.lock().map_err(fault_at(out))?;
+    let old = index::read(out).unwrap_or_default();
+    let tool = Sha256::new_with_prefix(SOURCES.concat()).chain_update(&arguments.target);
+    let plugins: BTreeMap<String, Entry> = guests
         .par_iter()
         .zip(&modules)
         .map(|(guest, module)| {
             let name = &guest.package;
             let module = read(module)?;
-            let digest = hex::encode(Sha256::digest(&module));
             let [wasm, cwasm] = EXTENSIONS.map(|extension| out.join(format!("{name}.{extension}")));
-            let is_same = is_same_tool && old.plugins.get(name) == Some(&digest);
-            if !(is_same && wasm.exists() && cwasm.exists()) {
-                eprintln!("Precompiling {name}");
-                let (component, code) = component::compile(name, &module, &arguments.target)?;
-                write_if_changed(&wasm, &component)?;
-                write_if_changed(&cwasm, &code)?;
+            // The outputs count too, because an interrupted build replaces them without updating the index.
+            let fingerprint = |component: &[u8], code: &[u8]| {
+                let inputs = tool.clone().chain_update(&module);
+                hex::encode(inputs.chain_update(component).chain_update(code).finalize())
+            };
+            if let (Some(entry), Ok(component), Ok(code)) =
+                (old.get(name), read(&wasm), read(&cwasm))
+                && entry.fingerprint == fingerprint(&component, &code)
+            {
+                return Ok((name.clone(), entry.clone()));
             }
-            Ok((name.clone(), digest))
+            eprintln!("Precompiling {name}");
+            let (component, code) = component::compile(name, &module, &arguments.target)?;
+            write_if_changed(&wasm, &component)?;
+            write_if_changed(&cwasm, &code)?;
+            let Ok(Some(descriptor)) = section::read(&component, section::DESCRIPTOR) else {
+                return Err(BuildError::NoPlugin { what: name.clone() });
+            };
+            let mut entry = Entry::default();
+            entry.descriptor = String::from_utf8_lossy(descriptor).into_owned();
+            entry.digest = format!("sha256:{}", hex::encode(Sha256::digest(&component)));
+            entry.fingerprint = fingerprint(&component, &code);
+            Ok((name.clone(), entry))
         })
         .collect::<Result<_, BuildError>>()?;
-    remove_others(out, &plugins)?;
-    let made = Made {
-        tool,
-        target: arguments.target.clone(),
-        plugins,
-    };
-    // Written last: after an interrupted build all is made again.
-    write_if_changed(&stamp, made.to_json().as_bytes())?;
-    Ok(())
+    write_if_changed(
+        &out.join(index::FILE),
+        json!(plugins).to_string().as_bytes(),
+    )?;
+    write_if_changed(&out.join("table.rs"), table(&plugins).as_bytes())?;
+    remove_others(out, &plugins)
 }
 
-/// Takes away what an older tree left, which the host would embed.
-fn remove_others(out: &Path, plugins: &BTreeMap<String, String>) -> Result<(), BuildError> {
+/// Returns Rust source that embeds the plugins. It needs `chain_runtime::builtin::Code` in scope.
+fn table(plugins: &BTreeMap<String, Entry>) -> String {
+    let mut rows = Vec::new();
+    let mut template_engine = "None".to_owned();
+    for (name, entry) in plugins {
+        let code = format!("Code::Ready(&Page(*include_bytes!(\"{name}.cwasm\")).0)");
+        if name == index::TEMPLATE_ENGINE {
+            template_engine = format!("Some((include_bytes!(\"{name}.wasm\"), {code}))");
+        } else {
+            rows.push(format!(
+                "({:?}, {:?}, {code})",
+                entry.descriptor, entry.digest
+            ));
+        }
+    }
+    format!(
+        "/// Aligned to an x86-64 page, so that the code can be executed where it is stored.
+#[repr(C, align(4096))]
+struct Page<const N: usize>([u8; N]);
+
+/// Descriptor, digest and precompiled code of each built-in plugin.
+pub static BUILT_IN: &[(&str, &str, Code)] = &[{}];
+
+/// The component and the precompiled code of the template engine.
+pub static TEMPLATE_ENGINE: Option<(&[u8], Code)> = {template_engine};
+",
+        rows.join(",\n")
+    )
+}
+
+/// Removes the files of plugins that no longer exist.
+fn remove_others(out: &Path, plugins: &BTreeMap<String, Entry>) -> Result<(), BuildError> {
     for entry in std::fs::read_dir(out).map_err(fault_at(out))? {
         let path = entry.map_err(fault_at(out))?.path();
         let is_code = path
@@ -76,51 +134,6 @@ fn remove_others(out: &Path, plugins: &BTreeMap<String, String>) -> Result<(), B
     Ok(())
 }
 
-/// From what the files of a folder were made.
-#[derive(Default)]
-struct Made {
-    /// Digest of the program that made them.
-    tool: String,
-    target: String,
-    /// Digest of the module of each plugin.
-    plugins: BTreeMap<String, String>,
-}
-
-impl Made {
-    fn read(path: &Path) -> Self {
-        let tree: Value = std::fs::read(path)
-            .ok()
-            .and_then(|json| serde_json::from_slice(&json).ok())
-            .unwrap_or_default();
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let plugins = tree.get("plugins").and_then(Value::as_object);
-        Self {
-            tool: tree.get("tool").map(text).unwrap_or_default(),
-            target: tree.get("target").map(text).unwrap_or_default(),
-            plugins: plugins
-                .into_iter()
-                .flatten()
-                .map(|(name, digest)| (name.clone(), text(digest)))
-                .collect(),
-        }
-    }
-
-    fn to_json(&self) -> String {
-        json!({
-            "tool": self.tool,
-            "target": self.target,
-            "plugins": self.plugins,
-        })
-        .to_string()
-    }
-}
-
-/// Another build of this tool may wrap and compile otherwise.
-fn digest_of_this_program() -> Result<String, BuildError> {
-    let path = std::env::current_exe().map_err(fault_at(Path::new("chain-plugin")))?;
-    Ok(hex::encode(Sha256::digest(read(&path)?)))
-}
-
 fn fault_at(path: &Path) -> impl FnOnce(std::io::Error) -> BuildError + use<> {
     let path = path.to_path_buf();
     |source| BuildError::File { path, source }
@@ -130,10 +143,24 @@ fn read(path: &PathBuf) -> Result<Vec<u8>, BuildError> {
     std::fs::read(path).map_err(fault_at(path))
 }
 
-/// Writes a file if its content changed.
+/// Replaces a file if its content changed. A running program may have mapped the old file, so it is never written in place.
 fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<(), BuildError> {
     if std::fs::read(path).is_ok_and(|old| old == bytes) {
         return Ok(());
     }
-    std::fs::write(path, bytes).map_err(fault_at(path))
+    let temporary = path.with_added_extension("tmp");
+    std::fs::write(&temporary, bytes).map_err(fault_at(&temporary))?;
+    std::fs::rename(&temporary, path).map_err(fault_at(path))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_source_file_is_part_of_the_fingerprint() {
+        for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src")).unwrap() {
+            let path = file.unwrap().path();
+            let text = std::fs::read_to_string(&path).unwrap();
+            assert!(super::SOURCES.contains(&&*text), "{}", path.display());
+        }
+    }
 }

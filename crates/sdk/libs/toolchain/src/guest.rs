@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cargo_metadata::{CrateType, MetadataCommand};
+use cargo_metadata::{CrateType, Metadata, MetadataCommand};
 
 use crate::BuildError;
 
@@ -37,6 +37,19 @@ pub struct Guest {
 
 /// Finds the package of `manifest` (a Cargo.toml, or the folder of one) and its library.
 pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
+    find_in(&mut None, manifest)
+}
+
+/// Like [`find`] for packages of one workspace, with a single run of Cargo.
+pub fn find_all(manifests: &[PathBuf]) -> Result<Vec<Guest>, BuildError> {
+    let mut workspace = None;
+    manifests
+        .iter()
+        .map(|manifest| find_in(&mut workspace, manifest))
+        .collect()
+}
+
+fn find_in(workspace: &mut Option<Metadata>, manifest: &Path) -> Result<Guest, BuildError> {
     let manifest = if manifest.is_dir() {
         manifest.join("Cargo.toml")
     } else {
@@ -46,14 +59,19 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
         path: manifest.clone(),
         source,
     })?;
-    let metadata = MetadataCommand::new()
-        .manifest_path(&manifest)
-        .no_deps()
-        .exec()
-        .map_err(|source| BuildError::Metadata {
-            path: manifest.clone(),
-            source,
-        })?;
+    let metadata = match workspace {
+        Some(metadata) => metadata,
+        None => workspace.insert(
+            MetadataCommand::new()
+                .manifest_path(&manifest)
+                .no_deps()
+                .exec()
+                .map_err(|source| BuildError::Metadata {
+                    path: manifest.clone(),
+                    source,
+                })?,
+        ),
+    };
     let package = metadata
         .packages
         .iter()
@@ -73,8 +91,8 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
         package: package.name.to_string(),
         library: library.name.replace('-', "_"),
         manifest,
-        target: metadata.target_directory.into_std_path_buf(),
-        root: metadata.workspace_root.into_std_path_buf(),
+        target: metadata.target_directory.clone().into(),
+        root: metadata.workspace_root.clone().into(),
         is_rust_library: library.crate_types.len() > 1,
         sdk: package
             .dependencies

@@ -9,6 +9,8 @@ pub mod component;
 pub mod engine;
 pub mod guest;
 pub mod guest_panic;
+#[doc(hidden)]
+pub mod index;
 mod prune;
 pub mod section;
 pub mod template;

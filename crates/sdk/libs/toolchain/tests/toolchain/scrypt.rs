@@ -86,7 +86,7 @@ fn shuffles(module: &[u8]) -> usize {
 }
 
 #[test]
-fn a_guest_derives_what_the_rfc_and_the_library_say() {
+fn needs_plugins_a_guest_derives_what_the_rfc_and_the_library_say() {
     let mut guest = Guest::start();
 
     // RFC 7914, section 12.

@@ -1,3 +1,0 @@
-#![no_main]
-
-parser_fuzz::target!(WASM_DESCRIPTOR);
