@@ -29,9 +29,9 @@ use crate::support::plane;
 const PRIVATE: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
 pub const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
 
-/// The folder with the volumes of a plane: `NAMESPACE/CLAIM`. None in a cluster that is not the test's own.
-fn volumes(plane: &ControlPlane) -> Option<PathBuf> {
-    let programs = plane.exec_folder()?;
+/// The folder with the volumes of a plane: `NAMESPACE/CLAIM`.
+fn volumes(plane: &ControlPlane) -> PathBuf {
+    let programs = plane.exec_folder();
     let store = programs.with_file_name("store");
     std::fs::create_dir_all(&store).unwrap();
     // The folder is the last word: a volume is mounted when the pod starts.
@@ -45,7 +45,7 @@ fn volumes(plane: &ControlPlane) -> Option<PathBuf> {
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(&temporary, mode).unwrap();
     std::fs::rename(temporary, program).unwrap();
-    Some(store)
+    store
 }
 
 /// What is in each volume of a namespace, by claim.
@@ -115,11 +115,8 @@ fn run(of: &Operator, words: &[String]) -> (Option<i32>, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_moves_a_chain_to_another_cluster() {
-    let (Some(second), Some(here)) = (second_plane(), volumes(plane())) else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
-    let there = volumes(second).unwrap();
+    let (second, here) = (second_plane(), volumes(plane()));
+    let there = volumes(second);
     let home = Operator::new(plane(), "saved").await;
     let home = home.with_context("west", second);
     let west = Operator::new(second, "moved").await;
@@ -170,9 +167,7 @@ async fn the_page_moves_a_chain_to_another_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_cannot_be_opened_changes_nothing() {
-    let Some(here) = volumes(plane()) else {
-        return;
-    };
+    let here = volumes(plane());
     let home = Operator::new(plane(), "opened").await;
     write_keys(&home);
     home.write_file("words", "correct horse\n");
@@ -224,9 +219,7 @@ async fn what_cannot_be_opened_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_restore_starts_nobody_and_goes_on() {
-    let Some(here) = volumes(plane()) else {
-        return;
-    };
+    let here = volumes(plane());
     let home = Operator::new(plane(), "cut").await;
     write_keys(&home);
     home.run("create demo --nodes 2 --expose-type ClusterIP --wait");
@@ -352,9 +345,8 @@ async fn secrets_without_a_record_become_the_chain_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn with_snapshots_no_node_is_stopped() {
     // Of the other plane, since every backup on this one would have its volumes copied so.
-    let Some((second, here)) = second_plane().and_then(|it| Some((it, volumes(it)?))) else {
-        return;
-    };
+    let second = second_plane();
+    let here = volumes(second);
     let home = Operator::new(second, "frozen").await;
     write_keys(&home);
     for (kind, plural, scope) in [

@@ -33,4 +33,5 @@ mod support {
     pub mod pages;
     pub mod plane;
     pub mod sample;
+    pub mod timing;
 }

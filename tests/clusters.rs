@@ -73,10 +73,7 @@ const NODE_PORT: fn() -> Value = || json!({"type": "NodePort"});
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_chain_lives_in_two_clusters_by_one_file() {
-    let Some(second) = second_plane() else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
+    let second = second_plane();
     let two = Two::new(second, "wide").await;
     let (home, west) = (&two.home, &two.west);
     two.file(&[("a", None), ("b", Some("west"))], &NODE_PORT());
@@ -260,10 +257,7 @@ async fn signpost(of: &Operator, name: &str) -> Option<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
-    let Some(second) = second_plane() else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
+    let second = second_plane();
     let two = Two::new(second, "taken").await;
     let (home, west) = (&two.home, &two.west);
     two.file(&[("a", None), ("b", Some("west"))], &NODE_PORT());
@@ -312,10 +306,7 @@ async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_cannot_be_reached_or_is_another_is_told() {
-    let Some(second) = second_plane() else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
+    let second = second_plane();
     let two = Two::new(second, "apart").await;
     let (home, west) = (&two.home, &two.west);
     let nodes = [("a", None), ("b", Some("west"))];
@@ -369,10 +360,7 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_that_stopped_between_services_and_all_else_is_finished() {
-    let Some(second) = second_plane() else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
+    let second = second_plane();
     // The head, the signpost, the Services of both clusters, the addresses, and what follows.
     for at in sample(1..=18) {
         let two = Two::new(second, &format!("cut{at}")).await;
@@ -413,10 +401,7 @@ async fn a_run_that_stopped_between_services_and_all_else_is_finished() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn balancers_are_waited_for_and_file_exchange_crosses_clusters() {
-    let Some(second) = second_plane() else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
+    let second = second_plane();
     let two = Two::new(second, "spread").await;
     let spec = json!({"stack": "cita-cloud"});
     let nodes = [("a", None), ("b", Some("west"))];

@@ -54,7 +54,7 @@ fn fails(name: &str) -> String {
     let plugin = hostile(name);
     let begun = Instant::now();
     let fault = render(&plugin, Arc::new(EmptyView)).expect_err(name);
-    assert!(begun.elapsed() < SECONDS, "{name}: {:?}", begun.elapsed());
+    crate::support::timing::assert_within(begun.elapsed(), SECONDS);
     let text = fault.to_string();
     assert!(!text.contains('\n'), "{name}: {text}");
     render(&hostile("good"), Arc::new(EmptyView)).expect("the host goes on working");

@@ -14,6 +14,7 @@ mod mini_stack;
 mod pages;
 mod plugin_check;
 mod profile;
+mod released_api;
 mod seed_script;
 
 #[allow(dead_code, reason = "the other test program uses the rest")]
@@ -21,4 +22,5 @@ mod support {
     pub mod generated;
     pub mod guests;
     pub mod pages;
+    pub mod timing;
 }

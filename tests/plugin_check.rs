@@ -83,8 +83,7 @@ async fn every_built_in_plugin_passes_without_a_word() {
         count += 1;
     }
     assert!(said.is_empty(), "{}", said.join("\n"));
-    // A build without plugins has nothing to look at; CI never makes one.
-    assert!(count == 0 || count >= 30, "{count}");
+    assert!(count >= 30, "{count}");
 }
 
 /// The stack of the sample plugins with a guest in the place of its chorus.

@@ -122,10 +122,6 @@ fn files(at: &Path) -> Vec<String> {
     found
 }
 
-fn is_root() -> bool {
-    fs::metadata("/proc/self").unwrap().uid() == 0
-}
-
 #[test]
 fn the_first_start_makes_folders_and_files_with_their_modes_and_a_marker() {
     let pod = Pod::new();
@@ -283,18 +279,15 @@ fn an_unknown_step_and_a_missing_source_are_refused() {
 }
 
 #[test]
-fn a_full_disk_leaves_nothing_half() {
+#[ignore = "needs root; run make test-integration as root"]
+fn needs_root_a_full_disk_leaves_nothing_half() {
     let pod = Pod::new();
-    let mounted = is_root()
-        && Command::new("mount")
-            .args(["-t", "tmpfs", "-o", "size=64k", "tmpfs"])
-            .arg(&pod.volume)
-            .status()
-            .is_ok_and(|s| s.success());
-    if !mounted {
-        eprintln!("skipped: a small file system cannot be mounted here");
-        return;
-    }
+    let mounted = Command::new("mount")
+        .args(["-t", "tmpfs", "-o", "size=64k", "tmpfs"])
+        .arg(&pod.volume)
+        .status()
+        .is_ok_and(|s| s.success());
+    assert!(mounted, "cannot mount a tmpfs");
     pod.source("key", vec![b'k'; 200_000]);
     let out = pod.start();
     let left = files(&pod.volume);
@@ -316,11 +309,8 @@ fn a_full_disk_leaves_nothing_half() {
 }
 
 #[test]
-fn it_runs_as_an_ordinary_user_and_says_when_the_volume_is_not_his() {
-    if !is_root() {
-        eprintln!("skipped: only root can become another user");
-        return;
-    }
+#[ignore = "needs root; run make test-integration as root"]
+fn needs_root_an_ordinary_user_can_seed_only_a_writable_volume() {
     let mut pod = Pod::new();
     pod.user = Some(1000);
     pod.source("key", "KEY-ONE");
@@ -346,11 +336,8 @@ fn it_runs_as_an_ordinary_user_and_says_when_the_volume_is_not_his() {
 }
 
 #[test]
-fn it_runs_under_busybox_too() {
-    if Command::new("busybox").arg("true").output().is_err() {
-        eprintln!("skipped: there is no busybox");
-        return;
-    }
+#[ignore = "needs busybox; run make test-integration"]
+fn needs_tools_it_runs_under_busybox_too() {
     let mut pod = Pod::new();
     pod.shell = vec!["busybox", "sh"];
     pod.starts();

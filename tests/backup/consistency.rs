@@ -24,12 +24,12 @@ async fn running(operator: &Operator) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_forms_no_quorum_without_the_newest_copy() {
-    let store = volumes(plane()).unwrap();
+    let store = volumes(plane());
     let home = Operator::new(plane(), "newest").await;
     write_keys(&home);
     home.run("create q --stack quorum --consensus qbft --nodes 4 --expose-type ClusterIP --wait");
     write_data(&store, &home).await;
-    let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+    let pods = plane().pods_folder().join(&home.admin.namespace);
     let mut nodes = Vec::new();
     for (index, height) in [5, 9, 9, 9].into_iter().enumerate() {
         nodes.push(Node::serve(&pods.join(format!("q-node{index}-0")), height).await);
@@ -77,14 +77,14 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bft_orderers_get_the_newest_ledger_without_its_votes() {
-    let store = volumes(plane()).unwrap();
+    let store = volumes(plane());
     let home = Operator::new(plane(), "bft").await;
     write_keys(&home);
     home.write_file("chain.yaml", "spec: {options: {namespaces: one}}");
     home.run("create net -f chain.yaml --stack fabric --release 3.1 --orderer orderer_bft --orderers 4 --orgs 1 --peers 1");
     write_data(&store, &home).await;
     let folder = store.join(&home.admin.namespace);
-    let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+    let pods = plane().pods_folder().join(&home.admin.namespace);
     let votes = |index| folder.join(format!("net-orderer{index}-orderer-bft/wal/main/1.wal"));
     for index in 0..4 {
         crate::support::guests::put(&votes(index), b"votes");
@@ -109,7 +109,7 @@ async fn bft_orderers_get_the_newest_ledger_without_its_votes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn peers_are_copied_before_orderers() {
-    volumes(plane()).unwrap();
+    volumes(plane());
     let home = Operator::new(plane(), "order").await;
     write_keys(&home);
     home.run(
@@ -127,7 +127,7 @@ async fn peers_are_copied_before_orderers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn private_state_is_backed_up_only_from_a_stopped_chain() {
-    volumes(plane()).unwrap();
+    volumes(plane());
     let home = Operator::new(plane(), "private").await;
     write_keys(&home);
     home.run("create p --stack quorum --nodes 1 --privacy tessera --expose-type ClusterIP");
@@ -204,7 +204,7 @@ fn replace_tar(pod: &Path, script: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_does_not_recover_discards_only_an_incomplete_backup() {
-    let store = volumes(plane()).unwrap();
+    let store = volumes(plane());
     for (name, node, flags, is_complete) in [
         ("first", 0, "--allow-quorum-loss", false),
         ("last", 1, "--allow-quorum-loss", true),
@@ -215,7 +215,7 @@ async fn a_node_that_does_not_recover_discards_only_an_incomplete_backup() {
         home.run("create q --stack quorum --nodes 2 --expose-type ClusterIP --wait");
         write_data(&store, &home).await;
         let hold = home.home.path().join("hold");
-        let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+        let pods = plane().pods_folder().join(&home.admin.namespace);
         let script = format!(
             r#"hold='{}'; : >"$hold"; while [ -e "$hold" ]; do sleep 0.1; done; command -p tar "$@""#,
             hold.display()
@@ -246,12 +246,12 @@ async fn a_node_that_does_not_recover_discards_only_an_incomplete_backup() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_or_stalled_tar_ends_the_command() {
-    let store = volumes(plane()).unwrap();
+    let store = volumes(plane());
     let home = Operator::new(plane(), "full").await;
     let namespace = &home.admin.namespace;
     write_keys(&home);
     home.run("create demo --nodes 1 --expose-type ClusterIP --wait");
-    let pods = plane().pods_folder().unwrap().join(namespace);
+    let pods = plane().pods_folder().join(namespace);
     let full = "head -c 100000 >/dev/null; echo 'No space left on device' >&2; exit 2";
     // More than all buffers between the command and the pod hold.
     let large = vec![0; 48 << 20];
@@ -282,7 +282,7 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broken_stream_repeats_only_its_volume() {
-    let store = volumes(plane()).unwrap();
+    let store = volumes(plane());
     let home = Operator::new(plane(), "truncated").await;
     write_keys(&home);
     home.run("create demo --nodes 1 --expose-type ClusterIP --wait");
@@ -295,7 +295,6 @@ async fn a_broken_stream_repeats_only_its_volume() {
     // The first pod loses the end of its stream, and reports success.
     let pod = plane()
         .pods_folder()
-        .unwrap()
         .join(&home.admin.namespace)
         .join("demo-0-volumes");
     replace_tar(
@@ -317,7 +316,7 @@ async fn a_broken_stream_repeats_only_its_volume() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_minimal_backup_copies_the_member_and_restores_all_without_its_key() {
-    let store = volumes(plane()).unwrap();
+    let store = volumes(plane());
     let home = Operator::new(plane(), "minimal").await;
     write_keys(&home);
     home.write_file(
@@ -331,7 +330,7 @@ async fn a_minimal_backup_copies_the_member_and_restores_all_without_its_key() {
     let folder = store.join(&home.admin.namespace);
     let key = |node: &str| folder.join(format!("q-{node}-data/dd/geth/nodekey"));
     crate::support::guests::put(&key("node1"), b"key");
-    let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+    let pods = plane().pods_folder().join(&home.admin.namespace);
     for pod in ["q-node0-0", "q-node1-0"] {
         Node::serve(&pods.join(pod), 9).await;
     }
@@ -348,13 +347,13 @@ async fn a_minimal_backup_copies_the_member_and_restores_all_without_its_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_with_a_truncated_copy_stays_stopped() {
-    let store = volumes(plane()).unwrap();
+    let store = volumes(plane());
     let home = Operator::new(plane(), "incomplete").await;
     write_keys(&home);
     home.run("create q --stack quorum --nodes 4 --expose-type ClusterIP --wait");
     write_data(&store, &home).await;
     let folder = store.join(&home.admin.namespace);
-    let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+    let pods = plane().pods_folder().join(&home.admin.namespace);
     for index in 0..4 {
         Node::serve(&pods.join(format!("q-node{index}-0")), 9).await;
     }

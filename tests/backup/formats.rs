@@ -8,7 +8,7 @@ use super::{data, volumes, write_data, write_keys};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_in_format_1_is_restored_with_its_volumes() {
-    let store = volumes(plane()).expect("the control plane is the test's own");
+    let store = volumes(plane());
     let user = Operator::new(plane(), "format-1").await;
     write_keys(&user);
     let backup = user.home.path().join("old.age");
@@ -27,7 +27,7 @@ async fn a_backup_in_format_1_is_restored_with_its_volumes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stopped_nodes_that_are_copied_in_parallel_get_their_own_data_back() {
-    let store = volumes(plane()).expect("the control plane is the test's own");
+    let store = volumes(plane());
     let user = Operator::new(plane(), "format-2").await;
     write_keys(&user);
     user.run("create demo --stack quorum --nodes 6 --expose-type ClusterIP");

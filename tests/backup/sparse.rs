@@ -21,10 +21,10 @@ fn write_sparse(path: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn holes_are_preserved() {
-    let store = volumes(plane()).unwrap();
+    let store = volumes(plane());
     let user = Operator::new(plane(), "sparse").await;
     let (home, namespace) = (user.home.path(), &user.admin.namespace);
-    let pods = plane().pods_folder().unwrap().join(namespace);
+    let pods = plane().pods_folder().join(namespace);
     write_keys(&user);
     write_sparse(&home.join("source"));
     let content = std::fs::read(home.join("source")).unwrap();

@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 use std::time::{Duration, Instant};
 
 use super::*;
+use crate::support::timing::assert_within;
 use chain_rehearsal::TextAssertions as _;
 
 /// kubectl, with a folder on PATH that has the program under a name of its own.
@@ -51,6 +52,7 @@ impl Kubectl {
         std::process::Command::new(program)
             .args(words)
             .env("PATH", &self.path)
+            .env(DEADLINE, "60000")
             .env("KUBECONFIG", &plane().kubeconfig)
             .env("HOME", self.tool.path(""))
             .output()
@@ -73,18 +75,10 @@ impl Kubectl {
             .map(|line| line.split('\t').next().unwrap().to_owned())
             .collect()
     }
-
-    /// The same for names from the cluster. They are asked for again when a busy machine has let the deadline pass.
-    fn names(&self, words: &[&str]) -> Vec<String> {
-        let mut asked = attempts().map(|()| self.values(words));
-        asked.find(|names| !names.is_empty()).unwrap_or_default()
-    }
 }
 
-/// Paces attempts over five minutes, because other tests can occupy every core with a compiler for that long.
-fn attempts() -> impl Iterator<Item = ()> {
-    (0..1000).map(|attempt| std::thread::sleep(Duration::from_millis(attempt.min(300))))
-}
+/// Replaces the deadline for names from the cluster, which a busy machine would miss.
+const DEADLINE: &str = "CHAIN_TEST_COMPLETION_MS";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_completes_commands_options_and_names_from_the_cluster() {
@@ -106,13 +100,13 @@ async fn kubectl_completes_commands_options_and_names_from_the_cluster() {
     kubectl
         .tool
         .run("create tabbed --nodes 2 --expose-type ClusterIP");
-    let names = |words: &[&str]| kubectl.names(&[&["-n", namespace][..], words].concat());
+    let names = |words: &[&str]| kubectl.values(&[&["-n", namespace][..], words].concat());
     assert_eq!(names(&["get", ""]), ["tabbed"]);
     assert_eq!(names(&["run", "--chain=t"]), ["tabbed"]);
     assert_eq!(names(&["logs", ""]), ["node0", "node1", "tabbed"]);
     assert_eq!(names(&["stop", "node0", ""]), ["node1"]);
     assert_eq!(names(&["run", "status", ""]), ["node0", "node1"]);
-    assert_eq!(kubectl.names(&["get", "-n", namespace]), [namespace]);
+    assert_eq!(kubectl.values(&["get", "-n", namespace]), [namespace]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,15 +118,16 @@ async fn the_script_has_the_name_of_the_program() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn names_come_within_a_tenth_of_a_second() {
+async fn timed_names_come_within_a_tenth_of_a_second() {
     let admin = plane().namespace("swift").await;
     let tool = Tool::new(&admin.namespace);
     tool.run("create swift --nodes 1 --expose-type ClusterIP");
-    let answer_of = |kubeconfig: &std::path::Path| {
+    let answer_of = |kubeconfig: &std::path::Path, deadline: &str| {
         let begun = Instant::now();
         let output = std::process::Command::new(assert_cmd::cargo::cargo_bin("kubectl-chain"))
             .args(["__complete", "-n", &admin.namespace, "get", ""])
             .env("KUBECONFIG", kubeconfig)
+            .env(DEADLINE, deadline)
             .env("HOME", tool.path(""))
             // The server that says nothing is asked itself.
             .env_remove("HTTPS_PROXY")
@@ -144,10 +139,10 @@ async fn names_come_within_a_tenth_of_a_second() {
         assert_eq!(text(&output.stderr), "");
         (text(&output.stdout), elapsed)
     };
-    attempts()
-        .map(|()| answer_of(&plane().kubeconfig))
-        .find(|(answer, elapsed)| answer == "swift\n:4\n" && elapsed.as_millis() < 100)
-        .expect("no attempt listed the chain within 100 ms");
+    let answers = (0..5).map(|_| answer_of(&plane().kubeconfig, "60000"));
+    let (answer, fastest) = answers.min_by_key(|(_, elapsed)| *elapsed).unwrap();
+    assert_eq!(answer, "swift\n:4\n");
+    assert_within(fastest, Duration::from_millis(100));
 
     // Connections to it are taken by the system, and answered by nobody.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -160,8 +155,8 @@ async fn names_come_within_a_tenth_of_a_second() {
         "users": [{"name": "a", "user": {}}],
     });
     std::fs::write(&file, content.to_string()).unwrap();
-    let (answer, elapsed) = answer_of(&file);
+    let (answer, elapsed) = answer_of(&file, "");
     assert_eq!(answer, ":4\n");
-    assert!(elapsed < Duration::from_secs(5), "{elapsed:?}");
+    assert_within(elapsed, Duration::from_secs(5));
     assert!(elapsed > Duration::from_millis(80), "it was not asked");
 }

@@ -67,7 +67,7 @@ async fn settings_name_their_addresses_and_hold_no_node_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_receives_signals_and_connections_follow_ready_nodes() {
-    let pods = plane().pods_folder().expect("needs the test control plane");
+    let pods = plane().pods_folder();
     let user = Operator::new(plane(), "connect-forward").await;
     user.run(CREATE);
     user.run("wait demo --for condition=NodesReady");

@@ -240,13 +240,11 @@ async fn all_points(sweep: Sweep) {
     }
 }
 
-#[cfg(feature = "crash-points")]
 #[tokio::test(flavor = "multi_thread")]
 async fn create_stopped_at_each_write_is_finished_by_a_second_run() {
     all_points(Sweep::of(&[], CREATE)).await;
 }
 
-#[cfg(feature = "crash-points")]
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_stopped_at_each_write_is_finished_by_a_second_run() {
     all_points(Sweep::of(&[CREATE], APPLY)).await;
@@ -295,7 +293,6 @@ fn joining(bundle: &str) -> String {
     format!("join -f {bundle} --nodes 1 --expose-type ClusterIP")
 }
 
-#[cfg(feature = "crash-points")]
 #[tokio::test(flavor = "multi_thread")]
 async fn join_of_a_new_chain_stopped_at_each_write_is_finished_by_a_second_run() {
     let bundles = Bundles::made().await;
@@ -307,7 +304,6 @@ async fn join_of_a_new_chain_stopped_at_each_write_is_finished_by_a_second_run()
     .await;
 }
 
-#[cfg(feature = "crash-points")]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_party_taken_in_or_out_at_each_write_is_finished_by_a_second_run() {
     let bundles = Bundles::made().await;
@@ -326,7 +322,6 @@ async fn a_party_taken_in_or_out_at_each_write_is_finished_by_a_second_run() {
     .await;
 }
 
-#[cfg(feature = "crash-points")]
 #[test]
 fn a_folder_stopped_at_each_write_is_finished_by_a_second_run() {
     let tool = Tool::new("default");

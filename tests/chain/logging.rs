@@ -119,7 +119,7 @@ async fn the_highest_level_shows_bodies_and_no_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn operations_log_their_steps_and_no_key() {
-    assert!(operations::living_nodes_answer());
+    operations::living_nodes_answer();
     let admin = plane().namespace("steps").await;
     let tool = Tool::new(&admin.namespace);
     let create = operations::pebble("create", "brook");

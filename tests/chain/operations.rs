@@ -6,20 +6,16 @@ use super::guests::SampleNames;
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Lets living nodes answer one that joins; false where pods run no stubs.
-pub fn living_nodes_answer() -> bool {
+/// Lets living nodes answer one that joins.
+pub fn living_nodes_answer() {
     static WRITTEN: std::sync::Once = std::sync::Once::new();
-    let Some(programs) = plane().exec_folder() else {
-        eprintln!("skipped: pods of this cluster run no stubs");
-        return false;
-    };
+    let programs = plane().exec_folder();
     WRITTEN.call_once(|| {
         std::fs::create_dir_all(&programs).unwrap();
         let stub = programs.join("pebble");
         std::fs::write(&stub, "#!/bin/sh\necho seat 17\n").unwrap();
         std::fs::set_permissions(&stub, std::fs::Permissions::from_mode(0o755)).unwrap();
     });
-    true
 }
 
 /// A chain of the sample plugins, named by their files.
@@ -46,9 +42,7 @@ pub fn with_plugins(line: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
-    if !living_nodes_answer() {
-        return;
-    }
+    living_nodes_answer();
     let admin = plane().namespace("brook").await;
     let tool = Tool::new(&admin.namespace);
     tool.run(&format!("{} --nodes 2 --wait", pebble("create", "brook")));

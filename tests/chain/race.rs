@@ -21,7 +21,7 @@ fn told(output: &Output) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_creates_and_two_applies_at_once_lose_no_key() {
-    for round in 0..20 {
+    for round in crate::support::sample::sample(0..20) {
         let admin = plane().namespace("race").await;
         let tool = Tool::new(&admin.namespace);
         let line = "create race --nodes 2 --expose-type ClusterIP";

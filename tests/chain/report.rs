@@ -48,7 +48,7 @@ async fn a_report_has_the_whole_chain_and_no_key() {
         .into_keys()
         .next()
         .unwrap();
-    let pods = plane().pods_folder().expect("the test control plane");
+    let pods = plane().pods_folder();
     let path = pods
         .join(&admin.namespace)
         .join(&pod)
@@ -127,7 +127,7 @@ async fn a_crashing_chain_without_its_state_has_a_report() {
         tokio::time::sleep(std::time::Duration::from_millis(100)).await;
     }
     let (pod, _) = crashing.expect("a crashing pod");
-    let pods = plane().pods_folder().expect("the test control plane");
+    let pods = plane().pods_folder();
     let previous = pods
         .join(&admin.namespace)
         .join(&pod)

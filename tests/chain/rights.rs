@@ -62,9 +62,7 @@ async fn grant(admin: &Connection, user: &str, said: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_role_that_is_printed_is_enough_for_all_that_the_command_does() {
-    if !operations::living_nodes_answer() {
-        return;
-    }
+    operations::living_nodes_answer();
     let admin = plane().namespace("role").await;
     let tool = Tool::new(&admin.namespace);
     // A node more asks one that lives, within its pod.

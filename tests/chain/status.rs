@@ -144,7 +144,6 @@ async fn keys_that_are_gone_are_named_and_nobody_starts_without_them() {
     tool.run("start node0 --chain keys");
 }
 
-#[cfg(feature = "crash-points")]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_that_was_killed_is_seen_as_one_that_was() {
     let admin = plane().namespace("killed").await;

@@ -13,9 +13,7 @@ fn in_namespace(tool: &Tool, words: &[&str]) -> Output {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_reached_by_its_name() {
-    let Some(pods) = plane().pods_folder() else {
-        return;
-    };
+    let pods = plane().pods_folder();
     let admin = plane().namespace("touch").await;
     let tool = Tool::new(&admin.namespace);
     tool.run("create touch --nodes 1 --expose-type ClusterIP --wait");

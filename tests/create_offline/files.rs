@@ -332,7 +332,7 @@ fn entries_may_be_names_and_numbers_may_be_quoted() {
 }
 
 #[test]
-fn a_file_beyond_the_bounds_is_refused_soon() {
+fn timed_a_file_beyond_the_bounds_is_refused_soon() {
     let place = Place::new();
     let mut bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..12 {
@@ -349,6 +349,6 @@ fn a_file_beyond_the_bounds_is_refused_soon() {
         let begun = Instant::now();
         let message = place.refused("create -f chain.yaml --dry-run=client", 1);
         message.assert_contains(said);
-        assert!(begun.elapsed() < Duration::from_secs(20), "{said}");
+        crate::support::timing::assert_within(begun.elapsed(), Duration::from_secs(20));
     }
 }

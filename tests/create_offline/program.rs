@@ -60,7 +60,7 @@ fn under_another_name_data_is_the_same() {
 }
 
 #[test]
-fn there_is_a_manual_page_for_each_command_and_man_has_no_warnings() {
+fn there_is_a_manual_page_for_each_command() {
     let place = Place::new();
     let output = blockchain(&place, "manual man1");
     assert!(output.status.success(), "{output:?}");
@@ -72,6 +72,15 @@ fn there_is_a_manual_page_for_each_command_and_man_has_no_warnings() {
         assert!(!page.contains("kubectl chain"), "{name}");
     }
     assert!(!pages.contains_key("kubectl-blockchain-manual.1"));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs man-db; run make test-integration"]
+fn needs_tools_man_has_no_warnings() {
+    let place = Place::new();
+    assert!(blockchain(&place, "manual man1").status.success());
+    let pages = files(&place.path().join("man1"));
     let man = |args: &[&str]| {
         Program::new("man")
             .args(args)
@@ -79,10 +88,6 @@ fn there_is_a_manual_page_for_each_command_and_man_has_no_warnings() {
             .env("LC_ALL", "C")
             .output()
     };
-    // Only the man of man-db has warnings.
-    if !man(&["--version"]).is_ok_and(|it| it.stdout.starts_with(b"man ")) {
-        return;
-    }
     for name in pages.keys() {
         let page = format!("man1/{name}");
         let output = man(&["--warnings", "-E", "UTF-8", "-l", "-Tutf8", "-Z", &page]).unwrap();

@@ -51,11 +51,8 @@ fn state(page: &Dashboard, is_there: impl Fn(&Value) -> bool) -> Value {
 }
 
 /// A chain of four validators whose nodes answer.
-async fn quorum(test: &str) -> Option<Operator> {
-    let Some(pods) = plane().pods_folder() else {
-        eprintln!("skipped: ports of this cluster lead nowhere");
-        return None;
-    };
+async fn quorum(test: &str) -> Operator {
+    let pods = plane().pods_folder();
     let one = Operator::new(plane(), test).await;
     one.run("create tide --stack quorum --consensus qbft --nodes 4 --expose-type ClusterIP --wait");
     let told: Value =
@@ -69,14 +66,12 @@ async fn quorum(test: &str) -> Option<Operator> {
     };
     let port = nodes::ethereum(all("enode"), all("nodeAddress")).await;
     nodes::lead(&pods, &one.admin.namespace, 8545, port);
-    Some(one)
+    one
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_has_what_the_nodes_say_and_nobody_else_reads_it() {
-    let Some(one) = quorum("seen").await else {
-        return;
-    };
+    let one = quorum("seen").await;
     let page = Dashboard::start(&one);
     let chain = state(&page, |it| {
         let links = it["links"].as_array();
@@ -114,9 +109,7 @@ async fn the_page_has_what_the_nodes_say_and_nobody_else_reads_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_picture_is_the_same_for_other_tools() {
-    let Some(one) = quorum("drawn").await else {
-        return;
-    };
+    let one = quorum("drawn").await;
     let text = one.run("graph");
     text.assert_starts_with("graph LR\n");
     assert_eq!(text.matches(" --- ").count(), 6, "{text}");
@@ -192,9 +185,7 @@ async fn record_event(one: &Operator) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
-    let Some(one) = quorum("browser").await else {
-        return;
-    };
+    let one = quorum("browser").await;
     record_event(&one).await;
     let page = Dashboard::start(&one);
     // Some blocks, so that there is something to see.
@@ -202,9 +193,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
         let blocks = it["ledgers"][0]["blocks"].as_array();
         blocks.is_some_and(|it| it.len() > 8)
     });
-    let Some(mut browser) = show(&page, "quorum") else {
-        return;
-    };
+    let mut browser = show(&page, "quorum");
     browser.wait("document.querySelector('#events').textContent.includes('<img src=x')");
     assert_eq!(browser.evaluate("typeof window.broken"), "undefined");
     assert_eq!(
@@ -250,9 +239,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_stack_shows_the_same() {
-    let Some(pods) = plane().pods_folder() else {
-        return;
-    };
+    let pods = plane().pods_folder();
     let one = Operator::new(plane(), "cita").await;
     one.run("create reed --nodes 4 --expose-type ClusterIP --wait");
     let port = nodes::services(3).await;
@@ -265,5 +252,5 @@ async fn another_stack_shows_the_same() {
         links.is_some_and(|it| it.len() == 6)
     });
     assert!(chain["ledgers"][0]["height"].as_u64().unwrap() > 1_000_000);
-    let _ = show(&page, "cita-cloud");
+    show(&page, "cita-cloud");
 }

@@ -37,12 +37,8 @@ pub fn furnish(folder: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_apply_grows_brokers_and_their_ensemble() {
-    let (Some(front), Some(exec)) = (
-        Front::of_release(plane(), "old", Release::V1_4),
-        plane().exec_folder(),
-    ) else {
-        return;
-    };
+    let front = Front::of_release(plane(), "old", Release::V1_4);
+    let exec = plane().exec_folder();
     let one = Operator::new(plane(), "fabricbrokers").await;
     let exec = exec.join(&one.admin.namespace);
     furnish(&exec);

@@ -8,9 +8,7 @@ use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_orderer_comes_and_goes_and_certificates_are_renewed_while_calls_go_on() {
-    let Some(front) = Front::of(plane(), "grows") else {
-        return;
-    };
+    let front = Front::of(plane(), "grows");
     let one = Operator::new(plane(), "fabricgrows").await;
     one.run(
         "create grows --stack fabric --namespaces one --orgs 1 --peers 1 --orderers 1 --channel mychannel \

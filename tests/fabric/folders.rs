@@ -35,7 +35,7 @@ fn chaincode(user: &Operator) -> Value {
 async fn an_edit_is_noticed_and_later_commands_need_no_folder() {
     let user = user_with_source("folder-history").await;
     let home = user.home.path();
-    let _front = Front::of(plane(), "built").unwrap();
+    let _front = Front::of(plane(), "built");
     user.run(CREATE);
     let (first, mounted) = (chaincode(&user), config_maps(&user, "-part-").await);
     assert_eq!(first["source"]["files"]["go.mod"], "module kv\n");

@@ -235,14 +235,14 @@ impl Nodes {
 }
 
 impl Front {
-    /// A model behind all pods of the chain of a name, in all namespaces; none where pods are real.
-    pub fn of(plane: &ControlPlane, chain: &str) -> Option<Self> {
+    /// A model behind all pods of the chain of a name, in all namespaces.
+    pub fn of(plane: &ControlPlane, chain: &str) -> Self {
         Self::of_release(plane, chain, Release::V2_5)
     }
 
     /// The same of another release.
-    pub fn of_release(plane: &ControlPlane, chain: &str, release: Release) -> Option<Self> {
-        let pods = plane.pods_folder()?;
+    pub fn of_release(plane: &ControlPlane, chain: &str, release: Release) -> Self {
+        let pods = plane.pods_folder();
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
@@ -259,10 +259,10 @@ impl Front {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         });
-        Some(Self {
+        Self {
             shared,
             runtime: Some(runtime),
-        })
+        }
     }
 
     /// The model.

@@ -68,9 +68,7 @@ fn words(all: &[&str]) -> BTreeSet<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_command_ends_with_a_chaincode_that_answers() {
-    let Some(front) = Front::of(plane(), "live") else {
-        return;
-    };
+    let front = Front::of(plane(), "live");
     let one = Operator::new(plane(), "fabriclive").await;
     let create = "create live --stack fabric --orgs lva,lvb --orderer-org lvo --peers 2 --orderers 3 \
         --channel mychannel --chaincode kv=example/kv:1 --wait";
@@ -125,9 +123,7 @@ const APPLICATION: &str = r#"
 /// Runs the tutorial's commands up to the cleanup.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_tutorial_connects_an_application_and_deploys_an_edit() {
-    let Some(front) = Front::of(plane(), "demo") else {
-        return;
-    };
+    let front = Front::of(plane(), "demo");
     let one = Operator::new(plane(), "firstminutes").await;
     let page = std::fs::read_to_string("docs/getting-started/fabric.md").unwrap();
     pages::provide_chaincode(one.home.path(), &page);

@@ -168,7 +168,6 @@ async fn picture(of: &Operator, namespaces: &[&str]) -> BTreeSet<String> {
         .collect()
 }
 
-#[cfg(feature = "crash-points")]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
     let line = |it: &str| {

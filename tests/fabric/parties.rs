@@ -71,9 +71,7 @@ fn carry(from: &Operator, to: &Operator, sent: &mut Vec<Vec<u8>>) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() {
-    let Some(front) = Front::of(plane(), "pair") else {
-        return;
-    };
+    let front = Front::of(plane(), "pair");
     let (alpha, beta) = (
         Operator::new(plane(), "fabricalpha").await,
         Operator::new(plane(), "fabricbeta").await,

@@ -7,9 +7,7 @@ use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_data_fails_the_probe_until_the_node_is_repaired() {
-    let Some(front) = Front::of(plane(), "lost") else {
-        return;
-    };
+    let front = Front::of(plane(), "lost");
     let operator = Operator::new(plane(), "fabriclost").await;
     operator.run(
         "create lost --stack fabric --namespaces one --orgs 1 --peers 1 --orderers 3 --channel mychannel \

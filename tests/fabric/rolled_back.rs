@@ -9,9 +9,7 @@ use super::plane::plane;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_members_of_a_channel_follow_apply_and_rollback() {
-    let Some(front) = Front::of(plane(), "back") else {
-        return;
-    };
+    let front = Front::of(plane(), "back");
     let one = Operator::new(plane(), "fabricback").await;
     let members = || picture(&front.ledger(), "ch").members.len();
     one.run("create back --stack fabric --namespaces one --orgs 2 --peers 1 --orderers 1 --channel ch --wait");

@@ -30,8 +30,8 @@ async fn ended(child: &Mutex<Child>) -> ExitStatus {
 }
 
 /// A network that is made without a stop; with it how many requests that took, and how many writes.
-async fn whole(chain: &str) -> Option<(Picture, usize, usize)> {
-    let front = Front::of(plane(), chain)?;
+async fn whole(chain: &str) -> (Picture, usize, usize) {
+    let front = Front::of(plane(), chain);
     let one = Operator::new(plane(), chain).await;
     let points = one.home.path().join("points");
     let output = one
@@ -40,9 +40,9 @@ async fn whole(chain: &str) -> Option<(Picture, usize, usize)> {
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
-    let points = std::fs::read_to_string(points).unwrap_or_default();
+    let points = std::fs::read_to_string(points).unwrap();
     let picture = picture(&front.ledger(), "mychannel");
-    Some((picture, front.asked().len(), points.lines().count()))
+    (picture, front.asked().len(), points.lines().count())
 }
 
 /// Where the first run of a network ends.
@@ -56,7 +56,7 @@ enum Stop {
 
 /// The same network, whose first run ends somewhere; finished by a second one.
 async fn stopped(chain: String, stop: Stop) -> Picture {
-    let front = Front::of(plane(), &chain).unwrap();
+    let front = Front::of(plane(), &chain);
     let one = Operator::new(plane(), &chain).await;
     let line = create(&chain);
     let at = match stop {
@@ -81,7 +81,7 @@ async fn stopped(chain: String, stop: Stop) -> Picture {
 
 /// The same network, whose connections are lost now and then; one run is enough.
 async fn lossy(chain: &str, requests: usize) -> Picture {
-    let front = Front::of(plane(), chain).unwrap();
+    let front = Front::of(plane(), chain);
     let one = Operator::new(plane(), chain).await;
     let kinds = [Fault::LostBefore, Fault::LostAfter];
     let lost = (0..requests).step_by(5).zip(kinds.into_iter().cycle());
@@ -92,19 +92,14 @@ async fn lossy(chain: &str, requests: usize) -> Picture {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_whose_run_is_stopped_is_finished_by_the_next() {
-    let Some((wanted, requests, writes)) = whole("stop").await else {
-        return;
-    };
+    let (wanted, requests, writes) = whole("stop").await;
     assert_eq!(lossy("stoplossy", requests).await, wanted);
-    let mut stops = vec![
+    let stops = [
         Stop::Request(requests / 6, Fault::KilledAfter),
         Stop::Request(requests / 2, Fault::KilledBefore),
         Stop::Request(requests * 3 / 4, Fault::KilledAfter),
+        Stop::Write(writes - 3),
     ];
-    // A build without crash points counts none.
-    if writes > 0 {
-        stops.push(Stop::Write(writes - 3));
-    }
     let mut runs = Vec::new();
     for (number, stop) in stops.into_iter().enumerate() {
         let run = tokio::spawn(stopped(format!("stop{number}"), stop));
@@ -117,9 +112,6 @@ async fn a_network_whose_run_is_stopped_is_finished_by_the_next() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_timeout_ends_the_wait_for_silent_nodes_and_the_next_run_goes_on() {
-    if plane().pods_folder().is_none() {
-        return;
-    }
     let one = Operator::new(plane(), "fabricsilent").await;
     // Nothing answers behind the pods, and the plugin would try for minutes.
     let mut said = one.fails(&format!("{} --timeout 3s", create("silent")));
@@ -131,7 +123,7 @@ async fn a_timeout_ends_the_wait_for_silent_nodes_and_the_next_run_goes_on() {
         said = one.fails("apply silent --timeout 3s");
     }
     said.assert_contains("timed out after 3 s");
-    let _front = Front::of(plane(), "silent").unwrap();
+    let _front = Front::of(plane(), "silent");
     one.run("apply silent --wait");
     one.run(r#"run chaincode-invoke kv --chain silent call=["add","n","1"]"#);
     let said = one.run(r#"run chaincode-query kv --chain silent call=["get","n"]"#);

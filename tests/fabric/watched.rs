@@ -7,9 +7,7 @@ use super::plane::plane;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn channels_and_organisations_are_seen_in_a_browser() {
-    let Some(_front) = Front::of(plane(), "shown") else {
-        return;
-    };
+    let _front = Front::of(plane(), "shown");
     let one = Operator::new(plane(), "fabricpage").await;
     one.run(
         "create shown --stack fabric --orgs swa,swb --orderer-org swo --peers 2 --orderers 3 \
@@ -19,9 +17,7 @@ async fn channels_and_organisations_are_seen_in_a_browser() {
     let graph = one.run("graph shown");
     assert!(graph.matches(" --- ").count() >= 12, "{graph}");
     let page = Dashboard::start(&one);
-    let Some(mut browser) = show(&page, "fabric") else {
-        return;
-    };
+    let mut browser = show(&page, "fabric");
     assert_eq!(
         browser.evaluate("document.querySelector('#ledgers h3').textContent"),
         "trade"

@@ -29,18 +29,13 @@ const CALLS: [(u8, &str); 10] = [
     (b'n', "next"),
 ];
 
-/// What a plugin fails with, told within two seconds. A machine with more to do has three tries.
+/// Returns the message of `run`, which has a limit of two seconds.
 fn soon(what: &str, run: impl Fn() -> String) -> String {
-    let mut times = Vec::new();
-    for _ in 0..3 {
-        let begun = Instant::now();
-        let said = run();
-        if begun.elapsed() < TWO_SECONDS {
-            return said;
-        }
-        times.push(begun.elapsed());
-    }
-    panic!("{what}: {times:?}");
+    eprintln!("{what}");
+    let start = Instant::now();
+    let message = run();
+    crate::support::timing::assert_within(start.elapsed(), TWO_SECONDS);
+    message
 }
 
 /// A plugin that fails in one call: `how` is `l` for an endless loop, all else is a trap.

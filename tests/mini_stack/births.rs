@@ -168,7 +168,7 @@ fn skeleton(object: &Object) -> String {
 }
 
 #[test]
-fn a_hostile_plugin_ends_its_own_run_and_the_next_one_works() {
+fn timed_a_hostile_plugin_ends_its_own_run_and_the_next_one_works() {
     let words = SampleNames::Pebble;
     let mut catalog = Catalog::default();
     let hostile = Plugin::from_component("hostile.wasm", hostile_component("render_loop")).unwrap();
@@ -181,7 +181,7 @@ fn a_hostile_plugin_ends_its_own_run_and_the_next_one_works() {
     run(&bad, &Known::default(), &run_inputs(words), &runtime).unwrap_err();
     let begun = Instant::now();
     let fault = run(&bad, &Known::default(), &run_inputs(words), &runtime).unwrap_err();
-    assert!(begun.elapsed().as_secs() < 8, "{:?}", begun.elapsed());
+    crate::support::timing::assert_within(begun.elapsed(), std::time::Duration::from_secs(8));
     assert_eq!(
         fault.to_string(),
         "plugin hostile failed in render node/circle0/node0: it timed out after 1 s"

@@ -23,10 +23,6 @@ fn the_page_has_the_facts_of_each_role() {
             }
         }
     }
-    // A build without plugins has nothing to compare; CI never makes one.
-    if all.is_empty() {
-        return;
-    }
     let mut table = "| Stack | Role | Subject | Facts |\n| --- | --- | --- | --- |\n".to_owned();
     for ([stack, role, kind], facts) in &all {
         let named = facts.iter().map(|(name, is_required)| {

@@ -247,10 +247,6 @@ fn a_damaged_list_is_told_and_mended() {
 #[test]
 fn an_installed_plugin_takes_the_place_of_a_built_in_one_in_sight_of_the_user() {
     let user = User::new();
-    if !user.run("plugin list -o name").contains("kms_sm") {
-        // A build without plugins; CI never makes one.
-        return;
-    }
     user.run("create old --nodes 1 --output-dir old");
     // The next version of the same plugin, by its descriptor.
     let shown = user.run("plugin info kms_sm -o json");

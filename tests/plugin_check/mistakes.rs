@@ -86,10 +86,7 @@ async fn a_panic_is_told_with_its_line() {
 
 #[test]
 fn the_name_of_a_built_in_plugin_is_taken() {
-    // A build without plugins takes no names.
-    let Ok(built_in) = Catalog::built_in().unwrap().known("qbft") else {
-        return;
-    };
+    let built_in = Catalog::built_in().unwrap().known("qbft").unwrap();
     let home = tempfile::tempdir().unwrap();
     let mut descriptor = json!(built_in.descriptor);
     descriptor["summary"] = json!("another one");

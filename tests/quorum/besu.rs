@@ -97,18 +97,12 @@ fn a_chain_of_goquorum_says_in_one_line_that_its_support_has_ended() {
 }
 
 #[test]
-fn a_hundred_nodes_are_there_at_once() {
+fn timed_a_hundred_nodes_are_there_at_once() {
     let home = tempfile::tempdir().unwrap();
-    // The first run may compile plugins.
-    objects(home.path(), "--stack evm");
     let begun = Instant::now();
     objects(home.path(), "--stack evm --nodes 100");
     // A tenth of a second in a release build on an idle machine.
-    assert!(
-        begun.elapsed() < Duration::from_secs(10),
-        "{:?}",
-        begun.elapsed()
-    );
+    crate::support::timing::assert_within(begun.elapsed(), Duration::from_secs(10));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,10 +8,7 @@ use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_console_hears_what_is_piped_and_its_exit_code_is_told() {
-    let Some(programs) = plane().exec_folder() else {
-        eprintln!("skipped: pods of this cluster run no stubs");
-        return;
-    };
+    let programs = plane().exec_folder();
     let one = Operator::new(plane(), "console").await;
     one.run("create talk --stack quorum --nodes 1 --wait");
     let programs = programs.join(&one.admin.namespace);

@@ -117,10 +117,7 @@ pub(super) fn lead(pods: &Path, namespace: &str, pod: &str, port: u16) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_chain_itself_says_who_votes() {
-    let Some(pods) = plane().pods_folder() else {
-        eprintln!("skipped: ports of this cluster lead nowhere");
-        return;
-    };
+    let pods = plane().pods_folder();
     let one = Operator::new(plane(), "votes").await;
     one.run("create v --stack quorum --consensus qbft --nodes 4 --wait");
     // Two were voted out since: those that are left may not go, and those two may.

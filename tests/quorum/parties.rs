@@ -28,10 +28,7 @@ fn fingerprint(said: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn parties_join_each_other_by_one_file_each_way() {
-    let Some(second) = second_plane() else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
+    let second = second_plane();
     let (alpha, beta) = (
         Operator::new(plane(), "alpha").await,
         Operator::new(second, "beta").await,
@@ -341,10 +338,7 @@ fn hosted(consensus: &str, host: &str, more: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn parties_of_qbft_join_and_endpoints_tell_what_the_server_assigned() {
-    let Some(second) = second_plane() else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
+    let second = second_plane();
     let (alpha, beta) = (
         Operator::new(plane(), "qalpha").await,
         Operator::new(second, "qbeta").await,
@@ -386,10 +380,7 @@ async fn parties_of_qbft_join_and_endpoints_tell_what_the_server_assigned() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_party_of_raft_waits_for_its_number_and_knows_the_founders_by_their_addresses_outside() {
-    let Some(second) = second_plane() else {
-        eprintln!("skipped: there is no second cluster");
-        return;
-    };
+    let second = second_plane();
     let (alpha, beta) = (
         Operator::new(plane(), "ralpha").await,
         Operator::new(second, "rbeta").await,

@@ -30,10 +30,7 @@ fn reached(one: &Operator, node: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_moves_node_by_node_and_back() {
-    let Some(pods) = plane().pods_folder() else {
-        eprintln!("skipped: ports of this cluster lead nowhere");
-        return;
-    };
+    let pods = plane().pods_folder();
     let one = Operator::new(plane(), "moves").await;
     let objects = one.home.path().join("objects.yaml");
     one.write_file(

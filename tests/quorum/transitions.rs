@@ -21,10 +21,7 @@ async fn read(one: &Operator) -> (Value, Value) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() {
-    let Some(pods) = plane().pods_folder() else {
-        eprintln!("skipped: ports of this cluster lead nowhere");
-        return;
-    };
+    let pods = plane().pods_folder();
     let one = Operator::new(plane(), "later").await;
     let chain = |transitions: &str| {
         format!(
@@ -96,10 +93,7 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn besu_gets_them_by_a_flag_too_and_refuses_what_it_does_not_know() {
-    let Some(pods) = plane().pods_folder() else {
-        eprintln!("skipped: ports of this cluster lead nowhere");
-        return;
-    };
+    let pods = plane().pods_folder();
     let one = Operator::new(plane(), "besu-later").await;
     one.run("create b --stack evm --client-fork berlin --nodes 4 --wait");
     let port = serve(|| json!("0x3e8"));

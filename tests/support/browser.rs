@@ -51,12 +51,9 @@ fn program() -> Option<PathBuf> {
 }
 
 impl Browser {
-    /// A browser with an empty page; none, with a word about it, where there is no Chromium.
-    pub fn start() -> Option<Self> {
-        let Some(program) = program() else {
-            eprintln!("skipped: no chromium on PATH");
-            return None;
-        };
+    /// A browser with an empty page.
+    pub fn start() -> Self {
+        let program = program().expect("this test needs Chromium or Google Chrome on PATH");
         let profile = tempfile::tempdir().unwrap();
         let mut flags = vec![
             "--headless".to_owned(),
@@ -110,7 +107,7 @@ impl Browser {
         let target = json!({"targetId": page["targetId"], "flatten": true});
         browser.session = browser.ask("Target.attachToTarget", target)["sessionId"].take();
         browser.ask("Page.enable", json!({}));
-        Some(browser)
+        browser
     }
 
     /// Calls a method of the protocol. Panics if it fails.

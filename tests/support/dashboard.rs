@@ -54,9 +54,9 @@ fn screenshots() -> PathBuf {
 }
 
 /// Opens the page of a chain whose nodes are connected, waits until it shows them, and takes pictures of it: light and dark, and as on
-/// a phone. None where there is no browser.
-pub fn show(page: &Dashboard, stack: &str) -> Option<Browser> {
-    let mut browser = Browser::start()?;
+/// a phone.
+pub fn show(page: &Dashboard, stack: &str) -> Browser {
+    let mut browser = Browser::start();
     browser.look(1280, 800, false);
     browser.open(&page.url);
     browser.wait("document.querySelectorAll('#nodes tr.ready').length > 3");
@@ -83,5 +83,5 @@ pub fn show(page: &Dashboard, stack: &str) -> Option<Browser> {
         std::fs::write(file, picture).unwrap();
     }
     browser.look(1280, 800, false);
-    Some(browser)
+    browser
 }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
-use chain_plugin_toolchain::{CONTRACT_VERSION, component, guest, section};
+use chain_plugin_toolchain::{CONTRACT_VERSION, component, guest, index, section};
 use chain_runtime::{Plugin, Runtime};
+use sha2::{Digest as _, Sha256};
 
 /// The sample plugins, or their sources as they were written for version 1.0 of the SDK, with other names for stack, roles,
 /// plugins, containers and kinds. Tests that pass with both show that the host does not depend on these names, and that what
@@ -147,8 +148,6 @@ fn built(words: SampleNames) -> &'static Path {
 ///
 /// All workspaces share one build folder and one set of compiler flags, so their common dependencies are compiled only once.
 pub fn build_plugins(crates: &[PathBuf], out: &Path) {
-    // Two workspaces have a crate of the same name, whose modules overwrite each other.
-    static BUILD_FOLDER: Mutex<()> = Mutex::new(());
     let folder = target().join("sample-plugins/guests");
     let guests: Vec<guest::Guest> = crates
         .iter()
@@ -159,7 +158,9 @@ pub fn build_plugins(crates: &[PathBuf], out: &Path) {
             ..guest::find(path).unwrap()
         })
         .collect();
-    let lock = BUILD_FOLDER.lock().unwrap_or_else(PoisonError::into_inner);
+    // Two workspaces have a crate of the same name, whose modules overwrite each other.
+    let lock = std::fs::File::create(target().join("test-plugins.lock")).unwrap();
+    lock.lock().unwrap();
     let paths = guest::build(&guests, Some(&folder)).unwrap();
     let modules: Vec<Vec<u8>> = paths
         .iter()
@@ -167,9 +168,26 @@ pub fn build_plugins(crates: &[PathBuf], out: &Path) {
         .collect();
     drop(lock);
     for (guest, module) in guests.iter().zip(modules) {
-        let component = component::componentize(&guest.package, &module).unwrap();
-        put(&out.join(format!("{}.wasm", guest.package)), &component);
+        let path = out.join(format!("{}.wasm", guest.package));
+        put(&path, &componentize_once(&guest.package, &module));
     }
+}
+
+/// Wraps a module into a component. That compiles it, so the result is kept until the module or the toolchain changes.
+fn componentize_once(name: &str, module: &[u8]) -> Vec<u8> {
+    // The fingerprint of any built-in plugin covers the source of the toolchain.
+    let built_in =
+        index::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("target/builtins")).unwrap();
+    let key =
+        Sha256::new_with_prefix(&built_in[index::TEMPLATE_ENGINE].fingerprint).chain_update(module);
+    let path = target()
+        .join("sample-plugins/components")
+        .join(hex::encode(key.finalize()));
+    std::fs::read(&path).unwrap_or_else(|_| {
+        let component = component::componentize(name, module).unwrap();
+        put(&path, &component);
+        component
+    })
 }
 
 /// The `CARGO_TARGET_DIR` for tests that run cargo in a plugin project, so that they share compiled dependencies.

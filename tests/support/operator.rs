@@ -1,7 +1,8 @@
 //! Runs `kubectl chain` as one user: in a namespace of a test control plane, and with a home folder of its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Mutex;
 
 use assert_cmd::Command;
 use chain_cluster::Connection;
@@ -143,15 +144,26 @@ impl Operator {
 
     /// Panics unless the API server accepts the YAML that `line` prints, without any warning.
     pub async fn validate_output(&self, line: &str) {
-        let complaints = self.validate(&self.run(line)).await;
+        let mut command = self.command(line);
+        // With the same keys, objects repeat between calls.
+        let result = command.env("CHAIN_TEST_SEED", "v").assert().success();
+        hints::check(line, result.get_output());
+        let yaml = String::from_utf8_lossy(&result.get_output().stdout);
+        let complaints = self.validate(&yaml).await;
         assert!(complaints.is_empty(), "{line}\n{complaints:#?}");
     }
 
     /// Creates each object in a strict dry run, and returns the errors and warnings. kubectl needs far more CPU time for that.
     pub async fn validate(&self, yaml: &str) -> Vec<String> {
+        // Most objects are the same in many combinations of plugins.
+        static ACCEPTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
         let mut complaints = Vec::new();
         for document in serde_yaml::Deserializer::from_str(yaml) {
             let object = Value::deserialize(document).unwrap();
+            let key = format!("{} {object}", self.admin.namespace);
+            if ACCEPTED.lock().unwrap().contains(&key) {
+                continue;
+            }
             let types = TypeMeta::deserialize(&object).unwrap();
             let kind = ApiResource::from_gvk(&types.try_into().unwrap());
             let path = DynamicObject::url_path(&kind, object["metadata"]["namespace"].as_str());
@@ -174,6 +186,9 @@ impl Operator {
             );
             if !head.status.is_success() {
                 complaints.push(format!("{path}: {}", String::from_utf8_lossy(&body)));
+            }
+            if complaints.is_empty() {
+                ACCEPTED.lock().unwrap().insert(key);
             }
         }
         complaints

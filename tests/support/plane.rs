@@ -1,7 +1,6 @@
 //! A real control plane for the tests of one program: started once, and stopped when the process ends.
 //!
-//! `CHAIN_TEST_KUBECONFIG` names another cluster to use instead. Each test works in a namespace of its own and need not
-//! tidy up.
+//! Each test works in a namespace of its own and need not clean up.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -23,28 +22,17 @@ pub struct ControlPlane {
 /// The plane of this test binary.
 pub fn plane() -> &'static ControlPlane {
     static PLANE: OnceLock<ControlPlane> = OnceLock::new();
-    PLANE.get_or_init(|| {
-        let kubeconfig = match std::env::var_os("CHAIN_TEST_KUBECONFIG") {
-            Some(path) => PathBuf::from(path),
-            None => start(""),
-        };
-        ControlPlane { kubeconfig }
+    PLANE.get_or_init(|| ControlPlane {
+        kubeconfig: start(""),
     })
 }
 
-/// A second control plane, for tests with two clusters. None when `CHAIN_TEST_KUBECONFIG` names an existing cluster, unless
-/// `CHAIN_TEST_KUBECONFIG_2` names a second one.
-pub fn second_plane() -> Option<&'static ControlPlane> {
-    static PLANE: OnceLock<Option<ControlPlane>> = OnceLock::new();
-    let made = PLANE.get_or_init(|| {
-        let kubeconfig = match std::env::var_os("CHAIN_TEST_KUBECONFIG_2") {
-            Some(path) => PathBuf::from(path),
-            None if std::env::var_os("CHAIN_TEST_KUBECONFIG").is_some() => return None,
-            None => start("-2"),
-        };
-        Some(ControlPlane { kubeconfig })
-    });
-    made.as_ref()
+/// A second control plane, for tests with two clusters.
+pub fn second_plane() -> &'static ControlPlane {
+    static PLANE: OnceLock<ControlPlane> = OnceLock::new();
+    PLANE.get_or_init(|| ControlPlane {
+        kubeconfig: start("-2"),
+    })
 }
 
 /// Runs a test that changes cluster-wide settings on a control plane of its own.
@@ -82,8 +70,8 @@ pub fn start(suffix: &str) -> PathBuf {
         .arg("start")
         .arg(&folder)
         .env("CHAIN_CONTROLPLANE_PARENT", std::process::id().to_string())
-        // The servers compete with the tests for CPU time, so they collect garbage less often.
-        .env("CHAIN_CONTROLPLANE_GOGC", "300")
+        // The servers compete with the tests for CPU time.
+        .env("CHAIN_CONTROLPLANE_LEAN", "1")
         .status()
         .unwrap_or_else(|error| panic!("cannot run {}: {error}", run.display()));
     assert!(status.success(), "the control plane did not start");
@@ -91,16 +79,14 @@ pub fn start(suffix: &str) -> PathBuf {
 }
 
 impl ControlPlane {
-    /// The folder for the programs that `exec` runs in pods; none in an existing cluster.
-    pub fn exec_folder(&self) -> Option<PathBuf> {
-        let own = std::env::var_os("CHAIN_TEST_KUBECONFIG").is_none();
-        own.then(|| self.kubeconfig.with_file_name("exec"))
+    /// The folder for the programs that `exec` runs in pods.
+    pub fn exec_folder(&self) -> PathBuf {
+        self.kubeconfig.with_file_name("exec")
     }
 
-    /// The folder with one folder for each pod, as the control plane's README describes it; none in an existing cluster.
-    pub fn pods_folder(&self) -> Option<PathBuf> {
-        let own = std::env::var_os("CHAIN_TEST_KUBECONFIG").is_none();
-        own.then(|| self.kubeconfig.with_file_name("pods"))
+    /// The folder with one folder for each pod, as the control plane's README describes it.
+    pub fn pods_folder(&self) -> PathBuf {
+        self.kubeconfig.with_file_name("pods")
     }
 
     /// The connection flags of the admin, for a namespace.

@@ -30,12 +30,16 @@ pub fn distinct_faults(log: &Log, ledger: &mut Ledger) -> Vec<(usize, Fault)> {
     all
 }
 
-/// Tries each case from a copy of the same start, in as many threads as there are cores, and returns all failures.
+/// The number of cases that a sweep tries, except in `make test-all`.
+const SAMPLE_SIZE: usize = 12;
+
+/// Tries a sample of the cases, each from a copy of the same start, in as many threads as there are cores, and returns all failures.
 pub fn sweep<S: Clone + Send, C: Sync>(
     start: &S,
     cases: &[C],
     try_case: impl Fn(S, &C) -> Vec<String> + Sync,
 ) -> Vec<String> {
+    let cases = &chain_rehearsal::sample(cases, SAMPLE_SIZE);
     let next = AtomicUsize::new(0);
     let (next, try_case) = (&next, &try_case);
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -76,7 +80,7 @@ pub fn stands(
     let none = Faults::none();
     ledger.watch();
     run(network, ledger, operation, subject, args, &[], &none)?;
-    let mut cases = vec![Faults::none()];
+    let mut cases = Vec::new();
     for (at, fault) in distinct_faults(&network.log, ledger) {
         cases.push(Faults::one(at, fault));
     }
@@ -107,7 +111,9 @@ pub fn stands(
         failed.extend(ledger.audit.fault().map(|why| format!("{told}: {why}")));
         failed
     };
-    Ok(sweep(&start, &cases, try_case))
+    let mut failed = sweep(&start, &cases, try_case);
+    failed.extend(try_case(start, &none));
+    Ok(failed)
 }
 
 #[cfg(test)]
@@ -142,7 +148,7 @@ mod tests {
 
     #[test]
     fn every_case_is_tried_once_from_the_start() {
-        let cases: Vec<usize> = (0..100).collect();
+        let cases: Vec<usize> = (0..SAMPLE_SIZE).collect();
         let mut found = sweep(&7, &cases, |start, case| vec![format!("{start} {case:02}")]);
         found.sort();
         let wanted: Vec<String> = cases.iter().map(|case| format!("7 {case:02}")).collect();

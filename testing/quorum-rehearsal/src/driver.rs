@@ -70,7 +70,7 @@ pub fn run(
 
 /// Runs an operation once for each fault at each request, and with `pairs` also for each second fault shortly after it. An
 /// operation that failed by a fault is run again without faults. Then `snapshot` must give the same as after a run without faults.
-/// Returns the number of runs.
+/// Except in `make test-all`, only a sample runs. Returns the number of possible runs.
 ///
 /// # Errors
 /// The faults after which the result differs.
@@ -96,9 +96,9 @@ pub fn sweep<S: PartialEq + std::fmt::Debug>(
         }
     }
     let count = all.len();
-    for faults in all {
+    for faults in chain_rehearsal::sample(&all, 40) {
         let mut network = fresh.clone();
-        let mut end = run(&mut network, call, &faults);
+        let mut end = run(&mut network, call, faults);
         if matches!(end.turn, Turn::Failed(_)) {
             end = run(&mut network, call, &BTreeMap::new());
         }

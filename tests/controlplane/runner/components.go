@@ -136,3 +136,9 @@ func program(name string) (string, error) {
 	}
 	return path, nil
 }
+
+// leanFlags turn off work that no test observes. The benchmarks do not use them.
+var leanFlags = map[string][]string{
+	apiserver:         {"--enable-priority-and-fairness=false"},
+	controllerManager: {"--controllers=-endpoints-controller,-endpointslice-mirroring-controller"},
+}

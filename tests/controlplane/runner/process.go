@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -75,8 +76,9 @@ func (d folder) spawn(name, program string, args []string, files ...*os.File) (p
 	cmd.Dir = string(d)
 	// No proxy, kubeconfig or other setting of the caller reaches them.
 	cmd.Env = []string{"HOME=" + string(d), "PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir()}
-	if percent := os.Getenv("CHAIN_CONTROLPLANE_GOGC"); percent != "" {
-		cmd.Env = append(cmd.Env, "GOGC="+percent)
+	if os.Getenv("CHAIN_CONTROLPLANE_LEAN") != "" {
+		cmd.Env = append(cmd.Env, "GOGC=400", fmt.Sprintf("GOMAXPROCS=%d", max(1, runtime.NumCPU()/2)))
+		cmd.Args = append(cmd.Args, leanFlags[name]...)
 	}
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = files

@@ -8,6 +8,9 @@
 )]
 #![cfg(target_os = "linux")]
 
+#[path = "../../../../tests/support/timing.rs"]
+mod timing;
+
 use std::fs;
 use std::io::{Seek as _, SeekFrom, Write as _};
 use std::net::TcpListener;
@@ -218,7 +221,7 @@ fn it_starts_when_its_prerequisite_runs_and_listens_and_its_folders_are_there() 
 }
 
 #[test]
-fn a_prerequisite_that_ends_takes_its_dependants_with_it_at_once() {
+fn timed_a_prerequisite_that_ends_takes_its_dependants_with_it_at_once() {
     in_every_shell(|pod| {
         let (_socket, port) = listener();
         let after = format!("executor:{port}");
@@ -229,11 +232,7 @@ fn a_prerequisite_that_ends_takes_its_dependants_with_it_at_once() {
         executor.signal("-TERM");
         assert_eq!(executor.end().code(), Some(143));
         assert!(pod.is_down("controller"), "{}", controller.said());
-        assert!(
-            began.elapsed() < Duration::from_secs(5),
-            "{}",
-            controller.said()
-        );
+        timing::assert_within(began.elapsed(), Duration::from_secs(5));
         assert!(controller.lives());
     });
 }
@@ -273,7 +272,7 @@ fn a_service_that_worked_and_died_starts_anew_in_its_container_and_its_dependant
 }
 
 #[test]
-fn a_pod_that_is_stopped_ends_in_the_order_of_its_services() {
+fn timed_a_pod_that_is_stopped_ends_in_the_order_of_its_services() {
     in_every_shell(|pod| {
         let (_socket, port) = listener();
         let after = |name: &str| format!("{name}:{port}");
@@ -325,7 +324,7 @@ fn a_pod_that_is_stopped_ends_in_the_order_of_its_services() {
             assert!(place(first) < place(last), "{order}");
         }
         assert_eq!(order.lines().count(), 4, "{order}");
-        assert!(took < Duration::from_secs(6), "{took:?}");
+        timing::assert_within(took, Duration::from_secs(6));
         drop(waiting);
     });
 }
@@ -352,13 +351,13 @@ fn a_prerequisite_that_was_killed_and_came_back_is_not_the_same() {
 }
 
 #[test]
-fn a_prerequisite_whose_container_is_killed_takes_its_dependants_with_it_at_once() {
+fn timed_a_prerequisite_whose_container_is_killed_takes_its_dependants_with_it_at_once() {
     in_every_shell(|pod| {
         // The port stays open, as the one of a service that lingers: only the death of the process is there to be seen.
         let (_socket, port) = listener();
         let after = format!("executor:{port}");
         let mut fastest = Duration::MAX;
-        let controller = pod.start("controller", &["--after", &after], &lasting("up"));
+        let _controller = pod.start("controller", &["--after", &after], &lasting("up"));
         for (round, pause) in (1..).zip([0, 150, 300, 450, 600]) {
             // What the executor started must not count as the executor.
             let mut executor = pod.start("executor", &[], "sleep 300 & exec sleep 300");
@@ -376,12 +375,7 @@ fn a_prerequisite_whose_container_is_killed_takes_its_dependants_with_it_at_once
             });
             fastest = fastest.min(began.elapsed());
         }
-        assert!(
-            fastest < Duration::from_millis(300),
-            "{fastest:?} in {:?}: {}",
-            pod.shell,
-            controller.said()
-        );
+        timing::assert_within(fastest, Duration::from_millis(300));
     });
 }
 

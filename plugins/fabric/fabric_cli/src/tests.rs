@@ -1,5 +1,8 @@
 //! What the programs find in their environment in each release, whose key the pod has, and that it ends when told.
 
+#[path = "../../../../tests/support/timing.rs"]
+mod timing;
+
 use super::*;
 use chain_plugin_sdk::{Call, Content, Source, Target, TestHost};
 use fabric_service::fixture::{ROLES, Size, another, topology};
@@ -183,7 +186,7 @@ fn an_ordering_organisation_has_no_peer_to_name() {
 }
 
 #[test]
-fn it_waits_and_ends_at_once_when_it_is_told() {
+fn timed_it_waits_and_ends_at_once_when_it_is_told() {
     use std::process::Stdio;
     use std::time::{Duration, Instant};
     let command = container(&render(Release::V2_5, true, &[]))["command"].clone();
@@ -220,5 +223,5 @@ fn it_waits_and_ends_at_once_when_it_is_told() {
         .status();
     assert!(kill.unwrap().success());
     assert_eq!(child.wait().unwrap().code(), Some(0));
-    assert!(told.elapsed() < Duration::from_secs(5));
+    timing::assert_within(told.elapsed(), Duration::from_secs(5));
 }
