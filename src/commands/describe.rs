@@ -5,7 +5,6 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use clap::Args;
-use jiff::Timestamp;
 use kube::core::Selector;
 
 use super::status::show_notices;
@@ -118,8 +117,13 @@ impl Description {
 
     fn nodes(&mut self, chain: &ChainStatus) {
         let chains = std::slice::from_ref(chain);
-        let status =
-            ui::status::render(chains, &ChainColumns::new(), false, true, Timestamp::now());
+        let status = ui::status::render(
+            chains,
+            &ChainColumns::new(),
+            false,
+            true,
+            chain_cluster::clock::now(),
+        );
         self.section("Status", &status);
         let mut table = Table::new(["node", "port", "service", "inside", "outside"]);
         for node in &chain.nodes {

@@ -103,7 +103,7 @@ impl Events {
                     format.print(&json!({"kind": "ChainEventList", "items": items}), printer)?;
                 }
             } else if !events.is_empty() {
-                let table = table(&events, Timestamp::now());
+                let table = table(&events, chain_cluster::clock::now());
                 printer.data(table.render(false, headers).as_bytes())?;
                 printer.flush()?;
                 headers = false;
@@ -147,7 +147,7 @@ pub(super) async fn recent(
 ) -> anyhow::Result<Table> {
     let mut events = Watched::new(context, home, head, &[]).await?.read().await?;
     let events = events.split_off(events.len().saturating_sub(limit));
-    Ok(table(&events, Timestamp::now()))
+    Ok(table(&events, chain_cluster::clock::now()))
 }
 
 impl Watched {

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use anyhow::Context as _;
 use clap::Args;
-use jiff::Timestamp;
 use kube::core::Selector;
 
 use super::Context;
@@ -198,7 +197,7 @@ impl Status {
                 format.print(&self.document(chains, extra), printer)?;
             }
             wide => {
-                let (headers, now) = (!self.no_headers, Timestamp::now());
+                let (headers, now) = (!self.no_headers, chain_cluster::clock::now());
                 let text = ui::status::render(chains, extra, wide.is_some(), headers, now);
                 printer.data(text.as_bytes())?;
             }

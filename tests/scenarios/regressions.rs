@@ -105,7 +105,14 @@ fn an_operation_that_amends_twice_keeps_both_changes() {
 fn a_rollout_keeps_its_lock_while_it_waits() {
     let mut world = start("raft");
     let line = "set image client=example/neverready:24.4.1 --timeout 5m";
-    let _rollout = Process::start(&world, line, &[("CHAIN_TEST_LOCK_MS", "6000")]);
+    let _rollout = Process::start(
+        &world,
+        line,
+        &[
+            ("CHAIN_TEST_LOCK_MS", "8000"),
+            ("CHAIN_TEST_CLOCK_AHEAD_MS", "3600000"),
+        ],
+    );
     wait_until("the rollout waits", || {
         world
             .read()
@@ -114,17 +121,17 @@ fn a_rollout_keeps_its_lock_while_it_waits() {
             .any(|pod| has_image(pod, BAD_IMAGE))
     });
     let expires_ms = world.read().head["lock"]["expiresMs"].as_u64().unwrap();
-    wait_until("the lock would have expired", || now_ms() > expires_ms);
     assert!(
-        !world
-            .run("doctor --no-probe")
-            .output
-            .contains("interrupted")
+        expires_ms < now_ms() + 60_000,
+        "the lock has the local time"
     );
-    world
-        .run("apply --timeout 1s")
-        .output
-        .assert_contains("is being changed by");
+    wait_until("the lock would have expired", || now_ms() > expires_ms);
+    let mut run_ahead = |line| {
+        let process = Process::start(&world, line, &[("CHAIN_TEST_CLOCK_AHEAD_MS", "70000")]);
+        world.finish(process).output
+    };
+    run_ahead("doctor --no-probe").assert_lacks("interrupted");
+    run_ahead("apply --timeout 1s").assert_contains("is being changed by");
 }
 
 #[test]

@@ -11,6 +11,7 @@ pub mod apply;
 pub mod attach;
 pub mod capacity;
 pub mod changes;
+pub mod clock;
 pub mod clusters;
 pub mod compare;
 pub mod connect;

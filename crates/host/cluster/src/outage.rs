@@ -61,7 +61,7 @@ pub fn host_of(pod: &Value) -> &str {
 pub(crate) fn has_silent_kubelet(pod: &Value) -> bool {
     let is_overdue = meta(pod, "deletionTimestamp")
         .parse()
-        .is_ok_and(|end| jiff::Timestamp::now().duration_since(end).as_secs() > 30);
+        .is_ok_and(|end| crate::clock::now().duration_since(end).as_secs() > 30);
     (condition(pod, "Ready", "status") == "False"
         && condition(pod, "ContainersReady", "status") == "True"
         && condition(pod, "Ready", "reason") != "ReadinessGatesNotReady")

@@ -132,6 +132,10 @@ impl Store for ClusterStore {
         &self.chain
     }
 
+    fn now_ms(&self) -> u64 {
+        chain_process::clock::now_ms_at(&self.connection.server)
+    }
+
     async fn load_head(&self) -> Result<Option<StoredHead>, StoreError> {
         let found = self
             .connection

@@ -157,8 +157,12 @@ fn pools(
                 route.push_str("; it may be waiting for a Kubernetes node that is down");
             }
             let response = silence::observe(server.clone(), route, http.request(request));
+            let (server, sent_ms) = (server.clone(), chain_process::clock::local_ms());
             Box::pin(async move {
                 let result = response.await;
+                if let Ok(response) = &result {
+                    crate::clock::observe(&server, sent_ms, response);
+                }
                 if let Some(log) = log {
                     log.finish(&result);
                 }

@@ -159,7 +159,7 @@ impl Run {
         series.delete_partial(progress);
         let keys = task.recipients.iter().map(|key| recipient(&self.name, key));
         let request = backup::Request {
-            output: series.path(jiff::Timestamp::now()),
+            output: series.path(chain_cluster::clock::now()),
             lock: Lock::Keys(keys.collect::<Result<_, _>>()?),
             armor: false,
             volumes: match (task.volumes, &task.snapshot_class) {

@@ -1,15 +1,61 @@
-//! The wall clock. A build with crash points can take times from the environment.
+//! The wall clock, corrected to the time of the API server. Users share locks and timestamps, and their own clocks may differ.
+//!
+//! Each response has a `Date` header, so the correction needs no request. A build with crash points can take times from the
+//! environment.
 
+use std::ops::RangeInclusive;
+use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Returns the current time, in milliseconds since 1970.
+/// How many milliseconds each server is ahead of the local clock, by URL, in the order of their first responses.
+static OFFSETS: Mutex<Vec<(String, i64)>> = Mutex::new(Vec::new());
+
+/// Returns [`cluster_ms`], unless a test has fixed the time.
 pub fn now_ms() -> u64 {
-    test_override("CHAIN_TEST_NOW").unwrap_or_else(|| {
-        let now = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
-        u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
-    })
+    test_override("CHAIN_TEST_NOW").unwrap_or_else(cluster_ms)
+}
+
+/// Like [`now_ms`], for the API server with this URL.
+pub fn now_ms_at(server: &str) -> u64 {
+    test_override("CHAIN_TEST_NOW").unwrap_or_else(|| corrected(|known| known == server))
+}
+
+/// Returns the time of the first API server that has responded, or else the local time, in milliseconds since 1970.
+pub fn cluster_ms() -> u64 {
+    corrected(|_| true)
+}
+
+fn corrected(is_wanted: impl Fn(&str) -> bool) -> u64 {
+    let offsets = OFFSETS.lock().unwrap_or_else(PoisonError::into_inner);
+    let found = offsets.iter().find(|(server, _)| is_wanted(server));
+    local_ms().saturating_add_signed(found.map_or(0, |(_, offset)| *offset))
+}
+
+/// Returns the time of this computer, in milliseconds since 1970.
+pub fn local_ms() -> u64 {
+    let now = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
+    let now = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
+    now.saturating_add(test_override("CHAIN_TEST_CLOCK_AHEAD_MS").unwrap_or(0))
+}
+
+/// Records the `Date` of a response that has just arrived. `sent_ms` is the [`local_ms`] of its request.
+pub fn observe(server: &str, sent_ms: u64, date_ms: i64) {
+    let request = sent_ms.cast_signed()..=local_ms().cast_signed();
+    let mut offsets = OFFSETS.lock().unwrap_or_else(PoisonError::into_inner);
+    match offsets.iter_mut().find(|(known, _)| known == server) {
+        Some((_, offset)) => *offset = adjusted(*offset, request, date_ms),
+        None => offsets.push((server.to_owned(), adjusted(0, request, date_ms))),
+    }
+}
+
+/// Returns the nearest offset that explains a date. The server read its clock during the request, and dropped the milliseconds.
+fn adjusted(offset: i64, request: RangeInclusive<i64>, date_ms: i64) -> i64 {
+    let most = date_ms
+        .saturating_sub(*request.start())
+        .saturating_add(1000);
+    offset.min(most).max(date_ms.saturating_sub(*request.end()))
 }
 
 /// Returns the milliseconds in an environment variable. Only a build with crash points reads the variable.
@@ -18,4 +64,22 @@ pub fn test_override(variable: &str) -> Option<u64> {
         return None;
     }
     std::env::var(variable).ok()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_wrong_clock_is_corrected() {
+        assert_eq!(adjusted(0, 100_900..=100_950, 100_000), 0);
+        assert_eq!(adjusted(0, 100_000..=130_000, 101_000), 0, "slow response");
+        assert_eq!(adjusted(0, 170_900..=170_950, 100_000), -69_900);
+        assert_eq!(adjusted(0, 30_000..=30_050, 100_000), 69_950);
+        assert_eq!(
+            adjusted(70_000, 100_900..=100_950, 100_000),
+            100,
+            "clock was set"
+        );
+    }
 }

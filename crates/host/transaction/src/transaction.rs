@@ -14,7 +14,7 @@ use crate::holder;
 use chain_model::state::lock::{self, LockError, LockRequest};
 use chain_model::state::store::update_head;
 use chain_model::state::{Head, HeadCreation, HeadPut, Lock, Store, StoreError, StoredHead};
-use chain_process::clock::{now_ms, test_override};
+use chain_process::clock::test_override;
 
 /// How long a lock lasts after its last renewal, in milliseconds.
 pub const LOCK_MS: u64 = 60_000;
@@ -72,12 +72,15 @@ impl Transaction {
                 .lock
                 .take()
                 .filter(|lock| lock.holder != request.holder);
-            let live = replaced.as_ref().filter(|lock| lock.expires_ms > now_ms());
+            let live = replaced
+                .as_ref()
+                .filter(|lock| lock.expires_ms > store.now_ms());
             if let (Some(lock), WhenBusy::Fail) = (live, when_busy) {
                 return Err(lock::held(head, lock));
             }
-            is_takeover = live.is_some();
-            head.lock = Some(request.lock(now_ms(), lifetime_ms()));
+            // Version 0.2.0 uses its local clock, so the holder of an expired lock may still run.
+            is_takeover = replaced.as_ref().is_some_and(|lock| lock.expires_ms > 0);
+            head.lock = Some(request.lock(store.now_ms(), lifetime_ms()));
             Ok(())
         });
         let stored = locking.await?;
@@ -94,7 +97,7 @@ impl Transaction {
         mut head: Head,
     ) -> Result<Option<Self>, StoreError> {
         let asked = SystemTime::now();
-        head.lock = Some(request.lock(now_ms(), lifetime_ms()));
+        head.lock = Some(request.lock(store.now_ms(), lifetime_ms()));
         Ok(match store.create_head(&head).await? {
             HeadCreation::Created(version) => Some(Self::new(
                 request,
@@ -163,9 +166,9 @@ impl Transaction {
             if head
                 .lock
                 .as_ref()
-                .is_some_and(|lock| lock.expires_ms < now_ms() + margin_ms)
+                .is_some_and(|lock| lock.expires_ms < store.now_ms() + margin_ms)
             {
-                extend_lock(head);
+                extend_lock(head, store);
             }
             Ok(())
         };
@@ -236,7 +239,7 @@ impl Transaction {
                 }
                 continue;
             }
-            extend_lock(&mut head);
+            extend_lock(&mut head, store);
             let asked = SystemTime::now();
             if let HeadPut::Written(version) = store
                 .put_head(&head, &before.version)
@@ -307,9 +310,9 @@ impl Transaction {
     }
 }
 
-fn extend_lock(head: &mut Head) {
+fn extend_lock(head: &mut Head, store: &impl Store) {
     if let Some(lock) = &mut head.lock {
-        lock.expires_ms = now_ms() + lifetime_ms();
+        lock.expires_ms = store.now_ms() + lifetime_ms();
     }
 }
 

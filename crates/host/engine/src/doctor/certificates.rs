@@ -42,7 +42,12 @@ pub(super) fn check(chain: &ChainContext) -> Vec<Finding> {
     let remedy = whole.map_or(Remedy::Manual, |operation| Remedy::Run {
         operation: operation.name.clone(),
     });
-    let found = findings(&chain.public, own, Timestamp::now(), hint.as_ref());
+    let found = findings(
+        &chain.public,
+        own,
+        chain_cluster::clock::now(),
+        hint.as_ref(),
+    );
     found
         .into_iter()
         .map(|finding| Finding {

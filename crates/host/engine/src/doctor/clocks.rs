@@ -109,7 +109,7 @@ fn findings(clocks: &[(String, Ahead)]) -> Vec<Finding> {
     };
     vec![warning(
         format!("the local clock is {seconds:.0} s {way} the cluster"),
-        "correct the local clock: new certificates and locks use its time",
+        "correct the local clock: TLS connections and --output-dir use its time",
     )]
 }
 

@@ -288,10 +288,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     }
 
     fn now_ms(&self) -> u64 {
-        let now = std::time::SystemTime::now()
-            .duration_since(std::time::UNIX_EPOCH)
-            .unwrap_or_default();
-        u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
+        chain_process::clock::cluster_ms()
     }
 
     fn says(&self, on: &Subject, text: &str) {

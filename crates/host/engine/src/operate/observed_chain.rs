@@ -9,7 +9,6 @@ use crate::grants::{Grants, permissions, read};
 use crate::network_graph::{
     NetworkGraph, Observations, RecentTransactions, SeenTransaction, id_of,
 };
-use crate::run_inputs::now_ms;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
@@ -106,7 +105,9 @@ impl ObservedChain {
         let (services, runtime) = (&self.stored.services, &self.stored.runtime);
         let answer =
             observe_with_transactions(services, &scope, &asked, runtime, &executor).await?;
-        self.seen.add(answer.observe, now_ms().unwrap_or_default());
+        // The dashboard compares this time with the clock of the browser.
+        self.seen
+            .add(answer.observe, chain_process::clock::local_ms());
         if let Some(recent) = &mut self.transactions {
             recent.add(answer.transactions);
         }

@@ -8,7 +8,6 @@ use kube::core::{Selector, SelectorExt as _};
 
 use super::{StatusError, StatusEvent};
 use crate::Progress;
-use crate::run_inputs::now_ms;
 use crate::stored::home_connection;
 use crate::stored::stored_spec::metadata_of;
 use chain_cluster::ClusterStore;
@@ -113,7 +112,7 @@ pub(super) async fn read_status(
         chain,
         heads,
         other_namespaces: &other_namespaces,
-        now_ms: now_ms().unwrap_or_default(),
+        now_ms: chain_process::clock::now_ms_at(&connection.server),
     };
     view.read(here).await
 }

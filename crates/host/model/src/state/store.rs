@@ -148,6 +148,11 @@ pub trait Store: Send + Sync {
     /// The chain's name.
     fn chain(&self) -> &str;
 
+    /// The time that all users of this store share, in milliseconds since 1970. Locks expire by it.
+    fn now_ms(&self) -> u64 {
+        chain_process::clock::now_ms()
+    }
+
     /// Reads the head; `None` if the chain is not known here. A head of a newer host can be read.
     fn load_head(&self) -> impl Future<Output = Result<Option<StoredHead>, StoreError>> + Send;
 
