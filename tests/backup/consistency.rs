@@ -260,6 +260,30 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
     replace_tar(&pods.join("demo-0-0"), full);
     let stderr = home.fails("cp large node0:large");
     stderr.assert_contains("exit code 2: No space left on device");
+    // The stream ends between two entries and reports success, with and without a shell.
+    let pod = pods.join("demo-0-0");
+    crate::support::guests::put(&pod.join("folder/file"), b"data");
+    for (shell, tar, error) in [
+        (
+            r#"/bin/sh "$@" </dev/null | head -c 512"#,
+            r#"/bin/tar "$@""#,
+            "lost the connection",
+        ),
+        (
+            "exit 127",
+            r#"/bin/tar "$@" | head -c 512"#,
+            "the end of the archive was lost",
+        ),
+    ] {
+        replace_tar(&pod, shell);
+        std::fs::rename(pod.join("bin/tar"), pod.join("bin/sh")).unwrap();
+        replace_tar(&pod, tar);
+        home.fails("cp node0:folder folder").assert_contains(error);
+    }
+    std::fs::remove_file(pod.join("bin/tar")).unwrap();
+    home.run("cp node0:folder folder");
+    assert!(home.home.path().join("folder/file").exists());
+    std::fs::remove_file(pod.join("bin/sh")).unwrap();
     replace_tar(&pods.join("demo-0-0"), "sleep 8");
     for line in ["cp large node0:large", "cp node0:large back"] {
         let stderr = home.fails(&format!("{line} --timeout 1s"));

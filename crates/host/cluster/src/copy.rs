@@ -11,6 +11,7 @@ use tokio::task::JoinHandle;
 use super::exec::{ExecError, ExecOutput, ExecRequest, exec};
 use super::tar::{pack, unpack};
 use super::tar_process::{ON_FAILURE, TarProcess};
+use super::volume_stream::VolumeDownload;
 
 /// Bytes that are read at once.
 pub(super) const CHUNK: usize = 64 * 1024;
@@ -90,28 +91,38 @@ pub async fn download(
     to: &Path,
 ) -> Result<Vec<String>, CopyError> {
     let mut command = vec!["tar", "cf", "-", from];
-    if has_gnu_tar(client, request).await {
+    let (shell, sparse) = tokio::join!(has_shell(client, request), has_gnu_tar(client, request));
+    if sparse {
         command.splice(3..3, ["--sparse", "--format=gnu"]);
     }
-    let mut process = TarProcess::start(client, request, &command, false).await?;
+    let mut process = if shell {
+        VolumeDownload::of_script(client, request, r#""$@""#, &command).await?
+    } else {
+        VolumeDownload::new(
+            TarProcess::start(client, request, &command, false).await?,
+            String::new(),
+        )
+    };
     let (source, destination) = (from.to_owned(), to.to_owned());
     let (mut pipe, unpacking) = spawn_with_pipe(move |pipe| {
         let mut archive = BufReader::with_capacity(CHUNK, pipe);
         let skipped = unpack(&mut archive, &source, &destination)?;
-        // tar pads the archive, and exits only when the padding is read.
-        io::copy(&mut archive, &mut io::sink())?;
+        // Two empty blocks end an archive, and `unpack` has read the first. tar exits only when its padding is read too.
+        if io::copy(&mut archive, &mut io::sink())? == 0 {
+            return Err(io::Error::other(
+                "the end of the archive was lost; run the command again",
+            ));
+        }
         Ok(skipped)
     });
-    let mut buffer = vec![0; CHUNK];
     loop {
-        let length = process.read(&mut buffer).await?;
-        let bytes = buffer.get(..length).unwrap_or_default();
+        let bytes = process.read(CHUNK).await?;
         if bytes.is_empty() {
             process.finish().await?;
             break;
         }
         // The pipe closes early only if unpacking has failed.
-        if pipe.write_all(bytes).await.is_err() {
+        if pipe.write_all(&bytes).await.is_err() {
             break;
         }
     }

@@ -72,15 +72,36 @@ impl VolumeDownload {
         request: &ExecRequest,
         folder: &str,
     ) -> Result<Self, CopyError> {
-        let marker = format!("end-of-volume-{:016x}", RandomState::new().hash_one(folder));
-        let script = format!("({SAVE}) </dev/null && printf {marker} && {{ read -r _ || :; }}");
-        let command = ["sh", "-c", &script, "sh", folder];
-        Ok(Self {
-            process: TarProcess::start(client, request, &command, true).await?,
+        Self::of_script(client, request, SAVE, &[folder]).await
+    }
+
+    /// Starts a shell script that writes an archive.
+    pub(super) async fn of_script(
+        client: &kube::Client,
+        request: &ExecRequest,
+        script: &str,
+        arguments: &[&str],
+    ) -> Result<Self, CopyError> {
+        let marker = format!(
+            "end-of-volume-{:016x}",
+            RandomState::new().hash_one(arguments)
+        );
+        let script = format!("({script}) </dev/null && printf {marker} && {{ read -r _ || :; }}");
+        let command = [&["sh", "-c", &script, "sh"], arguments].concat();
+        Ok(Self::new(
+            TarProcess::start(client, request, &command, true).await?,
+            marker,
+        ))
+    }
+
+    /// Reads the output of a process. If `marker` is empty, the caller must check that the archive is complete.
+    pub(super) fn new(process: TarProcess, marker: String) -> Self {
+        Self {
+            process,
             marker,
             pending: Vec::new(),
             is_complete: false,
-        })
+        }
     }
 
     /// Reads the next `length` bytes of the archive, or fewer at its end.
@@ -96,7 +117,7 @@ impl VolumeDownload {
                 0 => break,
                 count => bytes.extend_from_slice(chunk.split_at(count).0),
             }
-            if bytes.ends_with(self.marker.as_bytes()) {
+            if !self.marker.is_empty() && bytes.ends_with(self.marker.as_bytes()) {
                 bytes.truncate(bytes.len() - self.marker.len());
                 self.is_complete = true;
             }
@@ -116,6 +137,8 @@ impl VolumeDownload {
         // The marker proves that tar has succeeded, even if the connection breaks afterward.
         if self.is_complete {
             Ok(())
+        } else if self.marker.is_empty() {
+            exited
         } else {
             exited.and(Err(truncated))
         }
