@@ -20,6 +20,9 @@ pub struct Votes {
     /// IDs of the organizations that `bring-up` has yet to add. Their peers receive no blocks, so a restart must not wait for any.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub joining: BTreeSet<String>,
+    /// IDs of the orderers whose latest change is an `orderer-remove`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub leaving: BTreeSet<String>,
 }
 
 /// Whether an orderer is recorded as not being a consenter of a channel.
@@ -29,7 +32,15 @@ pub fn is_non_voter(context: &OperationContext, channel: &Channel, orderer: &str
     votes.is_some_and(|votes| votes.non_voters.contains(orderer))
 }
 
-/// Records whether an orderer is a consenter of a channel. Writes only if that changes the record.
+/// Whether `orderer-remove` has begun to remove an orderer from a channel.
+pub fn is_leaving(context: &OperationContext, channel: &Channel, orderer: &str) -> bool {
+    let by_channel = context.votes.borrow();
+    by_channel
+        .get(&channel.id)
+        .is_some_and(|votes| votes.leaving.contains(orderer))
+}
+
+/// Records whether an orderer that stays is a consenter of a channel. Writes only if that changes the record.
 pub async fn record(
     context: &OperationContext,
     channel: &Channel,
@@ -37,6 +48,7 @@ pub async fn record(
     is_consenter: bool,
 ) -> Result<(), Diagnostics> {
     update(context, channel, |votes| {
+        votes.leaving.remove(orderer);
         if is_consenter {
             votes.non_voters.remove(orderer);
         } else {

@@ -339,6 +339,10 @@ pub async fn remove(
             }
             remove_consenter(kind, group, consenter)
         };
+        votes::update(context, channel, |votes| {
+            votes.leaving.insert(id.to_owned());
+        })
+        .await?;
         match change::apply(context, channel, edit).await? {
             open @ ChangeOutcome::Pending(_) => {
                 // It must stay in the channel until the change is made.
@@ -353,7 +357,10 @@ pub async fn remove(
             }
             ChangeOutcome::Unchanged => {}
         }
-        votes::record(context, channel, id, false).await?;
+        votes::update(context, channel, |votes| {
+            votes.non_voters.insert(id.to_owned());
+        })
+        .await?;
         notes.extend(leave_channel(context, channel, &leaving).await?);
     }
     let mut orgs = spec::orgs(&context.network)?;

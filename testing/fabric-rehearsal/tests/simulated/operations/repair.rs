@@ -129,9 +129,12 @@ fn health_names_the_command_that_finishes_an_interrupted_removal() {
     run_operation(&mut network, &mut ledger, "orderer-remove", ORDERER1, &args);
     assert_error(
         &health(&mut network, &mut ledger, &[]),
-        "`kubectl chain run orderer-remove orderer1.orderer --chain demo -n home`",
-        "repair orderer1.orderer",
+        "the removal of orderer1.orderer is unfinished",
+        "run orderer-remove orderer1.orderer",
     );
+    // The user can still decide to keep the orderer.
+    repair(&mut network, &mut ledger, ORDERER1);
+    assert_repaired(&mut network, &mut ledger, ORDERER1);
 }
 
 #[test]

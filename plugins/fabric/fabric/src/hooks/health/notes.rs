@@ -182,6 +182,22 @@ fn of_member(
 ) -> Option<Diagnostic> {
     let (node, channel, height) = (&member.node.name, &state.channel.name, member.height());
     let probe = survey.nodes.get(member.node.id.as_str());
+    let is_non_voter = votes::is_non_voter(context, state.channel, &member.node.id);
+    let remove = || hint::command(&context.network, &format!("run orderer-remove {node}"));
+    if votes::is_leaving(context, state.channel, &member.node.id)
+        && (is_non_voter || member.problem == Some(Problem::NotConsenter))
+    {
+        let message = format!(
+            "the removal of {node} is unfinished: it is no longer a consenter of channel {channel}"
+        );
+        // Other parties may take days to sign the updates of the remaining channels.
+        let note = if state.foreign > 0 {
+            warning(NAME, "", message)
+        } else {
+            error(PERMANENT, "", message)
+        };
+        return Some(note.hint(remove()));
+    }
     let (is_certain, message) = match member.problem.as_ref()? {
         Problem::Unavailable(cause) => return Some(unavailable(context, member.node, cause)),
         Problem::CatchingUp(target) => {
@@ -228,9 +244,9 @@ fn of_member(
             format!("{node} is stuck at block {height} of {target} in channel {channel}"),
         ),
     };
-    // An interrupted `orderer-remove` and an interrupted `repair` leave the same state.
-    let message = if votes::is_non_voter(context, state.channel, &member.node.id) {
-        let remove = hint::command(&context.network, &format!("run orderer-remove {node}"));
+    // Version 0.2.0 leaves the same state after an interrupted `orderer-remove` and an interrupted `repair`.
+    let message = if is_non_voter {
+        let remove = remove();
         format!("{message}; to finish a removal instead of repairing the orderer, run `{remove}`")
     } else {
         message
