@@ -26,16 +26,20 @@ async fn prune_takes_only_what_we_applied_and_had_listed() {
     apply(&connection, &plan(&ours, &[]), &NoHooks)
         .await
         .unwrap();
-    // A stranger copied our labels onto his own object.
-    let stranger = config_map(&connection, "stranger", "1");
-    connection
-        .create(&maps, &connection.namespace, &stranger)
-        .await
-        .unwrap();
+    // Another tool has recreated one object, copied one under a new name, and reused the name of a third.
+    let mut others =
+        ["recreated", "stranger", "copy"].map(|name| config_map(&connection, name, "1"));
+    others[1]["metadata"]["labels"]["chain.dev/uid"] = json!("other");
+    for object in &others {
+        connection
+            .create(&maps, &connection.namespace, object)
+            .await
+            .unwrap();
+    }
 
     let mut previous = inventory(&connection, &ours);
     previous.retain(|id| id.name != "unlisted");
-    previous.extend(inventory(&connection, std::slice::from_ref(&stranger)));
+    previous.extend(inventory(&connection, &others[..2]));
     previous.extend(inventory(
         &connection,
         &[config_map(&connection, "long-gone", "1")],
@@ -49,11 +53,12 @@ async fn prune_takes_only_what_we_applied_and_had_listed() {
         previous: &previous,
         current: &current,
     };
-    assert_eq!(prune(&connection, &plan, &ear).await.unwrap(), 1);
+    assert_eq!(prune(&connection, &plan, &ear).await.unwrap(), 2);
+    assert_eq!(ear.outcomes()["ConfigMap/recreated"], Outcome::Pruned);
     assert_eq!(ear.outcomes()["ConfigMap/goes"], Outcome::Pruned);
     assert_eq!(ear.outcomes()["ConfigMap/kept"], Outcome::Kept);
     assert_eq!(ear.outcomes()["PersistentVolumeClaim/data"], Outcome::Kept);
-    for name in ["stays", "unlisted", "kept", "stranger"] {
+    for name in ["stays", "unlisted", "kept", "stranger", "copy"] {
         assert!(
             get(&connection, "", "ConfigMap", name).await.is_some(),
             "{name} is gone"

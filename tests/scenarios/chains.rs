@@ -161,6 +161,11 @@ impl Chain {
 
 /// Runs kubectl as the admin of the scenarios' control plane.
 pub fn kubectl(arguments: &str, stdin: String) {
+    kubectl_output(arguments, stdin);
+}
+
+/// Like [`kubectl`], and returns the output.
+pub fn kubectl_output(arguments: &str, stdin: String) -> Vec<u8> {
     let mut command = assert_cmd::Command::new("kubectl");
     command
         .env("KUBECONFIG", &super::PLANE.kubeconfig)
@@ -169,5 +174,8 @@ pub fn kubectl(arguments: &str, stdin: String) {
         .args(arguments.split(' '))
         .write_stdin(stdin)
         .assert()
-        .success();
+        .success()
+        .get_output()
+        .stdout
+        .clone()
 }

@@ -42,6 +42,7 @@ const STEPS: &[Choice] = &[
     (2, CREATED, "drain {node}; kill {point} restart --rebalance"),
     (3, CREATED, "power-off {point} {node}"),
     (8, Chain::has_addon, "teammate {operation}"),
+    (2, ALL, "migrate create"),
     (2, ALL, "recreate {1-80}"),
     (1, ALL, "purge-restore {1-160}"),
     (1, ALL, "purge-restore {1-160} --minimal"),

@@ -450,3 +450,31 @@ fn the_key_of_an_addon_is_replaced_without_a_hook() {
         .expect("rotate node0 --dry-run", &[0])
         .assert_contains("vote the old key out, which leaves 3 of 4 validators");
 }
+
+#[test]
+fn commands_work_on_objects_that_another_tool_recreated() {
+    let mut world = start("raft");
+    world.expect("restart node0", &[0]);
+    let pod = world.now.pod_uid("node0").cloned();
+    world.expect("migrate create", &[]);
+    for step in ["diff", "stop node1", "start node1", "apply", "diff"] {
+        world.expect(step, &[0]);
+    }
+    world.expect("migrate apply --server-side", &[]);
+    world.expect("apply", &[0]).assert_lacks("restart");
+    assert_eq!(world.now.pod_uid("node0"), pod.as_ref());
+    world.expect("scale --nodes 4", &[0]);
+    world.expect("migrate create", &[]);
+    world.expect("scale --nodes 3", &[0]);
+    world.assert_healthy();
+
+    let (name, home) = (world.name.clone(), world.user.admin.namespace.clone());
+    world.expect("stop node1", &[0]);
+    super::chains::kubectl(
+        &format!("scale sts {name}-node1 --replicas 1 -n {home}"),
+        String::new(),
+    );
+    world.run("stop --all").output.assert_contains(format!(
+        "kubectl chain apply {name} --force-conflicts -n {home}"
+    ));
+}

@@ -165,6 +165,7 @@ impl World {
             "hangup" => vec![self.signal(point, line, Signal::HUP)],
             "hold" => self.overlap(point, line)?,
             "stall" => vec![self.stalled_restart(rest)],
+            "migrate" => self.migrate(rest),
             "drain" => self.drain(rest),
             "power-off" => self.lose_host(point, line)?,
             "lose-volume" => self.lose_volume(rest),

@@ -6,7 +6,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::World;
-use crate::scenarios::chains::kubectl;
+use crate::scenarios::chains::{kubectl, kubectl_output};
 use crate::scenarios::command::{Command, Scope};
 use crate::scenarios::invariants::{Checked, require};
 use crate::scenarios::process::{Outcome, Process};
@@ -161,6 +161,52 @@ impl World {
             self.count("lost volume");
             self.settle();
         }
+        Vec::new()
+    }
+
+    /// Gives all fields to another manager, as if `kubectl VERB` had recreated the objects. The pods keep running.
+    pub(super) fn migrate(&mut self, verb: &str) -> Vec<Outcome> {
+        let selector = format!("chain.dev/uid={}", text(&self.now.head["uid"]));
+        let kinds = "statefulsets,deployments,pvc,configmaps,secrets,services,pdb,networkpolicies,serviceaccounts,cronjobs";
+        let listed = kubectl_output(
+            &format!("get {kinds} -A -o json -l {selector}"),
+            String::new(),
+        );
+        let mut list: Value = serde_json::from_slice(&listed).unwrap();
+        let mut copies = list.clone();
+        for copy in copies["items"].as_array_mut().unwrap() {
+            let metadata = copy["metadata"].as_object_mut().unwrap();
+            metadata.retain(|key, _| !["uid", "resourceVersion"].contains(&key.as_str()));
+            metadata["name"] = format!("{}x", text(&metadata["name"])).into();
+            if copy["kind"] == "Service" {
+                // The original still has its addresses.
+                copy["spec"]
+                    .as_object_mut()
+                    .unwrap()
+                    .retain(|key, _| !key.starts_with("clusterIP"));
+                for port in copy["spec"]["ports"].as_array_mut().into_iter().flatten() {
+                    port.as_object_mut().unwrap().remove("nodePort");
+                }
+            }
+        }
+        let line =
+            format!("{verb} --dry-run=server --validate=false --show-managed-fields -o json -f -");
+        let created = kubectl_output(&line, copies.to_string());
+        let created = serde_json::Deserializer::from_slice(&created)
+            .into_iter::<Value>()
+            .map(Result::unwrap);
+        let created =
+            created.flat_map(|value| value["items"].as_array().cloned().unwrap_or(vec![value]));
+        for (object, mut copy) in list["items"]
+            .as_array_mut()
+            .unwrap()
+            .iter_mut()
+            .zip(created)
+        {
+            object["metadata"]["managedFields"] = copy["metadata"]["managedFields"].take();
+            object["metadata"]["resourceVersion"].take();
+        }
+        kubectl("replace --validate=false -f -", list.to_string());
         Vec::new()
     }
 

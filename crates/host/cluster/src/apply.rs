@@ -174,7 +174,7 @@ pub async fn apply<H: Hooks>(
     if plan.options.from_git {
         return Box::pin(applier.leave_to_git(&items)).await;
     }
-    Box::pin(applier.take_over_from_git(&items)).await?;
+    Box::pin(applier.take_over_fields(&items)).await?;
     let mut total = Applied::default();
     let mut waves: Vec<Vec<&Item<'_>>> = vec![Vec::new(); WAVE_COUNT];
     for item in &items {

@@ -7,8 +7,10 @@
 
 mod applied_fields;
 pub mod git_managers;
+pub(crate) mod recreated;
 
 pub use applied_fields::applied_fields;
+pub use recreated::is_copy_of;
 
 use std::borrow::Cow;
 

@@ -1,7 +1,8 @@
 //! Prune: deletes the objects that the last revision applied and this one does not.
 //!
 //! An object is deleted only if it is in the last inventory, carries the chain's UID, and was applied by our field
-//! manager or from a GitOps folder; with its UID and resource version as preconditions. Volumes, vaults and Namespaces are never pruned: only
+//! manager, applied from a GitOps folder, or recreated by another tool. Its UID and resource version are preconditions.
+//! Volumes, vaults and Namespaces are never pruned: only
 //! `delete --purge` removes those that hold data, and nothing removes a Namespace.
 
 use std::collections::BTreeSet;
@@ -13,6 +14,7 @@ use serde_json::Value;
 use super::apply::{Hooks, Outcome};
 use super::compare::git_managers::is_applied_from_git;
 use super::compare::is_applied_by_us;
+use super::compare::recreated::is_recreated;
 use super::connect::{Connection, DEFAULT_CONCURRENCY};
 use super::error::ClusterError;
 use super::labels::{KEEP, annotation, meta};
@@ -84,7 +86,7 @@ pub async fn planned_outcomes(
     let live = list(connection, plan, &over).await?;
     for id in over {
         let Some(there) = live.get(id) else { continue };
-        let goes = is_terminating(there) || may_delete(there, plan.uid);
+        let goes = is_terminating(there) || may_prune(there, plan.uid);
         let outcome = if goes { Outcome::Pruned } else { Outcome::Kept };
         outcomes.push((id.clone(), outcome));
     }
@@ -133,6 +135,12 @@ pub(super) fn may_delete(object: &Value, uid: &str) -> bool {
     is_of_chain(object, uid) && is_applied && !is_kept(object)
 }
 
+/// Like [`may_delete`], for an object that a revision lists. Such an object is no copy under another name.
+fn may_prune(object: &Value, uid: &str) -> bool {
+    may_delete(object, uid)
+        || (is_of_chain(object, uid) && is_recreated(object) && !is_kept(object))
+}
+
 /// Whether the user asked to keep an object.
 pub(super) fn is_kept(object: &Value) -> bool {
     annotation(object, KEEP) == "true"
@@ -147,7 +155,7 @@ async fn delete_one<H: Hooks>(
     hooks: &H,
 ) -> Result<Outcome, ClusterError> {
     let outcome = if delete_if(connection, &kind, id, there, |object| {
-        may_delete(object, uid)
+        may_prune(object, uid)
     })
     .await?
     {

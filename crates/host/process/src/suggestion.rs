@@ -141,6 +141,17 @@ impl Suggestion {
         }
     }
 
+    /// Adds the name of the chain that the running command works on.
+    pub fn with_current_chain(mut self) -> Self {
+        self.arguments.push(
+            self.scope
+                .chain
+                .clone()
+                .unwrap_or_else(|| "CHAIN".to_owned()),
+        );
+        self
+    }
+
     /// A command of `kubectl` itself.
     pub fn kubectl(arguments: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let mut suggestion = Self::chain(arguments);

@@ -8,7 +8,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
 
 use super::{Applied, Applier, Hooks, Item, Outcome};
-use crate::compare::git_managers;
+use crate::compare::{git_managers, recreated};
 use crate::error::ClusterError;
 use crate::live::{is_of_chain, is_terminating};
 use crate::request::FIELD_MANAGER;
@@ -60,20 +60,23 @@ impl<H: Hooks> Applier<'_, H> {
         Ok(total)
     }
 
-    /// Takes over the fields of a chain that has left Git. Sends no request for other chains.
-    pub(super) async fn take_over_from_git(&self, items: &[Item<'_>]) -> Result<(), ClusterError> {
-        self.rewrite_managers(items, git_managers::taken_over).await
+    /// Takes over the fields of a chain that has left Git, or that another tool has recreated. Sends no request for other chains.
+    pub(super) async fn take_over_fields(&self, items: &[Item<'_>]) -> Result<(), ClusterError> {
+        self.rewrite_managers(items, |live| {
+            recreated::taken_over(live, self.plan.options.force_conflicts)
+        })
+        .await
     }
 
     async fn rewrite_managers(
         &self,
         items: &[Item<'_>],
-        rewrite: fn(&Value) -> Option<Vec<Value>>,
+        rewrite: impl Fn(&Value) -> Option<Vec<Value>>,
     ) -> Result<(), ClusterError> {
         let mut patches = Vec::new();
         for item in items {
             let is_own = |live: &&Value| is_of_chain(live, self.plan.uid) && !is_terminating(live);
-            if let Some(entries) = item.live.filter(is_own).and_then(rewrite) {
+            if let Some(entries) = item.live.filter(is_own).and_then(&rewrite) {
                 let patch = json!({"metadata": {"managedFields": entries}});
                 let connection = self.connection;
                 patches.push(

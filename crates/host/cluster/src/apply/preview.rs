@@ -10,6 +10,7 @@ use super::items::{items, kinds_of, list_live};
 use super::pods::{PodSample, adds_pods, starts_pods, try_pods};
 use super::{Applier, ApplyPlan, Hooks, Item, NoHooks, Outcome};
 use crate::compare::git_managers::is_applied_from_git;
+use crate::compare::recreated::is_recreated;
 use crate::compare::{covers, is_ours_alone};
 use crate::connect::Connection;
 use crate::error::ClusterError;
@@ -123,7 +124,8 @@ pub async fn compared_outcomes(
                 applier.check_owner(&item, there).await?;
                 // The name of an immutable object contains a hash of its content.
                 let immutable = item.object.get("immutable") == Some(&Value::Bool(true));
-                let is_synced = is_applied_from_git(there) && covers(there, item.object);
+                let is_synced = (is_applied_from_git(there) || is_recreated(there))
+                    && covers(there, item.object);
                 if immutable || is_synced || item.is_unchanged {
                     Outcome::Unchanged
                 } else {
@@ -239,7 +241,11 @@ impl<H: Hooks> Applier<'_, H> {
                 // It will be gone by then, and is created again.
                 Some(there) if is_terminating(there) => break Ok(item.object.clone()),
                 Some(there) => match self.check_owner(item, there).await {
-                    Ok(()) if self.plan.options.from_git || is_applied_from_git(there) => {
+                    Ok(())
+                        if self.plan.options.from_git
+                            || is_applied_from_git(there)
+                            || is_recreated(there) =>
+                    {
                         break self.preview_sync(item, there).await;
                     }
                     Ok(()) => break self.patch(item, false, true).await,

@@ -5,13 +5,13 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{entries, git_managers, has_keys, is_ours};
+use super::{entries, has_keys, is_ours, recreated};
 
-/// Returns the fields of `live` that our field manager owns, or takes over from Git at its next apply. The result has no
+/// Returns the fields of `live` that our field manager owns, or takes over at its next apply. The result has no
 /// `apiVersion`, `kind`, name or namespace.
 pub fn applied_fields(live: &Value) -> Value {
     let managers =
-        git_managers::taken_over(live).unwrap_or_else(|| entries(live).cloned().collect());
+        recreated::taken_over(live, false).unwrap_or_else(|| entries(live).cloned().collect());
     let fields = managers
         .iter()
         .find(|entry| is_ours(entry))

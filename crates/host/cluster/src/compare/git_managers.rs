@@ -56,14 +56,24 @@ pub fn taken_over(live: &Value) -> Option<Vec<Value>> {
             annotations.remove(&format!("f:{name}"));
         }
     }
-    let ours = json!({
+    Some(
+        others
+            .into_iter()
+            .cloned()
+            .chain([our_entry(git_entry, &fields)])
+            .collect(),
+    )
+}
+
+/// Returns the entry of our field manager that replaces another entry.
+pub(super) fn our_entry(replaced: &Value, fields: &Value) -> Value {
+    json!({
         "manager": FIELD_MANAGER,
         "operation": "Apply",
-        "apiVersion": git_entry.get("apiVersion"),
+        "apiVersion": replaced.get("apiVersion"),
         "fieldsType": "FieldsV1",
         "fieldsV1": fields,
-    });
-    Some(others.into_iter().cloned().chain([ours]).collect())
+    })
 }
 
 /// The `managedFields` without our field manager. None if it shares no fields with a tool that applies from Git.

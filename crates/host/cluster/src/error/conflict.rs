@@ -33,9 +33,12 @@ pub(super) fn field_conflicts(what: &str, conflicts: &[FieldConflict]) -> String
 }
 
 pub(super) fn conflict_hint(conflicts: &[FieldConflict]) -> String {
-    let mut text = String::from(
-        "another field manager owns these fields; do one of the following:\n* to take ownership of the fields, run the \
-         command again with --force-conflicts\n* to leave them to the other manager, set the same values under \
+    let apply = suggest!("apply")
+        .with_current_chain()
+        .with(["--force-conflicts"]);
+    let mut text = format!(
+        "another field manager owns these fields; do one of the following:\n* to take ownership of the fields, add \
+         --force-conflicts to your `apply`, or first run: {apply}\n* to leave them to the other manager, set the same values under \
          `patches` in chain.yaml, or remove the fields there\n* to make the other manager release them, undo its \
          change with a server-side apply that omits the fields",
     );

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::part::Part;
 use chain_cluster::apply::DisruptionGroup;
-use chain_cluster::compare::is_unchanged;
+use chain_cluster::compare::{is_copy_of, is_unchanged};
 use chain_cluster::object_api::identify;
 use chain_model::state::ObjectId;
 use chain_process::parallel;
@@ -90,7 +90,7 @@ impl Updates {
 fn replaces_pods(sent: &Value, live: &Value) -> bool {
     let is_stopped =
         |object: &Value| object.pointer("/spec/replicas").and_then(Value::as_i64) == Some(0);
-    if is_stopped(sent) || is_stopped(live) {
+    if is_stopped(sent) || is_stopped(live) || is_copy_of(sent, live) {
         return false;
     }
     // Reduce the sent fields and the owned fields to the template, so that only the template is compared.
