@@ -23,7 +23,7 @@ pub struct Network {
     pub running: BTreeSet<String>,
     /// GoQuorum Raft members without their logs, with the highest Raft ID at the time of the loss.
     lost_logs: BTreeMap<String, u16>,
-    ledger: Ledger,
+    pub ledger: Ledger,
     voters: Voters,
     raft: Cluster,
 }

@@ -478,3 +478,38 @@ fn commands_work_on_objects_that_another_tool_recreated() {
         "kubectl chain apply {name} --force-conflicts -n {home}"
     ));
 }
+
+#[test]
+fn a_minimal_backup_copies_a_node_that_agrees_with_the_voters() {
+    let mut world = start("besu");
+    world.expect("scale --nodes 5", &[0]);
+    let network = world.network();
+    network
+        .lock()
+        .unwrap()
+        .ledger
+        .forked
+        .insert("node4".into(), 1);
+    let output = world.expect("backup --minimal", &[0]);
+    output.assert_contains("warning: node4 has forked");
+    output.assert_contains("skipping node4");
+
+    // With two validators on each branch, neither branch may be lost.
+    network.lock().unwrap().ledger.forked = [("node0".into(), 1), ("node1".into(), 1)].into();
+    world
+        .expect("backup --minimal", &[0])
+        .assert_contains("copying every node");
+
+    network.lock().unwrap().ledger.forked.clear();
+    let shell = format!(
+        "{}/{}-node4-volumes/bin/sh",
+        world.user.admin.namespace, world.name
+    );
+    super::write_program(
+        &plane_folder("pods").join(shell),
+        "#!/bin/sh\necho I/O error >&2; exit 2",
+    );
+    let output = world.expect("backup --minimal", &[0]);
+    output.assert_contains("another node instead of node4");
+    output.assert_contains("skipping node4");
+}

@@ -187,6 +187,10 @@ impl World {
         Ok(outcomes)
     }
 
+    pub fn network(&self) -> Arc<std::sync::Mutex<super::network::Network>> {
+        Arc::clone(&self.nodes.blocking_lock().network)
+    }
+
     pub fn read(&self) -> Snapshot {
         RUNTIME.block_on(Snapshot::read(&self.user.admin, &self.name))
     }

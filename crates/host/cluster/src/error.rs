@@ -406,7 +406,7 @@ impl ClusterError {
     }
 
     /// Whether other objects would fail in the same way, so that it is no use to go on.
-    pub(crate) fn is_fatal(&self) -> bool {
+    pub fn is_fatal(&self) -> bool {
         matches!(
             self,
             Self::InCluster { .. }

@@ -15,10 +15,12 @@ const MAX_COMPARED_HEIGHTS: usize = 4;
 pub struct Fork {
     /// The height that was compared. The chains may have diverged earlier.
     pub height: u64,
-    /// The ids of the largest group of nodes that agree. Of two equally large groups, this is the one with the longer chain.
+    /// The IDs of the group of agreeing nodes that has the most validators. The size and then the longer chain break a tie.
     pub majority: Vec<String>,
     /// The ids of the nodes that have another block.
     pub minority: Vec<String>,
+    /// Whether the majority has more validators than any other group.
+    pub is_decided: bool,
 }
 
 /// Compares block hashes at the heights of the nodes, and returns the lowest disagreement. Comparing only at the lowest height
@@ -47,10 +49,23 @@ pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState])
             groups.entry(hash).or_default().push(state);
         }
         let mut groups: Vec<Vec<&NodeState>> = groups.into_values().collect();
-        groups.sort_by_key(|group| (group.len(), group.first().map(|state| state.height)));
+        let votes = |group: &[&NodeState]| {
+            group
+                .iter()
+                .filter(|state| probe.is_validator(state, &state.id))
+                .count()
+        };
+        groups.sort_by_key(|group| {
+            (
+                votes(group),
+                group.len(),
+                group.first().map(|state| state.height),
+            )
+        });
         if let Some(majority) = groups.pop().filter(|_| !groups.is_empty()) {
             return Some(Fork {
                 height,
+                is_decided: groups.iter().all(|group| votes(group) < votes(&majority)),
                 majority: sorted_ids(majority),
                 minority: sorted_ids(groups.concat()),
             });

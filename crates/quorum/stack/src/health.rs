@@ -80,10 +80,14 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         return vec![warning(NAME, "", message)];
     }
     let mut findings = Diagnostics::new();
-    if let Some(fork) = fork::find(runner, probe, &states).await {
+    while let Some(fork) = fork::find(runner, probe, &states).await {
         findings.extend(fork_errors(probe, &fork));
-        return findings;
+        // Other nodes may have forked at a later block.
+        states.retain(|state| !fork.minority.contains(&state.id));
     }
+    let Some(top) = states.first().filter(|_| findings.is_empty()) else {
+        return findings;
+    };
     let attendance = probe.attendance(&states);
     if !attendance.has_quorum() {
         let stopped = !attendance.down.iter().any(|id| args.is_running(id));
@@ -112,8 +116,9 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     for state in states.extract_if(.., |state| state.peers == Some(0) && !is_alone) {
         let name = nodes.name(&state.id);
         let message = format!("{name} has no peers, so it cannot exchange transactions or blocks");
-        findings
-            .push(error("no-peers", "", message).hint(nodes.command(&format!("restart {name}"))));
+        findings.push(
+            error("no-peers", &state.id, message).hint(nodes.command(&format!("restart {name}"))),
+        );
     }
     // The errors above explain a stall, and waiting for a block would only delay them.
     if findings.iter().any(|note| note.severity == Severity::Error) {
@@ -199,7 +204,8 @@ fn fork_errors(probe: &ChainProbe, fork: &Fork) -> Diagnostics {
             fork.height,
             nodes.names(&fork.majority)
         );
-        error(code, "", message).hint(nodes.command(&format!("repair {name}")))
+        let path = if fork.is_decided { id.as_str() } else { "" };
+        error(code, path, message).hint(nodes.command(&format!("repair {name}")))
     });
     errors.collect()
 }
@@ -278,14 +284,22 @@ async fn lagging_nodes(
             if stuck.len() < count && is_behind(&now) {
                 let (name, position) = describe(&now);
                 let message = format!("{name} is catching up ({position})");
-                notes.push(catching_up(probe, message, top - now.height > FAR_BEHIND));
+                notes.push(Diagnostic {
+                    path: now.id.clone(),
+                    ..catching_up(probe, message, top - now.height > FAR_BEHIND)
+                });
             }
         }
     }
     notes.extend(stuck.into_iter().map(|state| {
         let (name, position) = describe(state);
         let hint = probe.nodes.command(&format!("restart {name}"));
-        error("behind", "", format!("{name} is stuck at {position}")).hint(hint)
+        error(
+            "behind",
+            &state.id,
+            format!("{name} is stuck at {position}"),
+        )
+        .hint(hint)
     }));
     notes
 }

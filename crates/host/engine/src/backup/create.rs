@@ -6,6 +6,7 @@ mod order;
 mod pauses;
 mod size;
 mod snapshot_copy;
+mod sources;
 
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
@@ -22,6 +23,7 @@ use self::order::CopyOrder;
 use self::pauses::Pauses;
 use super::age::encrypt;
 use super::contents::{FORMAT, HEIGHTS, INTERLEAVED_FORMAT, SEQUENTIAL_FORMAT};
+use super::replicas::Sources;
 use super::storage::Target;
 use super::{AgeError, ArchiveWriter, BackupError, BackupEvent, Contents, Lock, Records, replicas};
 use crate::change::report_pauses;
@@ -157,19 +159,87 @@ async fn write(
     progress: &Progress,
 ) -> Result<Outcome> {
     check(chain)?;
-    let (nodes, order) = Box::pin(select(chain, request, selection, progress)).await?;
+    let (rules, risks) = NetworkHooks::new(chain)?.backup_rules_and_risks().await?;
+    let is_wanted =
+        selection == Copies::Minimal || (selection == Copies::Configured && rules.minimal);
+    let is_minimal = is_wanted && !request.is_consistent() && request.volumes != VolumeMethod::None;
+    let mut sources = Sources::default();
+    if is_minimal {
+        sources = Box::pin(interrupt.during(sources::check(
+            chain,
+            &rules.replicas,
+            !risks.is_empty(),
+            progress,
+        )))
+        .await?;
+    }
+    loop {
+        let mut nodes = nodes::find(chain, request, &rules.snapshot_order, progress).await?;
+        let order = Box::pin(CopyOrder::new(
+            chain,
+            &nodes,
+            request,
+            rules.answer.clone(),
+            &sources,
+        ))
+        .await?;
+        if stopped(&nodes).count() < nodes.len() && !request.is_consistent() {
+            for risk in &risks {
+                progress.emit(BackupEvent::MayLoseData(risk));
+            }
+        }
+        if is_minimal && order.replicas.is_empty() {
+            progress.emit(BackupEvent::NothingSkipped);
+        }
+        for replica in &order.replicas {
+            nodes.retain(|node| node.own.id != replica.id);
+            progress.emit(BackupEvent::Skipped {
+                node: name_of_id(&replica.id),
+                source: name_of_id(&replica.source),
+            });
+        }
+        let pauses = Pauses {
+            engine,
+            chain,
+            request,
+            progress,
+            copied: Cell::new(0),
+        };
+        if let Some(outcome) =
+            Box::pin(attempt(&pauses, &nodes, order, &mut sources, interrupt)).await?
+        {
+            return Ok(outcome);
+        }
+    }
+}
+
+/// Writes the archive. Returns `None` after it has excluded a failed node from `sources`. The start of an archive lists its
+/// nodes, so the next attempt needs a new archive.
+async fn attempt(
+    pauses: &Pauses<'_>,
+    nodes: &[Node],
+    order: CopyOrder<'_>,
+    sources: &mut Sources,
+    interrupt: &Interrupt,
+) -> Result<Option<Outcome>> {
+    let Pauses {
+        chain,
+        request,
+        progress,
+        ..
+    } = *pauses;
     // A target that is unwritable or too small must fail the backup before a node is stopped.
-    let expected_bytes = Box::pin(size::expected(&nodes, request)).await?;
+    let expected_bytes = Box::pin(size::expected(nodes, request)).await?;
     // Dropping the target aborts its upload. That happens last, after the paused nodes have started.
     let target = Target::create(&request.output, expected_bytes, interrupt)?;
-    let groups = order.groups(&nodes);
+    let groups = order.groups(nodes);
     tracing::info!(target: STEP, "reading the state and keys");
     let mut head = chain.head.clone();
     head.lock = None;
     head.edit_journal(Journal::keep_only_repairs);
     let mut records = Records::read(&chain.store, head).await?;
     records.add_builds(&chain.resolved)?;
-    let contents = contents(chain, &nodes, &order, request).await?;
+    let contents = contents(chain, nodes, &order, request).await?;
     let not_written = format!("{}: the backup was not written", request.output.display());
     let encryptor = match encrypt(target, &request.lock, request.armor) {
         Ok(encryptor) => encryptor,
@@ -198,13 +268,6 @@ async fn write(
         order,
     };
     let is_paused = |node: &&Node| node.is_paused();
-    let pauses = Pauses {
-        engine,
-        chain,
-        request,
-        progress,
-        copied: Cell::new(0),
-    };
     if let Some(node) = nodes.iter().find(is_paused)
         && !request.is_consistent()
     {
@@ -212,14 +275,24 @@ async fn write(
         let ids = nodes.iter().filter(is_paused).map(|node| &node.own.id);
         Box::pin(report_pauses(chain, ids, progress)).await?;
     }
-    for node in &nodes {
+    for node in nodes {
         copier.check(node).await?;
     }
-    copier.copy_together(stopped(&nodes)).await?;
+    copier.copy_together(stopped(nodes)).await?;
     // A chain that does not recover after the last copy may need this backup.
     let recovery = match pauses.copy(&groups, &mut copier).await {
         Err(error) if pauses.copied.get() < groups.concat().len() || interrupt.check().is_err() => {
-            return Err(error);
+            let may_retry = interrupt.check().is_ok() && sources::may_retry(sources, &error);
+            let Some((node, heights)) = copier
+                .order
+                .replaceable_source(sources)
+                .filter(|_| may_retry)
+            else {
+                return Err(error);
+            };
+            sources::report_retry(&node, &error, progress);
+            sources.failed.insert(node, heights);
+            return Ok(None);
         }
         result => result,
     };
@@ -234,51 +307,7 @@ async fn write(
         "the backup {} is complete, but the chain did not recover afterward",
         request.output.display()
     ))?;
-    Ok(Outcome { bytes })
-}
-
-/// Returns the nodes to copy, and their order.
-async fn select<'a>(
-    chain: &'a ChainContext,
-    request: &Request,
-    copies: Copies,
-    progress: &Progress,
-) -> Result<(Vec<Node>, CopyOrder<'a>)> {
-    let hooks = NetworkHooks::new(chain)?;
-    let (rules, risks) = hooks.backup_rules_and_risks().await?;
-    let mut nodes = nodes::find(chain, request, &rules.snapshot_order, progress).await?;
-    let is_wanted = copies == Copies::Minimal || (copies == Copies::Configured && rules.minimal);
-    let is_minimal = is_wanted && !request.is_consistent() && !nodes.is_empty();
-    let is_incomplete = async || {
-        let running = nodes.iter().filter(|node| node.method != Method::Stopped);
-        let running = running.map(|node| node.own.id.clone()).collect();
-        let health = Box::pin(hooks.health(&running)).await;
-        health
-            .iter()
-            .any(|note| note.code == chain_plugin_sdk::backup::INCOMPLETE_DATA)
-    };
-    let shared = if is_minimal && (risks.is_empty() || !is_incomplete().await) {
-        rules.replicas
-    } else {
-        Vec::new()
-    };
-    let order = CopyOrder::new(chain, &nodes, request, rules.answer, &shared).await?;
-    if stopped(&nodes).count() < nodes.len() && !request.is_consistent() {
-        for risk in &risks {
-            progress.emit(BackupEvent::MayLoseData(risk));
-        }
-    }
-    if is_minimal && order.replicas.is_empty() {
-        progress.emit(BackupEvent::NothingSkipped);
-    }
-    for replica in &order.replicas {
-        nodes.retain(|node| node.own.id != replica.id);
-        progress.emit(BackupEvent::Skipped {
-            node: name_of_id(&replica.id),
-            source: name_of_id(&replica.source),
-        });
-    }
-    Ok((nodes, order))
+    Ok(Some(Outcome { bytes }))
 }
 
 /// The nodes that were stopped before the backup. Their data does not change, so their order does not matter.

@@ -34,15 +34,31 @@ pub struct ReplicaVolume {
     pub exclude: Vec<String>,
 }
 
+/// The nodes that can restore each other, and those of them that must not be a source.
+#[derive(Default)]
+pub struct Sources {
+    pub groups: Vec<Replicas>,
+    /// The nodes for which the health check reports an error, such as a fork.
+    pub unhealthy: BTreeSet<String>,
+    /// The nodes whose copy has failed, with their heights before the attempt.
+    pub failed: BTreeMap<String, Heights>,
+}
+
+impl Sources {
+    pub fn allows(&self, node: &str) -> bool {
+        !self.unhealthy.contains(node) && !self.failed.contains_key(node)
+    }
+}
+
 /// Returns the nodes that need no copy. A node without `heights` has unknown ledgers, so it is neither a source nor a replica.
 pub fn select(
-    groups: &[Replicas],
+    sources: &Sources,
     nodes: &[&NodeVolumes],
     heights: &BTreeMap<String, Heights>,
     voters: &BTreeSet<String>,
 ) -> Result<Vec<Replica>, BackupError> {
     let (mut replicas, mut seen) = (Vec::new(), BTreeSet::new());
-    for group in groups {
+    for group in &sources.groups {
         let mut paths = group.volumes.values().flatten();
         if let Some(path) =
             paths.find(|path| path.split('/').any(|name| matches!(name, "" | "." | "..")))
@@ -56,7 +72,11 @@ pub fn select(
                 .keys()
                 .filter(|name| node.claim(name).is_some())
                 .collect();
-            if let Some(own) = heights.get(&node.id).filter(|own| !own.is_empty())
+            if let Some(own) = sources
+                .failed
+                .get(&node.id)
+                .or(heights.get(&node.id))
+                .filter(|own| !own.is_empty())
                 && volumes.len() == node.volumes.len()
                 && seen.insert(&node.id)
             {
@@ -65,15 +85,27 @@ pub fn select(
                 classes.entry(key).or_default().push((node, own));
             }
         }
-        for mut members in classes.into_values() {
-            let candidates: Vec<_> = members
-                .iter()
-                .map(|(node, own)| (voters.contains(&node.id), *own))
+        for members in classes.into_values() {
+            let is_voter = |(node, _): &(&NodeVolumes, _)| voters.contains(&node.id);
+            let mut voting = members.iter().filter(|member| is_voter(member)).peekable();
+            // If all voters seem to lag behind another node, that node has blocks that they did not produce.
+            if voting.peek().is_some()
+                && voting.all(|(node, _)| sources.unhealthy.contains(&node.id))
+            {
+                continue;
+            }
+            let allowed = members.iter().filter(|(node, _)| sources.allows(&node.id));
+            let candidates: Vec<_> = allowed
+                .clone()
+                .map(|member| (is_voter(member), member.1))
                 .collect();
-            let (source, _) = members.remove(best_source(&candidates));
+            let Some((source, _)) = allowed.clone().nth(best_source(&candidates)) else {
+                continue;
+            };
             replicas.extend(
                 members
                     .iter()
+                    .filter(|(node, _)| node.id != source.id)
                     .map(|(node, _)| Replica::new(node, source, group)),
             );
         }

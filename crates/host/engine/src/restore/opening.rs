@@ -69,7 +69,11 @@ impl Saved {
             .filter(|data| !self.truncated.contains(&data.id))
             .filter_map(|data| nodes.get(&data.id).copied())
             .collect();
-        for replica in replicas::select(groups, &newest_first, heights, &BTreeSet::new())? {
+        let sources = replicas::Sources {
+            groups: groups.to_vec(),
+            ..Default::default()
+        };
+        for replica in replicas::select(&sources, &newest_first, heights, &BTreeSet::new())? {
             if let Some(newest) = heights.get(&replica.source).cloned() {
                 heights.insert(replica.id.clone(), newest);
             }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use chain_plugin_sdk::backup::{Answer, Replicas};
+use chain_plugin_sdk::backup::Answer;
 use chain_process::suggestion::suggest;
 use tokio::time::Instant;
 
@@ -14,7 +14,7 @@ use super::Request;
 use super::nodes::{Method, Node};
 use crate::Result;
 use crate::backup::BackupError;
-use crate::backup::replicas::{self, Replica};
+use crate::backup::replicas::{self, Replica, Sources};
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
 
@@ -34,6 +34,8 @@ pub(super) struct CopyOrder<'a> {
     pub replicas: Vec<Replica>,
     /// Upper bounds of the heights in the copies so far, and at least the heights when the backup began.
     floor: Heights,
+    /// The heights of each node when the backup began.
+    initial: BTreeMap<String, Heights>,
     /// The running node that was copied last.
     previous: Option<String>,
     /// The heights of each node just before it was copied.
@@ -41,7 +43,7 @@ pub(super) struct CopyOrder<'a> {
 }
 
 impl<'a> CopyOrder<'a> {
-    /// Asks the running nodes for their votes and heights, and selects the sources of the `shared` groups.
+    /// Asks the running nodes for their votes and heights, and selects the nodes that restore others.
     ///
     /// # Errors
     /// The plugins require a stopped chain, and `request` would copy the nodes at different times.
@@ -50,7 +52,7 @@ impl<'a> CopyOrder<'a> {
         nodes: &[Node],
         request: &Request,
         rules: Answer,
-        shared: &[Replicas],
+        sources: &Sources,
     ) -> Result<Self> {
         let hooks = NetworkHooks::new(chain)?;
         let running = nodes.iter().filter(|node| node.method != Method::Stopped);
@@ -68,15 +70,19 @@ impl<'a> CopyOrder<'a> {
         let quorums = hooks.quorums(&running).await?.into_iter();
         let mut voters: BTreeSet<String> = quorums.flat_map(|quorum| quorum.voters).collect();
         let (current, mut floor) = (hooks.heights(running).await?, Heights::new());
-        for heights in current.values() {
-            raise(&mut floor, heights);
-        }
         let candidates: Vec<_> = nodes
             .iter()
             .filter(|node| node.method != Method::Stopped)
             .map(|node| &node.own)
             .collect();
-        let replicas = replicas::select(shared, &candidates, &current, &voters)?;
+        let replicas = replicas::select(sources, &candidates, &current, &voters)?;
+        for (id, heights) in &current {
+            // No node can catch up with a fork.
+            if !(sources.unhealthy.contains(id) && replicas.iter().any(|replica| replica.id == *id))
+            {
+                raise(&mut floor, heights);
+            }
+        }
         for replica in &replicas {
             if voters.contains(&replica.id) {
                 voters.insert(replica.source.clone());
@@ -90,9 +96,19 @@ impl<'a> CopyOrder<'a> {
             voters,
             replicas,
             floor,
+            initial: current,
             previous: None,
             heights: BTreeMap::new(),
         })
+    }
+
+    /// Returns the node whose turn it is and its heights, if another node could be copied instead.
+    pub(super) fn replaceable_source(&self, sources: &Sources) -> Option<(String, Heights)> {
+        let id = self.previous.as_ref()?;
+        self.replicas
+            .iter()
+            .find(|replica| replica.source == *id && sources.allows(&replica.id))?;
+        Some((id.clone(), self.initial.get(id)?.clone()))
     }
 
     /// The running nodes in groups that are copied one after the other.

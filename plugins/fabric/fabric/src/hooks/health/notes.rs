@@ -88,7 +88,7 @@ fn logs(context: &OperationContext, node: &Node) -> String {
 
 fn unavailable(context: &OperationContext, node: &Node, cause: &str) -> Diagnostic {
     let message = format!("{} does not accept requests: {cause}", node.name);
-    error(NAME, "", message).hint(logs(context, node))
+    error(NAME, &node.id, message).hint(logs(context, node))
 }
 
 fn of_node(context: &OperationContext, node: &Node, probe: &Probe) -> Option<Diagnostic> {
@@ -103,7 +103,7 @@ fn of_node(context: &OperationContext, node: &Node, probe: &Probe) -> Option<Dia
             format!("{name} crashes because it lost its Raft log (tocommit is out of range)")
         }
     };
-    Some(error(PERMANENT, "", message).hint(hint::repair(&context.network, name)))
+    Some(error(PERMANENT, &node.id, message).hint(hint::repair(&context.network, name)))
 }
 
 /// The command that brings back a node that does not serve a channel.
@@ -191,12 +191,12 @@ fn of_member(
             "the removal of {node} is unfinished: it is no longer a consenter of channel {channel}"
         );
         // Other parties may take days to sign the updates of the remaining channels.
-        let note = if state.foreign > 0 {
+        let finding = if state.foreign > 0 {
             warning(NAME, "", message)
         } else {
             error(PERMANENT, "", message)
         };
-        return Some(note.hint(remove()));
+        return Some(finding.hint(remove()));
     }
     let (is_certain, message) = match member.problem.as_ref()? {
         Problem::Unavailable(cause) => return Some(unavailable(context, member.node, cause)),
@@ -208,7 +208,7 @@ fn of_member(
         Problem::FarBehind(target) => {
             let message =
                 format!("{node} is far behind in channel {channel} (block {height} of {target})");
-            return Some(error(NAME, "", message).hint(logs(context, member.node)));
+            return Some(error(NAME, &member.node.id, message).hint(logs(context, member.node)));
         }
         Problem::NotConsenter if state.foreign > 0 => {
             let message = format!("{node} is not a consenter of channel {channel} yet");
@@ -252,7 +252,10 @@ fn of_member(
         message
     };
     let code = if is_certain { PERMANENT } else { NAME };
-    Some(error(code, "", message).hint(hint::repair(&context.network, node)))
+    // If two peers or two orderers disagree, either may have forked.
+    let is_undecided = matches!(&member.problem, Some(Problem::Forked(_, other)) if !member.node.is_peer() || state.peers.iter().any(|peer| peer.node.name == *other));
+    let path = if is_undecided { "" } else { &member.node.id };
+    Some(error(code, path, message).hint(hint::repair(&context.network, node)))
 }
 
 /// Errors about consenters that have no node.

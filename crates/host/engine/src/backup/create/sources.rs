@@ -1,0 +1,76 @@
+//! Decides which nodes a minimal backup may rely on.
+
+use chain_model::state::head::name_of_id;
+use chain_plugin_sdk::backup::{INCOMPLETE_DATA, Replicas};
+use chain_plugin_sdk::health::PERMANENT;
+use chain_runtime::contract::{Diagnostic, Severity};
+
+use crate::backup::BackupError;
+use crate::backup::replicas::Sources;
+use crate::operate::OperationEvent::HealthWarning;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use crate::{Error, Progress, Result, with_causes};
+
+/// How many failed sources are replaced. Each attempt may restart a node, and the cause may affect all nodes.
+const MAX_FAILED: usize = 2;
+
+/// Checks the health of the network, and reports its errors as warnings. After a fork or a permanent error that has no node as its
+/// path, any node may have wrong data, so the result has no groups. A halt says nothing about the data.
+pub(super) async fn check(
+    chain: &ChainContext,
+    groups: &[Replicas],
+    has_risks: bool,
+    progress: &Progress,
+) -> Result<Sources> {
+    let mut sources = Sources::default();
+    if groups.iter().all(|group| group.nodes.len() < 2) {
+        return Ok(sources);
+    }
+    sources.groups = groups.to_vec();
+    for note in NetworkHooks::new(chain)?.health(&chain.running()?).await {
+        if has_risks && note.code == INCOMPLETE_DATA {
+            sources.groups.clear();
+        }
+        if note.severity == Severity::Error {
+            if chain.nodes().any(|node| node.id == note.path) {
+                sources.unhealthy.insert(note.path.clone());
+            } else if [PERMANENT, "fork"].contains(&note.code.as_str()) {
+                sources.groups.clear();
+            }
+            progress.emit(HealthWarning(note));
+        }
+    }
+    Ok(sources)
+}
+
+/// Returns whether another source may avoid an error.
+pub(super) fn may_retry(sources: &Sources, error: &Error) -> bool {
+    let is_of_node = match error {
+        Error::Backup(BackupError::NoTar { .. }) => false,
+        Error::Cluster(error) => !error.is_fatal() && !error.is_forbidden(),
+        Error::Backup(_)
+        | Error::Change(_)
+        | Error::Copy(_)
+        | Error::Exec(_)
+        | Error::Stored(_)
+        | Error::Wait(_) => true,
+        _ => false,
+    };
+    is_of_node && sources.failed.len() < MAX_FAILED
+}
+
+pub(super) fn report_retry(node: &str, error: &Error, progress: &Progress) {
+    let cause = with_causes(error);
+    let cause = cause.lines().next().unwrap_or_default();
+    progress.emit(HealthWarning(Diagnostic {
+        severity: Severity::Warning,
+        code: "backup".to_owned(),
+        path: node.to_owned(),
+        message: format!(
+            "starting again with another node instead of {}: {cause}",
+            name_of_id(node)
+        ),
+        hint: None,
+    }));
+}
