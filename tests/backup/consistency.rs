@@ -57,6 +57,16 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
     stderr.assert_contains("node3 does not have the newest blocks of the backup (block 7 of 9)");
     assert_eq!(running(&home).await, ["q-node3"]);
 
+    for line in [
+        "backup q -o half.age -R backup.pub",
+        "scale q --nodes 5",
+        "rotate node1",
+        "run remove-validator node1",
+    ] {
+        home.fails(line)
+            .assert_contains("kubectl chain restore FILE");
+    }
+
     // The oldest copy stays stopped until the quorum has caught up.
     nodes[3].set_height(9);
     let stderr = home.fails(restore);

@@ -19,13 +19,14 @@ import (
 
 func init() {
 	register(scenario{name: "rotate-validator", steps: rotateValidator, seamless: true}, "besu", "goquorum-qbft", "goquorum-raft", "cita-6.7")
+	register(scenario{name: "rotate-stopped", steps: rotateStoppedValidator}, "goquorum-qbft")
 	register(scenario{name: "rotate-member", steps: rotateMember}, "besu", "goquorum-qbft")
 	register(scenario{name: "rotate-admin", steps: rotateSuperAdmin, seamless: true}, "cita-6.7")
 	register(scenario{name: "rotate-old-vote", steps: voteWithOldKey}, "cita-6.7")
 
 	register(scenario{name: "rotate-password", steps: rotateCouchDBPassword, seamless: true}, "fabric-couchdb")
 
-	orderer := scenario{name: "rotate-orderer", steps: rotateIdentity("orderer/orderer1.orderer", "OrdererMSP", "orderer1.orderer"), seamless: true}
+	orderer := scenario{name: "rotate-orderer", steps: rotateOrderer, seamless: true}
 	ordererCA := scenario{name: "rotate-orderer-ca", steps: rotateIdentity("user/Admin@orderer", "OrdererMSP", "orderer", "--key=ca"), seamless: true}
 	register(orderer, "fabric-bft")
 	register(ordererCA, "fabric-bft")
@@ -56,6 +57,11 @@ func init() {
 
 // rotate tries another command during the second step, and then kills the rotation. A second user resumes it.
 func (r *run) rotate(args ...string) {
+	r.interruptRotation(2, args...)
+	r.must(append([]string{"rotate", timeoutFlag()}, args...)...)
+}
+
+func (r *run) interruptRotation(step int, args ...string) {
 	r.traffic.Reloads.Store(true)
 	args = append([]string{"rotate", timeoutFlag()}, args...)
 	command := r.cluster.Command(r.t.Context(), binary, args...)
@@ -63,7 +69,7 @@ func (r *run) rotate(args ...string) {
 	r.check(err)
 	r.check(command.Start())
 	for lines := bufio.NewScanner(output); lines.Scan(); {
-		if log.Print(lines.Text()); strings.Contains(lines.Text(), "step 2 of") {
+		if log.Print(lines.Text()); strings.Contains(lines.Text(), fmt.Sprintf("step %d of", step)) {
 			r.check(command.Process.Signal(syscall.SIGSTOP))
 			r.expectFailure(r.try("restart", r.voter(0)), "a rotation is running", "is being changed by")
 			r.check(command.Process.Kill())
@@ -72,7 +78,37 @@ func (r *run) rotate(args ...string) {
 	_ = command.Wait()
 	r.becomeNewUser()
 	r.expectFailure(r.try("doctor", chainName, "--no-probe"), "a rotation is unfinished", "rotate")
-	r.must(args...)
+}
+
+// rotateStoppedValidator follows the natural order after a leak, and tries to vote the old key back in.
+func rotateStoppedValidator(r *run) {
+	r.must("stop", chainName, "node1")
+	r.interruptRotation(3, "node1")
+	r.expectFailure(r.try("run", "add-validator", "node1"), "a rotation is unfinished", "rotate node1")
+	r.awaitVoters(r.voters - 1)
+	r.must("rotate", "node1", timeoutFlag())
+	r.awaitVoters(r.voters)
+	pod := r.pod("node0")
+	drain := r.exec(interrupted, "kubectl", "drain", pod.KubernetesNode, "--dry-run=server", "--timeout=3s",
+		"--delete-emptydir-data", "--pod-selector=chain.dev/node=node0")
+	if !strings.Contains(drain.output, "disruption budget") {
+		r.errorf("an eviction could halt the chain: %s", drain)
+	}
+	r.must("start", chainName, "node1", "--wait", timeoutFlag())
+}
+
+// rotateOrderer runs other commands while the rotation keeps the orderer stopped.
+func rotateOrderer(r *run) {
+	const node = "orderer1.orderer"
+	r.expectRevoked("orderer/"+node, "OrdererMSP", func() {
+		r.interruptRotation(4, node)
+		r.must("start", chainName, "--all")
+		r.must("apply", chainName)
+		r.expectFailure(r.try("repair", node, "-y"), "a rotation is unfinished", "rotate "+node)
+		r.expectFailure(r.try("run", "orderer-add"), "a rotation is unfinished", "rotate "+node)
+		r.awaitStopped(node)
+		r.must("rotate", node, timeoutFlag())
+	})
 }
 
 // item returns the current value of an item in a subject's key Secrets.

@@ -69,7 +69,7 @@ impl Command {
                 vec![(flag.replace("--", "count "), count)]
             }
             ["run", "identity-issue", name, ..] => vec![(name.replace("name=", "user "), "yes")],
-            [verb @ ("stop" | "start" | "repair"), ..] => {
+            [verb @ ("stop" | "start" | "repair" | "rotate"), ..] => {
                 let value = if verb == "stop" { "yes" } else { "" };
                 let nodes = chain.nodes().filter(|node| self.names(node));
                 nodes
@@ -89,6 +89,8 @@ impl Command {
             ["set", ..] => node.starts_with("node"),
             ["scale" | "join", ..] => !node.starts_with("orderer"),
             ["run", "cert-renew", ..] => true,
+            // All nodes list the keys of their peers.
+            ["rotate", name, ..] if name.starts_with("node") => node.starts_with("node"),
             ["rotate", name, ..] => node.ends_with(name.trim_start_matches("Admin@")),
             _ => false,
         }
@@ -97,7 +99,7 @@ impl Command {
     /// Whether the command may delete the pod of a node whose template stays the same.
     pub fn interrupts(&self, node: &str) -> bool {
         match self.verb() {
-            "stop" | "restart" | "repair" => self.names(node) || self.has("--rebalance"),
+            "stop" | "restart" | "repair" | "rotate" => self.names(node) || self.has("--rebalance"),
             _ => self.has("backup"),
         }
     }

@@ -20,6 +20,8 @@ const CREATED: fn(&Chain) -> bool =
     |chain| matches!(chain.origin, super::chains::Origin::Created(_));
 const FABRIC: fn(&Chain) -> bool = Chain::is_fabric;
 const QBFT: fn(&Chain) -> bool = |chain| chain.stack == Stack::Qbft;
+/// The simulated CITA-Cloud nodes cannot change their validators.
+const VOTES: fn(&Chain) -> bool = |chain| chain.stack != Stack::Cita;
 
 #[rustfmt::skip]
 const STEPS: &[Choice] = &[
@@ -35,6 +37,7 @@ const STEPS: &[Choice] = &[
     (6, ALL, "set image {role}=example/neverready:{tag}"),
     (2, ALL, "kill {point} set image {role}=example/neverready:{tag}"),
     (2, ALL, "kill {2-14} scale {size}; heal; scale {size}"),
+    (4, VOTES, "kill {6-40} rotate {voter}; {command}"),
     (4, ALL, "stall {node}"),
     (4, ALL, "lose-volume {node}"),
     (2, ALL, "lose-volume {node}; kill {point} repair {same-node}"),
@@ -76,6 +79,8 @@ const COMMANDS: &[Choice] = &[
     (2, FABRIC, "run cert-renew {org}"),
     (2, FABRIC, "rotate User1@{org}"),
     (1, FABRIC, "rotate peer0.{org}"),
+    (3, VOTES, "rotate {voter}"),
+    (1, QBFT, "run add-validator {voter}"),
     (2, Chain::has_addon, "rotate gateway"),
     (2, FABRIC, "run channel-update ch batchTimeout={1-5}s"),
     (1, |chain| chain.stack != Stack::Cita, "connect --secret app{1-2}"),
@@ -148,6 +153,10 @@ impl Generator {
             "point" => self.one_of(&["{1-6}", "{2-10}", "{4-20}", "{8-50}"]),
             "node" => {
                 self.last_node = nodes[self.below(nodes.len())];
+                self.last_node.to_owned()
+            }
+            "voter" => {
+                self.last_node = nodes[if self.chain.is_fabric() { 2 } else { 0 } + self.below(2)];
                 self.last_node.to_owned()
             }
             "same-node" => self.last_node.to_owned(),

@@ -127,8 +127,11 @@ impl Transition<'_> {
             }
             for outcome in self.outcomes {
                 let value = value_of(&outcome.command);
-                // `repair` starts a stopped node only if the node needs a repair.
-                if value.is_some() && outcome.succeeded() && outcome.command.verb() != "repair" {
+                // `repair` starts a stopped node only if the node needs a repair, and `rotate` only if its plan has a start.
+                if value.is_some()
+                    && outcome.succeeded()
+                    && !["repair", "rotate"].contains(&outcome.command.verb())
+                {
                     allowed.clear();
                 }
                 allowed.extend(value);
@@ -154,7 +157,12 @@ impl Transition<'_> {
             let is_done = match command.verb() {
                 "stop" if command.names(node) => !after.has_replica(node),
                 "start" if command.names(node) => {
-                    after.has_replica(node) || !before.workloads.contains_key(node)
+                    after.has_replica(node)
+                        || !before.workloads.contains_key(node)
+                        || (!command.has(node)
+                            && ["rotating", "awaitingRollout"].iter().any(|list| {
+                                items(&after.journal()[list]).any(|id| text(id).ends_with(node))
+                            }))
                 }
                 "restart" if command.names(node) => {
                     !after.has_replica(node) || before.pod_uid(node) != after.pod_uid(node)

@@ -12,6 +12,7 @@ mod process;
 mod regressions;
 mod servers;
 mod snapshot;
+mod unfinished;
 mod world;
 
 use std::os::unix::fs::PermissionsExt as _;

@@ -41,10 +41,13 @@ impl Network {
         }
     }
 
-    /// Reads the identities of new nodes. The nodes of the first call are the voters of the genesis block.
-    pub fn learn(&mut self, facts: &Value) {
+    /// Reads the identities of new nodes and of a node that starts. The nodes of the first call are the voters of the genesis block.
+    pub fn learn(&mut self, facts: &Value, starting: &str) {
         let is_genesis = self.identities.is_empty();
         for (id, facts) in entries(facts) {
+            if name_in(id) != starting && self.identities.contains_key(name_in(id)) {
+                continue;
+            }
             let identity = match self.chain.stack {
                 Stack::Qbft => facts["client"]["nodeAddress"].as_str(),
                 Stack::Raft => facts["client"]["nodeId"].as_str(),
@@ -83,6 +86,14 @@ impl Network {
             .filter(|(node, _)| node != absent)
             .count()
             >= needed.max(1)
+    }
+
+    /// Whether a key that no node has can vote.
+    pub fn has_orphaned_vote(&self) -> bool {
+        self.voters
+            .members
+            .iter()
+            .any(|voter| self.identities.values().all(|own| own != voter))
     }
 
     pub fn has_quorum(&self) -> bool {

@@ -64,11 +64,14 @@ pub async fn follow(nodes: Arc<tokio::sync::Mutex<Nodes>>, connection: Connectio
             };
         let mut nodes = nodes.lock().await;
         if !pod.is_null() {
-            let node = label(&pod, "node").to_owned();
-            if !known.contains(&node) {
+            // A new pod may have a new key.
+            if known.insert(uid(&pod).to_string()) {
                 let snapshot = Snapshot::read(&connection, &name).await;
-                nodes.network.lock().unwrap().learn(&snapshot.facts);
-                known.extend(snapshot.nodes().map(str::to_owned));
+                nodes
+                    .network
+                    .lock()
+                    .unwrap()
+                    .learn(&snapshot.facts, label(&pod, "node"));
             }
             if exists && runs(&pod) {
                 nodes.apply_discards(&pod);

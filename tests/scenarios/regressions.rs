@@ -474,7 +474,7 @@ fn commands_work_on_objects_that_another_tool_recreated() {
         &format!("scale sts {name}-node1 --replicas 1 -n {home}"),
         String::new(),
     );
-    world.run("stop --all").output.assert_contains(format!(
+    world.run("stop --all").output.assert_contains(&format!(
         "kubectl chain apply {name} --force-conflicts -n {home}"
     ));
 }
@@ -494,8 +494,10 @@ fn a_minimal_backup_copies_a_node_that_agrees_with_the_voters() {
     output.assert_contains("warning: node4 has forked");
     output.assert_contains("skipping node4");
 
-    // With two validators on each branch, neither branch may be lost.
-    network.lock().unwrap().ledger.forked = [("node0".into(), 1), ("node1".into(), 1)].into();
+    // With one validator on each branch, no branch may be lost.
+    network.lock().unwrap().ledger.forked = ["node0", "node1", "node2"]
+        .map(|node| (node.into(), 1))
+        .into();
     world
         .expect("backup --minimal", &[0])
         .assert_contains("copying every node");

@@ -9,7 +9,7 @@ use kubectl_chain::app;
 
 /// Subcommands whose suggestions must name a namespace.
 const VERBS: &str = "apply backup cp create dashboard delete describe diff doctor events exec export get graph history join list \
-    logs metrics port-forward repair report restart restore rollback run scale set start status stop take-over wait";
+    logs metrics port-forward repair report restart restore rollback rotate run scale set start status stop take-over wait";
 
 static CATALOG: LazyLock<Catalog> = LazyLock::new(|| Catalog::built_in().unwrap());
 

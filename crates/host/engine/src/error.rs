@@ -97,6 +97,8 @@ pub enum Error {
         message: String,
         source: Box<dyn std::error::Error + Send + Sync>,
     },
+    #[error(transparent)]
+    Unfinished(#[from] crate::UnfinishedError),
 }
 
 /// Returns the text of an error and of its causes, separated by colons. Skips a cause that its wrapper only repeats.

@@ -1,5 +1,7 @@
 //! Records temporary objects in the journal, and cleans up what an interrupted command has left there.
 
+pub(crate) mod conflicts;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -45,4 +45,5 @@ pub use chain_model::finding;
 pub use engine::Engine;
 pub use error::{Error, ErrorContext, Result, hint_of, with_causes};
 pub use interrupt::Interrupt;
+pub use journal::conflicts::UnfinishedError;
 pub use progress::{Event, Progress};

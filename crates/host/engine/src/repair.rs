@@ -165,6 +165,9 @@ async fn repair_each(
         .into_iter()
         .map(repair)
         .collect();
+    for repair in &repairs {
+        crate::journal::conflicts::check_repair(chain, &repair.node.id)?;
+    }
     let expanding = Box::pin(infrastructure::recover(chain, request, &mut repairs)).await?;
     let expansion = |node: &Subject| expanding.iter().find(|live| live.subject.id == node.id);
     repairs.sort_by_key(|repair| expansion(repair.node).is_some());

@@ -17,6 +17,7 @@ use std::time::Duration;
 use chain_cluster::preflight::ensure_namespace;
 use chain_cluster::{ClusterStore, Clusters, Connection};
 use chain_model::spec::{ChainFile, Stopped};
+use chain_model::state::journal::Restore;
 use chain_model::state::{ClusterNamespace, Head, SubjectRecord};
 use chain_process::log_target::STEP;
 
@@ -31,7 +32,6 @@ use crate::stored::ChainContext;
 use crate::stored::chain_context::connect_clusters;
 use crate::stored::other_copies::OtherCopy;
 use crate::stored::stored_spec::file_of;
-use crate::transaction::edit_head;
 use crate::transaction::{self, exclusive};
 use crate::{Engine, Interrupt, Progress, Result};
 
@@ -239,9 +239,8 @@ async fn write(
         let created = ChainContext::read(engine, connection, Some(&chain), progress).await?;
         let saved = &mut plan.saved;
         filling::fill(&plan.request, saved, &created, interrupt, progress).await?;
-        let marking = edit_head(store, |head| {
-            head.mark_restored(None);
-            head.mark_starting(Some(&saved.contents.id));
+        let marking = crate::journal::edit_journal(store, |journal| {
+            journal.restore = Some(Restore::Starting(saved.contents.id.clone()));
         });
         marking.await?;
     }

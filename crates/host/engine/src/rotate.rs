@@ -16,7 +16,8 @@ use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use crate::backup::volumes;
-use crate::change::{Options, apply_amendment_with};
+use crate::change::{Options, apply_amendment_with, with_descendants};
+use crate::journal::edit_journal;
 use crate::operate::cluster_executor::{Amend, Amendment};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::operate::{health, test_transaction};
@@ -115,6 +116,7 @@ impl Engine {
                 timeout: request.timeout,
                 ..Options::default()
             };
+            let resumed_at = rotation.done;
             while let Some(step) = rotation.steps.get(rotation.done) {
                 notify(Update::Step(&rotation))?;
                 let steps = Steps {
@@ -134,16 +136,27 @@ impl Engine {
                     ))
                     .into());
                 }
-                rotation.done += 1;
-                let is_active = rotation
-                    .steps
-                    .iter()
-                    .take(rotation.done)
-                    .any(|step| step.action == Action::Activate);
+                if matches!(step.action, Action::Call(_)) {
+                    Box::pin(steps.update_budgets(rotation.done == resumed_at)).await?;
+                }
+                let next = Rotation {
+                    done: rotation.done + 1,
+                    ..rotation.clone()
+                };
+                let is_last = next.done == next.steps.len();
+                if is_last && next.keeps_stopped() {
+                    // The plugin's plan leaves the node stopped for good.
+                    steps.amend(Amendment::Stop(steps.stopped(true)?)).await?;
+                }
+                rotation = next;
                 let recording = edit_head(&chain.store, |head| {
-                    head.record_rotation(&subject.id, &rotation);
+                    head.edit_journal(|journal| {
+                        journal
+                            .rotations
+                            .insert(subject.id.clone(), rotation.clone());
+                    });
                     // A key of the whole chain, such as a shared password, certifies no subject.
-                    if is_active && subject.parent.is_some() {
+                    if rotation.is_active() && subject.parent.is_some() {
                         head.outdate_removed(&subject.id);
                     }
                 });
@@ -195,7 +208,7 @@ impl Steps<'_> {
 
     /// Returns the hook's report if the step waits for other parties.
     async fn run(&self, action: &Action) -> Result<Option<Report>> {
-        let (chain, id) = (self.chain, &self.subject.id);
+        let id = &self.subject.id;
         let replace = |prefix: &str| {
             Amendment::Renew(
                 [(
@@ -205,28 +218,83 @@ impl Steps<'_> {
                 .into(),
             )
         };
-        let stopped = |stop: bool| {
-            let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
-            stop::changed(
-                std::slice::from_ref(id),
-                stop,
-                &current,
-                &chain.topology.subjects,
-            )
-            .map(|stopped| json!({"stopped": stopped}))
-        };
+        // The user may have started the node since an earlier run.
+        if self.rotation.keeps_stopped() && !self.chain.head.journal().rotating.contains(id) {
+            Box::pin(self.stop()).await?;
+        }
         match action {
             Action::Generate => self.amend(replace(GENERATE)).await?,
             Action::Activate => self.amend(replace(ACTIVATE)).await?,
-            Action::Stop => {
-                self.amend(Amendment::Stop(stopped(true)?)).await?;
-                let (connection, workload) = volumes::workload(chain, self.subject).await?;
-                volume_pod::wait_stopped(&connection, &workload, self.options.timeout).await?;
-            }
-            Action::Start => self.apply(Amendment::Spec(stopped(false)?), true).await?,
+            Action::Stop => Box::pin(self.stop()).await?,
+            Action::Start => self.start().await?,
             Action::Call(step) => return self.call(step).await,
         }
         Ok(None)
+    }
+
+    /// Returns the patch that adds the subject to the stopped nodes of the spec, or removes it.
+    fn stopped(&self, stop: bool) -> Result<Value> {
+        let current = self.chain.resolved.spec.stopped.clone().unwrap_or_default();
+        let stopped = stop::changed(
+            std::slice::from_ref(&self.subject.id),
+            stop,
+            &current,
+            &self.chain.topology.subjects,
+        )?;
+        Ok(json!({"stopped": stopped}))
+    }
+
+    /// Pauses the node, and keeps cleanups and rollouts from starting it.
+    async fn stop(&self) -> Result<()> {
+        let (chain, id) = (self.chain, &self.subject.id);
+        self.engine
+            .pause(
+                chain,
+                std::slice::from_ref(id),
+                None,
+                self.options.clone(),
+                self.progress,
+            )
+            .await?;
+        let nodes = with_descendants(chain, id)?;
+        let holding = edit_journal(&chain.store, |journal| {
+            journal.paused.retain(|id, _| !nodes.contains(id));
+            journal.rotating.extend(nodes.clone());
+            journal.rotations.insert(id.clone(), self.rotation.clone());
+        });
+        holding.await?;
+        let (connection, workload) = volumes::workload(chain, self.subject).await?;
+        Ok(volume_pod::wait_stopped(&connection, &workload, self.options.timeout).await?)
+    }
+
+    /// Starts the node with its new configuration, also if the user or version 0.2.0 has stopped it in the spec.
+    async fn start(&self) -> Result<()> {
+        let nodes = with_descendants(self.chain, &self.subject.id)?;
+        let releasing = edit_journal(&self.chain.store, |journal| {
+            journal
+                .awaiting_rollout
+                .extend(journal.rotating.extract_if(.., |id| nodes.contains(id)));
+        });
+        releasing.await?;
+        self.apply(Amendment::Spec(self.stopped(false)?), true)
+            .await
+    }
+
+    /// Makes the disruption budgets follow the voters after a hook. If the step `is_repeated`, the interrupted run may have
+    /// changed the voters. Until the new key is active and its node may run, a later step renders the budgets.
+    async fn update_budgets(&self, is_repeated: bool) -> Result<()> {
+        let mut remaining = self.rotation.steps.iter().skip(self.rotation.done);
+        if self.rotation.keeps_stopped()
+            || (!self.rotation.is_active() && remaining.any(|step| step.action == Action::Activate))
+        {
+            return Ok(());
+        }
+        let after = self.chain.reload(self.engine).await?;
+        let old = NetworkHooks::new(self.chain)?.quorums(&[]).await?;
+        if is_repeated || old != NetworkHooks::new(&after)?.quorums(&[]).await? {
+            self.amend(Amendment::Spec(json!({}))).await?;
+        }
+        Ok(())
     }
 
     async fn call(&self, step: &Value) -> Result<Option<Report>> {

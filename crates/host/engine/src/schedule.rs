@@ -126,9 +126,7 @@ impl Run {
         let Some(schedule) = stored.resolved.spec.schedules.get(&name).cloned() else {
             return Err(ScheduleError::Unknown { chain, name }.into());
         };
-        if head.phase != Phase::Formed
-            || head.restored_backup().or(head.starting_backup()).is_some()
-        {
+        if head.phase != Phase::Formed || head.journal().is_restoring(Some(&stored.revision)) {
             return Err(ScheduleError::NotRunning(chain).into());
         }
         if is_from_git && schedule.renew.is_some() {

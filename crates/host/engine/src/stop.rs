@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chain_model::spec::{ChainFile, Stopped};
+use chain_model::state::journal::Restore;
 use chain_render::stopped::{find, stopped};
 use chain_runtime::contract::Subject;
 
@@ -176,9 +177,11 @@ impl Engine {
         })?;
         let mut nodes = stopped(&selection, subjects)?;
         if names.is_none() && !stop {
-            // A half-repaired node starts only if the user names it.
+            // A half-repaired or half-rotated node starts only if the user names it.
             nodes.retain(|id| {
-                !journal.repairing.contains_key(id) && !journal.awaiting_rollout.contains(id)
+                !journal.repairing.contains_key(id)
+                    && !journal.rotating.contains(id)
+                    && !journal.awaiting_rollout.contains(id)
             });
         }
         // An unfinished revision may not have scaled the nodes yet.
@@ -188,6 +191,14 @@ impl Engine {
             if !stop {
                 let secrets = KnownSecrets::list(&chain.clusters, &chain.head).await?;
                 key_check::check(&secrets, &chain.head, stop, progress)?;
+                // A restore that was killed after its last start has nothing left to do.
+                if names.is_none()
+                    && request.dry_run.is_none()
+                    && matches!(journal.restore, Some(Restore::Starting(_)))
+                {
+                    crate::journal::edit_journal(&chain.store, |journal| journal.restore = None)
+                        .await?;
+                }
             }
             return Ok((Outcome::Unchanged(label), wanted));
         }

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::backup::BackupEvent;
+use crate::journal::conflicts;
 use crate::run_inputs::draw;
 use crate::stored::{ChainContext, StoredError};
 use crate::{Engine, Error, Progress, Result};
@@ -250,7 +251,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Like [`Engine::lock`], for a chain that was read earlier. Returns the latest state of the chain.
+    /// Like [`Engine::lock`], for a chain that was read earlier. Returns the latest state of the chain. Fails during a restore.
     pub async fn own(
         &self,
         chain: &ChainContext,
@@ -259,6 +260,12 @@ impl Engine {
     ) -> Result<ChainContext> {
         let is_first = !is_locked();
         let chain = self.own_as_it_is(chain, command, progress).await?;
+        conflicts::check_restore(
+            &chain.head,
+            &chain.revision,
+            &chain.resolved.namespace,
+            command,
+        )?;
         if !is_first || !crate::journal::needs_cleanup(&chain.head) {
             return Ok(chain);
         }

@@ -157,10 +157,7 @@ impl RecordedChain<'_> {
             .revision
             .as_ref()
             .and_then(|revision| revision.as_ref().ok());
-        let command = revision.and_then(|revision| revision.command.as_ref());
-        // After a later revision, the user has taken charge of the nodes that the restore did not start.
-        let is_restoring = head.starting_backup().is_some()
-            && command.is_some_and(|command| command.name == "restore");
+        let is_restoring = head.journal().is_restoring(revision);
         if head.is_being_deleted() || head.restored_backup().is_some() {
             chain.faults.push(head.unfinished_finding(self.home));
             return ChangeState::Interrupted;

@@ -129,6 +129,7 @@ impl Engine {
         interrupt: &Interrupt,
         progress: &Progress,
     ) -> Result<Outcome> {
+        check(chain)?;
         exclusive(async {
             let chain = self.own(chain, "backup", progress).await?;
             Box::pin(write(self, &chain, request, copies, interrupt, progress)).await

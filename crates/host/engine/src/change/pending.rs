@@ -3,11 +3,13 @@
 use serde_json::Value;
 
 use super::{ChangeError, ChangeEvent, Diff, Options, Plan, Request};
+use crate::journal::conflicts;
 use crate::stored::ChainContext;
 use crate::stored::stored_spec::file_of;
 use crate::{Engine, Progress, Result};
 use chain_cluster::{ClusterStore, Connection};
-use chain_model::state::{Head, Revision, Store as _};
+use chain_model::state::{Head, ObjectId, Revision, Store as _};
+use chain_operate::operate::ROTATE;
 use chain_runtime::recorded::was_built_in;
 
 /// The latest revision of a chain.
@@ -120,9 +122,21 @@ impl<'a> Latest<'a> {
         let request = Request::new(file_of(self.home, self.head, self.revision).await?, options);
         let plan = Box::pin(engine.plan_unchecked(request, &Progress::default())).await?;
         let diff = Box::pin(plan.diff()).await?;
+        // The finished steps of a rotation change the budgets and its own node, whichever binary renders them.
+        let rotations = self.head.journal().rotations;
+        let rotated = plan
+            .own_subjects()
+            .filter(|node| rotations.contains_key(&node.id));
+        let rotated: Vec<_> = rotated.filter_map(super::disruption::workload).collect();
+        let is_of_rotation = |id: &ObjectId| {
+            rotated.contains(id) || (!rotated.is_empty() && id.kind == "PodDisruptionBudget")
+        };
         // An object that is only missing is no change of the output.
         let differs = plan.prepared.revision.inventory != self.revision.inventory
-            || diff.changes.iter().any(|change| change.live.is_some());
+            || diff
+                .changes
+                .iter()
+                .any(|change| change.live.is_some() && !is_of_rotation(&change.id));
         Ok(differs.then_some(diff))
     }
 }
@@ -150,7 +164,12 @@ impl Plan {
             head: &stored.head,
             revision,
         };
+        let (home, command) = (&latest.home.namespace, &self.request.command.name);
+        if command.split(' ').next() != Some(ROTATE) {
+            conflicts::check_members(&stored.head, &self.prepared.head, home)?;
+        }
         if options.refuse_pending {
+            conflicts::check_restore(&stored.head, revision, home, command)?;
             latest
                 .check_finished(&self.request.command.name, &self.prepared.revision.spec)
                 .await?;

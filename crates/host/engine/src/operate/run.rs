@@ -97,6 +97,7 @@ impl Engine {
             let chain = self
                 .own(chain, &format!("run {}", operation.name), progress)
                 .await?;
+            crate::journal::conflicts::check_operation(&chain, &request)?;
             let key = request.operation.0.key();
             let latest = super::operations(&chain.services)
                 .find(|(service, other)| service.key() == key && other.name == operation.name);

@@ -1,6 +1,7 @@
 //! Adapts a chain's records to the place where it is restored. Its identity does not change.
 
 use chain_model::spec::{ChainSpec, Nodes};
+use chain_model::state::journal::Restore;
 use chain_model::state::{Head, Phase};
 use chain_render::exclusive::is_node_port;
 
@@ -30,10 +31,11 @@ pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head 
     for subject in head.stopped_for_backup() {
         head.mark_for_backup(&subject, false);
     }
-    head.edit_journal(chain_model::state::journal::Journal::keep_only_repairs);
+    head.edit_journal(|journal| {
+        journal.keep_only_repairs();
+        journal.restore = Some(Restore::Filling(id.to_owned()));
+    });
     head.forget_other_copies();
-    head.mark_starting(None);
-    head.mark_restored(Some(id));
     head
 }
 

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::{Plan, RestoreError};
 use crate::backup::BackupEvent;
 use crate::change::{Options, Request, ready_nodes};
+use crate::journal::edit_journal;
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
 use crate::transaction::edit_head;
@@ -105,7 +106,7 @@ impl Starter<'_> {
             };
             self.apply(named.clone(), options).await?;
         }
-        edit_head(&chain.store, |head| head.mark_starting(None)).await?;
+        edit_journal(&chain.store, |journal| journal.restore = None).await?;
         let is_unordered = !live.is_empty() && plan.saved.heights.is_none();
         let is_suspect = is_unordered && self.warn_of_ignored_rules().await?;
         if is_suspect || (plan.request.wait && !is_stopped) {

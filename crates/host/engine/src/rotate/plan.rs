@@ -60,13 +60,15 @@ pub(super) async fn make(
     let (head, name) = (&chain.head, subject.name.clone());
     // A CA and a certificate that it issues must not change at the same time.
     if let Some((id, rotation)) = head
-        .rotations()
+        .journal()
+        .rotations
+        .into_iter()
         .find(|(id, _)| head.is_within(id, &subject.id) || head.is_within(&subject.id, id))
     {
         if id == subject.id && wanted.is_none_or(|key| key == rotation.key) {
             return Ok(rotation);
         }
-        return Err(RotateError::Unfinished(command(chain, name_of_id(id), &rotation.key)).into());
+        return Err(RotateError::Unfinished(command(chain, name_of_id(&id), &rotation.key)).into());
     }
     let keys = keys_of(&chain.services, &chain.public, &subject.id);
     // The default is the one key that matters most to the network.

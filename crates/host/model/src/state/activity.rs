@@ -149,8 +149,8 @@ impl Head {
                     .resolved_by(remedy, &self.chain, home),
             );
         };
-        for (id, rotation) in self.rotations() {
-            let (name, key) = (name_of_id(id).to_owned(), rotation.key);
+        for (id, rotation) in &journal.rotations {
+            let (name, key) = (name_of_id(id).to_owned(), rotation.key.clone());
             add(
                 Code::RotationUnfinished,
                 format!(
@@ -191,7 +191,12 @@ impl Head {
             // The rollout that completes the revision does the rest.
             return findings;
         }
-        for node in journal.awaiting_rollout.iter().map(|id| name_of_id(id)) {
+        for node in journal
+            .awaiting_rollout
+            .iter()
+            .filter(|id| !journal.rotations.contains_key(*id))
+            .map(|id| name_of_id(id))
+        {
             let remedy = self.unfinished_finding(home).remedy;
             add(
                 Code::RepairUnfinished,

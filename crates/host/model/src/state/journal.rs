@@ -1,5 +1,8 @@
-//! What a command must undo before it ends. The command writes each entry before it acts, so the next command can clean up after
-//! a kill. The journal is a mark, which earlier versions preserve.
+//! The unfinished work on a chain. A command writes each entry before it acts, so the next command can clean up after a kill, or
+//! refuse to interfere.
+//!
+//! The journal is stored in marks, which earlier versions preserve. Rotations and restores keep the marks of version 0.2.0, so
+//! that its schedules and users still see them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,11 +10,22 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::marks::CHAIN;
-use super::{Head, ObjectId};
+use super::rotation::{ROTATION, Rotation};
+use super::{Head, ObjectId, Revision};
 
 const JOURNAL: &str = "chain.dev/journal";
 
-/// The nodes that are down although the spec does not stop them, by their IDs, and the temporary objects.
+/// How far the restore of the backup with this ID has come.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Restore {
+    /// The volumes may lack data, so no node may start.
+    Filling(String),
+    /// The nodes start in stages.
+    Starting(String),
+}
+
+/// Unfinished rotations and restores, temporary objects, and the IDs of nodes that are down although the spec does not stop them.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Journal {
@@ -21,10 +35,19 @@ pub struct Journal {
     pub paused: BTreeMap<String, bool>,
     /// The nodes whose data may be inconsistent until `repair` ends, each with a digest of the configuration before the repair.
     pub repairing: BTreeMap<String, String>,
-    /// The repaired nodes that need a new configuration. The next rollout starts them.
+    /// The repaired or rotated nodes that need a new configuration. The next rollout starts them.
     pub awaiting_rollout: BTreeSet<String>,
     /// The pods, PVCs and snapshots to delete.
     pub temporary: BTreeSet<ObjectId>,
+    /// The nodes that a rotation keeps stopped while the network replaces their keys.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub rotating: BTreeSet<String>,
+    /// The unfinished rotations, by the IDs of their subjects.
+    #[serde(skip)]
+    pub rotations: BTreeMap<String, Rotation>,
+    /// The unfinished restore.
+    #[serde(skip)]
+    pub restore: Option<Restore>,
     #[serde(flatten)]
     unknown: Map<String, Value>,
 }
@@ -32,7 +55,10 @@ pub struct Journal {
 impl Journal {
     /// Returns the nodes that a rollout must not start.
     pub fn held_down(&self) -> impl Iterator<Item = &String> {
-        self.paused.keys().chain(self.repairing.keys())
+        self.paused
+            .keys()
+            .chain(self.repairing.keys())
+            .chain(&self.rotating)
     }
 
     /// Returns all nodes in the journal.
@@ -44,14 +70,27 @@ impl Journal {
     pub fn release(&mut self, nodes: &BTreeSet<String>) {
         self.paused.retain(|id, _| !nodes.contains(id));
         self.repairing.retain(|id, _| !nodes.contains(id));
+        self.rotating.retain(|id| !nodes.contains(id));
         self.awaiting_rollout.retain(|id| !nodes.contains(id));
     }
 
-    /// Removes the entries about objects, for a chain whose objects will be created again. A repair is about data, so it stays.
+    /// Removes the entries about objects, for a chain whose objects will be created again. Repairs, rotations and
+    /// restores are about data, so they stay.
     pub fn keep_only_repairs(&mut self) {
         self.paused.clear();
         self.awaiting_rollout.clear();
         self.temporary.clear();
+    }
+
+    /// Returns whether a restore is unfinished. After a revision by another command, such as `start`, the user has taken charge
+    /// of the nodes that the restore did not start.
+    pub fn is_restoring(&self, latest: Option<&Revision>) -> bool {
+        let command = latest.and_then(|revision| revision.command.as_ref());
+        match self.restore {
+            Some(Restore::Filling(_)) => true,
+            Some(Restore::Starting(_)) => command.is_some_and(|command| command.name == "restore"),
+            None => false,
+        }
     }
 
     /// Returns whether there are entries that any command can clean up.
@@ -63,7 +102,21 @@ impl Journal {
 impl Head {
     /// Returns the journal.
     pub fn journal(&self) -> Journal {
-        self.parsed_mark(CHAIN, JOURNAL).unwrap_or_default()
+        let mut journal: Journal = self.parsed_mark(CHAIN, JOURNAL).unwrap_or_default();
+        journal.rotations = self
+            .rotations()
+            .map(|(id, rotation)| (id.to_owned(), rotation))
+            .collect();
+        // An earlier version may have finished the rotation.
+        journal
+            .rotating
+            .retain(|node| journal.rotations.keys().any(|id| self.is_within(node, id)));
+        let filling = self
+            .restored_backup()
+            .map(|id| Restore::Filling(id.to_owned()));
+        journal.restore =
+            filling.or_else(|| Some(Restore::Starting(self.starting_backup()?.to_owned())));
+        journal
     }
 
     /// Changes the journal on behalf of the holder of the lock. An empty journal is not stored.
@@ -73,7 +126,21 @@ impl Head {
             journal.nodes().count() + journal.temporary.len() + journal.unknown.len()
         };
         let before = entries(&journal);
+        let rotated: Vec<String> = journal.rotations.keys().cloned().collect();
         edit(&mut journal);
+        for id in rotated {
+            self.set_mark(&id, ROTATION, None);
+        }
+        for (id, rotation) in &journal.rotations {
+            self.record_rotation(id, rotation);
+        }
+        let (filling, starting) = match &journal.restore {
+            Some(Restore::Filling(id)) => (Some(id.as_str()), None),
+            Some(Restore::Starting(id)) => (None, Some(id.as_str())),
+            None => (None, None),
+        };
+        self.mark_restored(filling);
+        self.mark_starting(starting);
         if let Some(lock) = self.lock.as_ref().filter(|_| entries(&journal) > before) {
             journal.command = lock.to_string();
         }
@@ -82,5 +149,38 @@ impl Head {
             JOURNAL,
             (entries(&journal) > 0).then(|| json!(journal)),
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_marks_of_version_0_2_are_journal_entries() {
+        let subject = |state| json!({"kind": "node", "ordinal": 0, "bornMs": 1, "namespace": "n", "state": state});
+        let steps = ["generate", "stop", "activate", "start"]
+            .map(|action| json!({"says": "", "action": action}));
+        let rotation = json!({"key": "node", "service": "consensus", "steps": steps, "done": 2});
+        for (mark, restore) in [
+            ("chain.dev/restore", Restore::Filling("b".into())),
+            ("chain.dev/restore-start", Restore::Starting("b".into())),
+        ] {
+            let stored: Head = serde_json::from_value(json!({
+                "schema": 1, "minimumHost": "0.1.0", "uid": "u", "chain": "c", "stack": "s", "release": "r",
+                "phase": "formed", "next": {}, "bornMs": 1, "revision": 1,
+                "subjects": {"chain": subject(json!({mark: "b"})), "node/a": subject(json!({"chain.dev/rotation": rotation}))},
+            })).unwrap();
+            let (mut head, journal) = (stored.clone(), stored.journal());
+            assert_eq!(journal.restore, Some(restore));
+            assert!(
+                journal.rotations["node/a"].keeps_stopped()
+                    && journal.rotations["node/a"].is_switching()
+            );
+            head.edit_journal(Journal::keep_only_repairs);
+            assert_eq!(head, stored);
+            head.edit_journal(|journal| *journal = Journal::default());
+            assert!(head.subjects.values().all(|record| record.state.is_empty()));
+        }
     }
 }

@@ -1,13 +1,13 @@
 //! What `rotate` records in a chain's state.
 
-use chain_plugin_sdk::rotate::Step;
+use chain_plugin_sdk::rotate::{Action, Step};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Head;
 
 /// Of a subject: its unfinished [`Rotation`].
-const ROTATION: &str = "chain.dev/rotation";
+pub(super) const ROTATION: &str = "chain.dev/rotation";
 /// Of a removed subject: the number of its key Secrets when a key of an ancestor was replaced.
 const OUTDATED: &str = "chain.dev/outdated-keys";
 
@@ -22,6 +22,39 @@ pub struct Rotation {
     pub steps: Vec<Step>,
     /// The number of finished steps.
     pub done: usize,
+}
+
+impl Rotation {
+    fn finished(&self) -> impl DoubleEndedIterator<Item = &Action> {
+        self.steps.iter().take(self.done).map(|step| &step.action)
+    }
+
+    /// Returns whether the chain uses the new key.
+    pub fn is_active(&self) -> bool {
+        self.finished().any(|action| *action == Action::Activate)
+    }
+
+    /// Returns whether the network has begun to replace the old key, while other commands would still use that key.
+    pub fn is_switching(&self) -> bool {
+        !self.is_active()
+            && self.finished().any(|action| *action != Action::Generate)
+            && self
+                .steps
+                .iter()
+                .any(|step| step.action == Action::Activate)
+    }
+
+    /// Returns whether the next step lies between a stop and a start of the subject.
+    pub fn keeps_stopped(&self) -> bool {
+        let last = self
+            .finished()
+            .rfind(|action| matches!(action, Action::Stop | Action::Start));
+        last == Some(&Action::Stop)
+            && self
+                .steps
+                .get(self.done)
+                .is_none_or(|step| step.action != Action::Start)
+    }
 }
 
 impl Head {

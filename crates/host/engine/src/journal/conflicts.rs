@@ -1,0 +1,117 @@
+//! Refuses commands that would interfere with an unfinished rotation or restore.
+//!
+//! Such work can wait for a broken node, or for other parties. So the commands that heal a chain, or that cast a vote or submit a
+//! signature about something else, stay available.
+
+use chain_model::spec::schedule::RENEW_OPERATION;
+use chain_model::state::head::name_of_id;
+use chain_model::state::journal::Restore;
+use chain_model::state::rotation::Rotation;
+use chain_model::state::{Head, Revision};
+use chain_plugin_sdk::descriptor::Changes;
+use chain_process::suggestion::{Suggestion, suggest};
+use serde_json::Value;
+
+use crate::operate::Request;
+use crate::stored::ChainContext;
+
+/// A fact of at least this length, such as an address, identifies its subject.
+const MIN_IDENTITY: usize = 32;
+
+/// The work that must finish before a command can run.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum UnfinishedError {
+    #[error(
+        "the key rotation of {name} is unfinished, and this command could bring the old key back\nhint: first run: {resume}"
+    )]
+    Rotation {
+        name: String,
+        resume: Box<Suggestion>,
+    },
+    #[error(
+        "chain `{chain}` is being restored\nhint: to finish the restore with the same backup file, run: {resume}"
+    )]
+    Restore {
+        chain: String,
+        resume: Box<Suggestion>,
+    },
+}
+
+type Checked = Result<(), UnfinishedError>;
+
+/// Refuses a command during a restore. A node that does not start may need `repair` or `restart`.
+pub(crate) fn check_restore(head: &Head, latest: &Revision, home: &str, command: &str) -> Checked {
+    let journal = head.journal();
+    let heals = matches!(journal.restore, Some(Restore::Starting(_)))
+        && ["repair", "restart"].contains(&command);
+    if heals || !journal.is_restoring(Some(latest)) {
+        return Ok(());
+    }
+    Err(UnfinishedError::Restore {
+        chain: head.chain.clone(),
+        resume: Box::new(suggest!("restore", "FILE").in_namespace(home)),
+    })
+}
+
+fn check_rotations(
+    head: &Head,
+    home: &str,
+    conflicts: impl Fn(&str, &Rotation) -> bool,
+) -> Checked {
+    let mut rotations = head.journal().rotations.into_iter();
+    let Some((id, rotation)) = rotations.find(|(id, rotation)| conflicts(id, rotation)) else {
+        return Ok(());
+    };
+    let name = name_of_id(&id).to_owned();
+    let resume = suggest!("rotate", name, "--key", rotation.key, "--chain", head.chain);
+    Err(UnfinishedError::Rotation {
+        name,
+        resume: Box::new(resume.in_namespace(home)),
+    })
+}
+
+/// Refuses an operation that names a subject whose key is being switched, or that changes the spec. A renewal is allowed, because
+/// the rotation cannot finish with expired certificates.
+pub(crate) fn check_operation(chain: &ChainContext, request: &Request<'_>) -> Checked {
+    let (_, operation) = request.operation;
+    let amends = operation.changes() == Some(Changes::Spec) && operation.name != RENEW_OPERATION;
+    let arguments = texts(&request.args);
+    check_rotations(&chain.head, &chain.resolved.namespace, |id, rotation| {
+        let facts = chain.public.facts.get(id).into_iter().flatten();
+        let identities = facts
+            .flat_map(|(_, facts)| texts(facts))
+            .filter(|text| text.len() >= MIN_IDENTITY);
+        let mut names = identities.chain([id, name_of_id(id)]);
+        let is_named = request.subject == id
+            || names.any(|name| arguments.iter().any(|text| text.eq_ignore_ascii_case(name)));
+        rotation.is_switching() && (amends || is_named)
+    })
+}
+
+/// Returns all strings in a value, without the prefix of hexadecimal numbers.
+fn texts(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(text) => vec![text.trim_start_matches("0x")],
+        Value::Array(items) => items.iter().flat_map(texts).collect(),
+        Value::Object(fields) => fields.values().flat_map(texts).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Refuses to add subjects while a key is being switched, or to remove the key's subject. Their hooks would use the old key.
+pub(crate) fn check_members(before: &Head, after: &Head, home: &str) -> Checked {
+    let has = |head: &Head, id: &str| head.subjects.get(id).is_some_and(|record| !record.retired);
+    let is_new = |id: &String| has(after, id) && !has(before, id);
+    check_rotations(before, home, |id, rotation| {
+        rotation.is_switching() && (!has(after, id) || after.subjects.keys().any(is_new))
+    })
+}
+
+/// Refuses to repair a node that a rotation has stopped. The repair would make its old key a member again.
+pub(crate) fn check_repair(chain: &ChainContext, node: &str) -> Checked {
+    check_rotations(&chain.head, &chain.resolved.namespace, |id, rotation| {
+        rotation.keeps_stopped() && chain.head.is_within(node, id)
+    })
+}
