@@ -110,10 +110,10 @@ impl GitOpsSource<'_> {
                 self.set_wave(&mut object, step.wave);
                 step.objects.push(object);
             } else {
-                // An Ingress without an address, or a failing add-on, is never healthy and would block the nodes.
+                // An Ingress without an address, a failed run of a CronJob, or a failing add-on would block the nodes.
                 if matches!(
                     object.kind(),
-                    "Ingress" | "HTTPRoute" | "TLSRoute" | "Route"
+                    "CronJob" | "Ingress" | "HTTPRoute" | "TLSRoute" | "Route"
                 ) || self.is_addon_health(&object)
                 {
                     self.set_wave(&mut object, last);

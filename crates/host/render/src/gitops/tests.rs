@@ -53,6 +53,7 @@ fn objects() -> Vec<Object> {
         workload("demo-0"),
         workload("demo-1"),
         object("apps/v1", "Deployment", "demo-explorer", json!({})),
+        object("batch/v1", "CronJob", "demo-nightly", json!({})),
         object("networking.k8s.io/v1", "Ingress", "demo", json!({})),
     ]
 }
@@ -118,6 +119,17 @@ fn a_workload_and_its_claim_are_one_step() {
     let flux = &files["gitops/flux/kustomizations.yaml"];
     assert_eq!(flux.matches("- name: demo-0.team").count(), 1, "{flux}");
     assert_eq!(flux.matches("- name: chain-demo.team").count(), 2, "{flux}");
+}
+
+#[test]
+fn a_failed_schedule_cannot_block_the_nodes() {
+    let files = written(true);
+    let mut common = files["gitops/chain/objects.yaml"].split("---\n");
+    let schedule = common
+        .find(|object| object.contains("kind: CronJob"))
+        .unwrap();
+    let schedule: Value = serde_yaml::from_str(schedule).unwrap();
+    assert_eq!(schedule["metadata"]["annotations"][SYNC_WAVE], "3");
 }
 
 #[test]
