@@ -113,7 +113,7 @@ impl Plugin for Fabric {
         let mut builder = RenderedBuilder::new();
         if subject.kind == kind::ORG {
             if self.options.network_policy {
-                let policy = objects::policy(&self.network, subject, exposure.is_open());
+                let policy = objects::policy(&self.network, subject, exposure.is_open())?;
                 builder = builder.object(&policy);
             } else if !self.options.open_internal_ports {
                 builder = builder.object(&policy::internal_ports(&self.network, subject)?);

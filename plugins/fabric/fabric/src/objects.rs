@@ -11,6 +11,7 @@ use fabric_service::{Network, istio, kind, port};
 use serde_json::{Value, json};
 
 use crate::names;
+use crate::policy::{public_ports, trusted_pods};
 
 /// Label of all pods of a chain; the host's own, which every selector must have.
 pub const HOST_CHAIN: &str = "chain.dev/chain";
@@ -121,14 +122,18 @@ pub fn service(builder: RenderedBuilder, network: &Network, subject: &Subject) -
 /// Only pods of the chain reach the pods of an organisation; clients are let in by a label of their own. Where peers start
 /// chaincode as Jobs, which carry no label of the chain, pods of their namespace reach the port at which it dials them. Nodes
 /// that are `open` to the outside are so to everybody: who comes from there has no label.
-pub fn policy(network: &Network, org: &Subject, open: bool) -> Value {
+pub fn policy(network: &Network, org: &Subject, open: bool) -> Result<Value, Diagnostics> {
     let chain = &network.topology.chain;
     let own = json!({"matchLabels": {HOST_CHAIN: chain}});
     let client = json!({"matchLabels": {CLIENT: "true"}});
-    let mut ingress = vec![json!({"from": [
+    // Any pod can give itself these labels, so they open only the ports that authenticate their callers.
+    let mut public = public_ports(network);
+    public.push(istio::tunnel_port());
+    let labeled = json!({"ports": public, "from": [
         {"podSelector": own, "namespaceSelector": {}},
         {"podSelector": client, "namespaceSelector": {}},
-    ]})];
+    ]});
+    let mut ingress = vec![trusted_pods(network, org)?, labeled];
     let dialled = network
         .children(&org.id, kind::PEER)
         .flat_map(|peer| &peer.endpoints)
@@ -157,7 +162,7 @@ pub fn policy(network: &Network, org: &Subject, open: bool) -> Value {
         }
     }
     ingress.push(istio::probe_ingress());
-    json!({
+    Ok(json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
         "metadata": {"name": format!("{chain}-{}", org.name)},
         "spec": {
@@ -165,7 +170,7 @@ pub fn policy(network: &Network, org: &Subject, open: bool) -> Value {
             "policyTypes": ["Ingress"],
             "ingress": ingress,
         },
-    })
+    }))
 }
 
 #[cfg(test)]
@@ -182,10 +187,10 @@ mod tests {
         let ingress = |all: &chain_plugin_sdk::Topology| {
             let network = Network::new(all.clone()).unwrap();
             let org = network.subject("org/org1").unwrap();
-            policy(&network, org, false)["spec"]["ingress"].clone()
+            policy(&network, org, false).unwrap()["spec"]["ingress"].clone()
         };
         let closed = ingress(&all);
-        assert_eq!(closed.as_array().unwrap()[1..], [istio::probe_ingress()]);
+        assert_eq!(closed.as_array().unwrap()[2..], [istio::probe_ingress()]);
         for subject in all.subjects.iter_mut().filter(|it| it.kind == kind::PEER) {
             subject.endpoints.push(Endpoint {
                 port: port::PEER_CHAINCODE.to_owned(),
@@ -197,7 +202,7 @@ mod tests {
         let open = ingress(&all);
         assert_eq!(open[0], closed[0]);
         assert_eq!(
-            open[1],
+            open[2],
             json!({"from": [{"podSelector": {}}], "ports": [{"protocol": "TCP", "port": 7052}]})
         );
     }
@@ -207,9 +212,9 @@ mod tests {
         let all = topology(Release::V2_5, Size::default(), &ROLES);
         let network = Network::new(all).unwrap();
         let org = network.subject("org/org1").unwrap();
-        let rules = policy(&network, org, true)["spec"]["ingress"].clone();
+        let rules = policy(&network, org, true).unwrap()["spec"]["ingress"].clone();
         assert_eq!(
-            rules[1],
+            rules[2],
             json!({"ports": [{"protocol": "TCP", "port": 7051}]})
         );
     }

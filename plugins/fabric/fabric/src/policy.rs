@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
 use fabric_service::{Network, port};
 use plugin_pods::istio;
@@ -11,22 +12,31 @@ use crate::client::hint;
 use crate::objects::{HOST_CHAIN, NODE};
 use crate::options::Options;
 
-/// Returns the policy for the namespace of an organization.
-pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnostics> {
-    let chain = &network.topology.chain;
-    let declared = || {
-        network
-            .session
-            .services
-            .iter()
-            .flat_map(|service| &service.ports)
-    };
+fn declared(network: &Network) -> impl Iterator<Item = &Port> {
+    network
+        .session
+        .services
+        .iter()
+        .flat_map(|service| &service.ports)
+}
+
+fn rule(number: u16) -> Value {
+    json!({"protocol": "TCP", "port": number})
+}
+
+/// Returns the ports that authenticate their callers.
+pub fn public_ports(network: &Network) -> Vec<Value> {
     // The operations endpoint serves metrics, but also lets a caller change the log level.
-    let public = declared().filter(|port| {
+    let public = declared(network).filter(|port| {
         port.reach == "clients" || (port.reach == "peers" && port.purpose != "metrics")
     });
-    let rule = |number: u16| json!({"protocol": "TCP", "port": number});
     let public: BTreeSet<u16> = public.map(|port| port.number).collect();
+    public.into_iter().map(rule).collect()
+}
+
+/// Returns the ingress rule for the pods that may reach every port of an organization.
+pub fn trusted_pods(network: &Network, org: &Subject) -> Result<Value, Diagnostics> {
+    let chain = &network.topology.chain;
     // Any pod can give itself the chain's label, so its namespace must match too. Orderers share their Kafka brokers.
     let mut namespaces = BTreeSet::from([&network.chain()?.namespace, &org.namespace]);
     namespaces.extend(
@@ -35,15 +45,21 @@ pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnos
             .filter(|node| !node.foreign && network.release.system_channel())
             .map(|node| &node.namespace),
     );
-    let mut ingress = vec![json!({"from": [{
+    Ok(json!({"from": [{
         "podSelector": {"matchLabels": {HOST_CHAIN: chain}},
         "namespaceSelector": {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "In", "values": namespaces}]},
-    }]})];
+    }]}))
+}
+
+/// Returns the policy for the namespace of an organization.
+pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnostics> {
+    let (chain, public) = (&network.topology.chain, public_ports(network));
+    let mut ingress = vec![trusted_pods(network, org)?];
     if !public.is_empty() {
-        ingress.push(json!({"ports": public.into_iter().map(rule).collect::<Vec<_>>()}));
+        ingress.push(json!({"ports": public}));
     }
     // Chaincode pods that a peer starts have no label of the chain.
-    let callback = declared().find(|declared| declared.name == port::PEER_CHAINCODE);
+    let callback = declared(network).find(|declared| declared.name == port::PEER_CHAINCODE);
     ingress.extend(
         callback.map(|port| json!({"from": [{"podSelector": {}}], "ports": [rule(port.number)]})),
     );

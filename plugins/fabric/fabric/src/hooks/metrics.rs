@@ -5,7 +5,7 @@ mod bft;
 use chain_plugin_sdk::metrics::{Alert, Answer, Endpoint, Panel};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Topology};
 use fabric_service::facts::NodeIdentity;
-use fabric_service::{Network, kind, port, role};
+use fabric_service::{Network, Release, kind, port, role};
 use serde_json::json;
 
 use super::status::expires_at;
@@ -41,7 +41,7 @@ pub fn metrics(all: &Topology, host: &dyn Host) -> Result<Report, Diagnostics> {
         let identity: NodeIdentity = serde_json::from_str(&text).ok()?;
         Some((expires_at(&identity)?, node.name.as_str()))
     });
-    let (mut alerts, mut panels) = (alerts(), panels());
+    let (mut alerts, mut panels) = (alerts(&network), panels());
     alerts.extend(bft::alerts(&network));
     panels.extend(bft::panels(&network));
     alerts.extend(ends.min().map(|(end, node)| certificate(end, node)));
@@ -54,7 +54,25 @@ pub fn metrics(all: &Topology, host: &dyn Host) -> Result<Report, Diagnostics> {
     Ok(report(text, &json!(answer)))
 }
 
-fn alerts() -> Vec<Alert> {
+/// Returns a query for the number of missing orderers in each Raft channel.
+fn missing_orderers(network: &Network) -> String {
+    let size = "min by (channel) (consensus_etcdraft_cluster_size{$chain})";
+    if network.release >= Release::V2_5 {
+        return format!(
+            "{size} - max by (channel) (consensus_etcdraft_active_nodes{{$chain}}) > 0"
+        );
+    }
+    // Fabric 1.4 does not report its active nodes. Count the scraped orderers, and assume that those of other parties run.
+    let foreign = network
+        .of_kind(kind::ORDERER)
+        .filter(|node| node.foreign)
+        .count();
+    format!(
+        "{size} - count by (channel) (consensus_etcdraft_cluster_size{{$chain}}) - {foreign} > 0"
+    )
+}
+
+fn alerts(network: &Network) -> Vec<Alert> {
     let alert = |name: &str, query: &str, seconds: u32, summary: &str| Alert {
         name: name.to_owned(),
         query: query.to_owned(),
@@ -71,7 +89,7 @@ fn alerts() -> Vec<Alert> {
         ),
         alert(
             "ChannelMissesOrderers",
-            "min by (channel) (consensus_etcdraft_cluster_size{$chain}) - max by (channel) (consensus_etcdraft_active_nodes{$chain}) > 0",
+            &missing_orderers(network),
             300,
             "channel {{ $labels.channel }} misses {{ $value }} orderers",
         ),
@@ -129,11 +147,21 @@ fn panels() -> Vec<Panel> {
 #[cfg(test)]
 mod tests {
     use chain_plugin_sdk::TestHost;
-    use fabric_service::Release;
     use fabric_service::fixture::{ROLES, Size, topology};
     use serde_json::Value;
 
     use super::*;
+
+    #[test]
+    fn missing_orderers_are_counted_with_the_metrics_of_the_release() {
+        for (release, has_metric) in [(Release::V1_4, false), (Release::V2_5, true)] {
+            let network = Network::new(topology(release, Size::default(), &ROLES)).unwrap();
+            assert_eq!(
+                missing_orderers(&network).contains("active_nodes"),
+                has_metric
+            );
+        }
+    }
 
     #[test]
     fn the_first_certificate_that_ends_is_told_in_time() {
