@@ -1,23 +1,26 @@
-//! Keeps the default resource requests of plugins within the limits that the user sets.
+//! Adjusts the default resources of plugins to the values that the user sets, so that no request exceeds its limit.
 
 use chain_model::object::{get, list, set, text};
 use chain_model::spec::names::quantity;
 use serde_json::Value;
 
-/// Lowers each request of a container to the limit in the user's `resources`, unless the user has set that request too.
+/// Resolves each request of a container that exceeds its limit. If the user's `resources` has only one of the two values, the other
+/// value follows it.
 pub fn cap(container: &mut Value, resources: &Value) {
-    let amount = |value: &Value| value.as_f64().or_else(|| quantity(value.as_str()?));
-    for (name, limit) in resources
-        .get("limits")
-        .and_then(Value::as_object)
-        .into_iter()
-        .flatten()
-    {
-        let request = get(container, &["resources", "requests", name]).and_then(amount);
-        if get(resources, &["requests", name]).is_none()
-            && amount(limit).is_some_and(|limit| request > Some(limit))
+    for (given, other) in [("limits", "requests"), ("requests", "limits")] {
+        for (name, value) in resources
+            .get(given)
+            .and_then(Value::as_object)
+            .into_iter()
+            .flatten()
         {
-            set(container, &["resources", "requests"], name, limit.clone());
+            let [request, limit] = ["requests", "limits"].map(|kind| {
+                let amount = get(container, &["resources", kind, name])?;
+                amount.as_f64().or_else(|| quantity(amount.as_str()?))
+            });
+            if get(resources, &[other, name]).is_none() && limit.is_some() && request > limit {
+                set(container, &["resources", other], name, value.clone());
+            }
         }
     }
 }
@@ -33,6 +36,25 @@ pub fn cap_patched(workload: &mut Value, patch: &Value) {
             if let Some((container, resources)) = container.zip(entry.get("resources")) {
                 cap(container, resources);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_request_raises_only_a_default_limit_that_is_too_low() {
+        let requests = json!({"cpu": 1, "memory": "4Gi", "ephemeral-storage": "1Gi"});
+        let merged = json!({"requests": requests, "limits": {"cpu": "2", "memory": "1536Mi"}});
+        for (given, memory) in [(&json!({"requests": requests}), "4Gi"), (&merged, "1536Mi")] {
+            let mut container = json!({"resources": merged});
+            cap(&mut container, given);
+            let expected = json!({"requests": requests, "limits": {"cpu": "2", "memory": memory}});
+            assert_eq!(container["resources"], expected);
         }
     }
 }
