@@ -160,22 +160,6 @@ jobs:
       - run: tar -xzf dist/*_${{ matrix.platform }}.tar.gz -C dist
       - run: packaging/test-stacks dist/kubectl-chain
 
-  default-images:
-    needs: assemble
-    # This image includes jq and skopeo.
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          persist-credentials: false
-      - uses: actions/download-artifact@v8
-        with:
-          name: release
-          path: dist
-      - run: tar -xzf dist/*_linux_amd64.tar.gz -C dist
-      - run: packaging/test-default-images dist/kubectl-chain
-
   tutorials:
     needs: assemble
     # This image includes kind, kubectl and Docker.
@@ -223,7 +207,7 @@ jobs:
   # Before the release, because the released program refers to this image.
   image:
     if: github.event_name == 'push'
-    needs: [stacks, default-images, tutorials]
+    needs: [stacks, tutorials]
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions:

@@ -11,7 +11,7 @@ images:
   # 9.0.2 is the last release whose workflow published a public image. Change the backend and the frontend together.
   backend: ghcr.io/blockscout/blockscout:9.0.2
   frontend: ghcr.io/blockscout/frontend:v2.3.5
-  proxy: nginx:1.30.6-alpine
+  proxy: nginx:1.30.8-alpine
   postgres: postgres:17.6
 resources:
   requests: {cpu: 250m, memory: 1Gi}

@@ -5,7 +5,7 @@ license: Apache-2.0
 stack: quorum # The stack evm extends quorum.
 role: addon
 permissions: [connect]
-images: {gateway: "nginx:1.30.6-alpine"}
+images: {gateway: "nginx:1.30.8-alpine"}
 resources:
   requests: {cpu: 10m, memory: 32Mi}
   limits: {cpu: 500m, memory: 128Mi}

@@ -10,6 +10,7 @@
 #![deny(deprecated)]
 
 pub mod addons;
+pub mod advisories;
 pub mod chain_schema;
 pub mod chain_update;
 pub mod cluster_addresses;

@@ -39,7 +39,7 @@ const DRAIN_SECONDS: u32 = 6;
 pub fn image() -> Image {
     Image {
         name: NAME.to_owned(),
-        default: "nginx:1.30.6-alpine".to_owned(),
+        default: "nginx:1.30.8-alpine".to_owned(),
     }
 }
 

@@ -12,7 +12,7 @@ use serde::Deserialize;
 pub const CONTAINER: &str = "couchdb";
 
 /// The image.
-pub const IMAGE: &str = "couchdb:3.4.2";
+pub const IMAGE: &str = "couchdb:3.4.3";
 
 /// Where it listens.
 pub const PORT: u16 = 5984;

@@ -33,7 +33,7 @@ struct Toolchain {
 
 const GO: Toolchain = Toolchain {
     image: "go",
-    default_image: "golang:1.26.6-alpine3.23",
+    default_image: "golang:1.27.4-alpine3.24",
     script: ("go.sh", include_str!("source/go.sh")),
     start: ("start.go", include_str!("source/start.go")),
     command: &["/build/chaincode"],
@@ -47,7 +47,7 @@ const GO_PROJECT: Toolchain = Toolchain {
 
 const NODE: Toolchain = Toolchain {
     image: "node",
-    default_image: "node:22.22.1-alpine3.23",
+    default_image: "node:22.23.4-alpine3.24",
     script: ("node.sh", include_str!("source/node.sh")),
     start: ("start.js", include_str!("source/start.js")),
     // Fabric starts chaincode in the same way. The shim's command line requires the address, which is never dialed.
@@ -153,7 +153,7 @@ mod tests {
     use std::path::Path;
     use std::process::Command;
 
-    use super::BUILD_SCRIPT;
+    use super::{BUILD_SCRIPT, GO, GO_PROJECT};
 
     /// Runs the build script in `root` with `steps` as the language's script, and returns whether it succeeded.
     fn build(root: &Path, steps: &str) -> bool {
@@ -166,6 +166,36 @@ mod tests {
             .current_dir(root)
             .output();
         output.unwrap().status.success()
+    }
+
+    #[test]
+    #[ignore = "needs Go"]
+    fn needs_tools_go_downloads_a_toolchain_only_if_the_module_requires_it() {
+        for (script, workspace) in [
+            (GO.script.1, "off"),
+            (GO_PROJECT.script.1, "off"),
+            (GO_PROJECT.script.1, "on"),
+        ] {
+            for (versions, expected) in [
+                ("go 1.999.0", "download go1.999.0"),
+                ("go 1.22\ntoolchain go1.999.0", "the chaincode must use"),
+            ] {
+                let root = tempfile::tempdir().unwrap();
+                let source = root.path().join("source");
+                fs::create_dir(&source).unwrap();
+                fs::write(
+                    source.join("go.mod"),
+                    format!("module example\n{versions}\n"),
+                )
+                .unwrap();
+                fs::write(source.join("go.work"), format!("{versions}\nuse .\n")).unwrap();
+                fs::write(source.join(".chain-go"), format!(".\n.\n{workspace}\n")).unwrap();
+                let steps = format!("export GOTOOLCHAIN=local GOPROXY=off\n{script}");
+                assert!(!build(root.path(), &steps));
+                let message = fs::read_to_string(root.path().join("message")).unwrap();
+                assert!(message.contains(expected), "{message}");
+            }
+        }
     }
 
     #[test]

@@ -70,7 +70,7 @@ impl Plugin for CouchDb {
             container: CONTAINER.to_owned(),
             images: vec![Image {
                 name: CONTAINER.to_owned(),
-                default: "couchdb:3.4.2".to_owned(),
+                default: "couchdb:3.4.3".to_owned(),
             }],
             ports: vec![port(ports::COUCHDB, 5984, "pod", "rpc")],
             volumes: vec![disk(CONTAINER, "10Gi", kind::PEER)],

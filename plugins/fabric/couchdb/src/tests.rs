@@ -6,7 +6,7 @@ use fabric_service::fixture::{self, Size};
 use serde_json::Value;
 
 const PEER: &str = "peer/peer0.org1";
-const IMAGE: (&str, &str) = (CONTAINER, "couchdb:3.4.2");
+const IMAGE: (&str, &str) = (CONTAINER, "couchdb:3.4.3");
 
 fn couchdb(release: Release) -> CouchDb {
     let roles = [(role::STATE_DB, "couchdb")];

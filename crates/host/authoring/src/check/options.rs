@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 use super::{Check, CheckedPlugin};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::rotate;
-use chain_render::exclusive;
 use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties, validator};
+use chain_render::{advisories, exclusive};
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
@@ -51,6 +51,9 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         );
     }
     check_keys(&mut check, subject.descriptor());
+    if let Some(message) = advisories::mistake(subject.descriptor()) {
+        check.fault(format!("/options/{}", advisories::KEYWORD), message, None);
+    }
     let known: BTreeMap<&str, &Value> = properties(schema)
         .map(|(name, property)| (name.as_str(), property))
         .collect();

@@ -8,10 +8,12 @@
 root=$PWD
 cd "./$top" || exit
 export GOPATH="$HOME/go" GOWORK
+[ "$GOWORK" = off ] || GOWORK=$PWD/go.work
+# The official image forbids other toolchains. Allow one only if it is required, so that a `toolchain` line needs no network.
+if go list -m 2>&1 | grep -q GOTOOLCHAIN=local; then export GOTOOLCHAIN=auto; fi
 if [ "$GOWORK" = off ]; then
 	[ -f vendor/modules.txt ] || go mod vendor
 else
-	GOWORK=$PWD/go.work
 	grep -qs '^## workspace' vendor/modules.txt || go work vendor
 fi
 

@@ -1,6 +1,8 @@
 # shellcheck shell=sh
 # Builds Go chaincode into ../chaincode.
 export GOPATH="$HOME/go" GOWORK=off
+# The official image forbids other toolchains. Allow one only if it is required, so that a `toolchain` line needs no network.
+if go list -m 2>&1 | grep -q GOTOOLCHAIN=local; then export GOTOOLCHAIN=auto; fi
 [ -f vendor/modules.txt ] || go mod vendor
 
 # Replace `shim.Start`, which dials a peer, with a function that starts a server.

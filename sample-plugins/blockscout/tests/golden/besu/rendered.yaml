@@ -193,7 +193,7 @@ addon/explorer:
         - stderr
         - -c
         - /etc/blockscout/nginx.conf
-        image: nginx:1.30.6-alpine
+        image: nginx:1.30.8-alpine
         name: proxy
         ports:
         - containerPort: 8080

@@ -69,7 +69,7 @@ addon/gateway:
       - command:
         - sh
         - /etc/gateway/start.sh
-        image: nginx:1.30.6-alpine
+        image: nginx:1.30.8-alpine
         lifecycle:
           preStop:
             sleep:
