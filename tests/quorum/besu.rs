@@ -142,7 +142,7 @@ fn both_clients_get_the_flags_that_keep_transactions_flowing() {
         (
             "--stack evm",
             [
-                "--tx-pool-limit-by-account-percentage=0.25",
+                "--tx-pool-max-future-by-sender=1024",
                 "--rpc-http-max-active-connections=2560",
             ],
         ),

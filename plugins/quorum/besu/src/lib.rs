@@ -109,7 +109,7 @@ impl Plugin for Besu {
             images: vec![
                 Image {
                     name: CONTAINER.to_owned(),
-                    default: "hyperledger/besu:26.8.0".to_owned(),
+                    default: "hyperledger/besu:26.11.2".to_owned(),
                 },
                 quorum_service::rpc_proxy::image(),
             ],

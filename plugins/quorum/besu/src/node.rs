@@ -54,6 +54,9 @@ const START_PROBES: u32 = 600;
 /// The same for a node that imports and executes all blocks: one week.
 const IMPORT_PROBES: u32 = 604_800;
 
+/// The first release that limits the block range of `eth_getLogs`.
+const FIRST_WITH_LOG_RANGE: Version = Version::new(22, 10, 3);
+
 /// The port of GraphQL, which is open where the user wants it.
 const GRAPHQL_PORT: u16 = 8547;
 
@@ -78,7 +81,7 @@ pub fn ports() -> Vec<Port> {
     ]
 }
 
-/// What the container asks for: the start script gives half of the memory to the heap.
+/// What the container asks for: the start script gives half of the memory limit to the heap.
 pub fn resources() -> Value {
     json!({
         "requests": {"cpu": rpc_proxy::CPU_REQUEST, "memory": "1536Mi"},
@@ -145,7 +148,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         return Err(refuse_with("mixed-consensus", "", message, hint));
     }
     let memory = json!({"resourceFieldRef": {
-        "containerName": CONTAINER, "resource": "requests.memory", "divisor": "1Mi",
+        "containerName": CONTAINER, "resource": "limits.memory", "divisor": "1Mi",
     }});
     let version = Version::of_image(&at.image(CONTAINER)).ok();
     // The proxy checks the sync state. Unlike Besu's check, it keeps a node in the Service when the node's last peer stops.
@@ -180,7 +183,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         "name": CONTAINER,
         "image": at.image(CONTAINER),
         "command": ["sh", format!("{FILES}/{script}")],
-        "args": arguments(&options, &chain, &consensus.kind, nodes, &pool, &peering),
+        "args": arguments(&options, &chain, &consensus.kind, nodes, version.as_ref(), &pool, &peering),
         "env": [
             {"name": "CHAIN_DATA", "value": DATA},
             {"name": "CHAIN_NODES", "value": format!("{FILES}/nodes/{LIST}")},
@@ -254,6 +257,7 @@ fn arguments(
     chain: &ClientChain,
     kind: &str,
     nodes: &Nodes,
+    version: Option<&Version>,
     pool: &[(&str, String)],
     peering: &[(&str, String)],
 ) -> Vec<String> {
@@ -261,8 +265,8 @@ fn arguments(
     let apis = format!("ETH,NET,WEB3,ADMIN,DEBUG,TXPOOL,{api}");
     let mut all = Vec::new();
     let mut set = |name: &str, value: &str| all.push(format!("--{name}={value}"));
-    if options.profile != "none" {
-        set("profile", &options.profile);
+    for (name, value) in pool::profile(options, version) {
+        set(name, &value);
     }
     set("data-path", DATA);
     set("genesis-file", &format!("{FILES}/{}", genesis::FILE));
@@ -292,6 +296,11 @@ fn arguments(
     set("rpc-http-api", &apis);
     // More than the proxy can open. At the limit, Besu also refuses the kubelet's probes.
     set("rpc-http-max-active-connections", "2560");
+    // Applications query events from block 0. With Besu's limit of 5,000 blocks, they fail once the chain is seven hours old.
+    if version.is_none_or(|version| *version >= FIRST_WITH_LOG_RANGE) && !options.has_config_file()
+    {
+        set("rpc-max-logs-range", "0");
+    }
     if options.ws {
         set("rpc-ws-enabled", "true");
         set("rpc-ws-host", "0.0.0.0");

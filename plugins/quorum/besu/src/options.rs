@@ -107,11 +107,25 @@ fn consensus_rules() -> Value {
     ]})
 }
 
+/// The vulnerabilities that matter most in a private network. See <https://github.com/besu-eth/besu/security/advisories>.
+fn advisories() -> Value {
+    json!({CONTAINER: [
+        {"id": "GHSA-p4h2-gvh4-pv6j", "introduced": "24.5.2", "fixed": "26.8.1", "summary": "one QBFT validator can mint ether"},
+        {"id": "GHSA-m886-r6ch-pjvr", "fixed": "26.8.1", "summary": "a peer can stall consensus"},
+        {"id": "GHSA-g5j7-4r2x-rx9j", "fixed": "26.9.0", "summary": "a peer can halt QBFT"},
+        {"id": "CVE-2026-114938", "fixed": "26.11.1", "summary": "memory corruption in Java"},
+    ]})
+}
+
 /// The schema of the options.
 pub fn schema() -> Value {
     let transitions = json!({"properties": {"transitions": quorum_service::transitions::schema()}});
+    let mut options = schema::of::<Options>();
+    if let Some(keywords) = options.as_object_mut() {
+        keywords.insert("x-chain-advisories".to_owned(), advisories());
+    }
     schema::merge([
-        schema::of::<Options>(),
+        options,
         schema::of::<Schedule>(),
         schema::of::<alloc::Options>(),
         schema::of::<funded_account::Options>(),
@@ -136,6 +150,22 @@ impl Options {
             });
             1_000_000 + hash % 2_000_000_000
         })
+    }
+
+    /// The value of a flag in `extraArgs`, given as `NAME=VALUE` or as two arguments.
+    pub fn extra_arg(&self, name: &str) -> Option<&str> {
+        let words = self
+            .extra_args
+            .iter()
+            .flat_map(|argument| argument.splitn(2, '='));
+        words.skip_while(|word| *word != name).nth(1)
+    }
+
+    /// Whether `extraArgs` names a file with settings, which a flag would override.
+    pub fn has_config_file(&self) -> bool {
+        ["--profile", "--config-file"]
+            .iter()
+            .any(|flag| self.extra_arg(flag).is_some())
     }
 
     /// The consensus settings of an imported genesis file.

@@ -13,12 +13,43 @@ const FIRST_WITH_LIMITS: Version = Version::new(24, 3, 0);
 /// The first release that can suggest a gas price without sampling blocks.
 const FIRST_WITHOUT_SAMPLING: Version = Version::new(26, 7, 0);
 
-/// The time for building a block, which Besu fixes at this value from Paris on. With either pool, Besu interrupts a slower
+/// The first release whose layered pool selects free transactions from accounts without a balance.
+const FIRST_WITH_FREE_LAYERED_POOL: Version = Version::new(26, 7, 1);
+
+/// Besu accepts these flags only with the sequenced pool.
+const SEQUENCED_FLAGS: [&str; 3] = [
+    "--tx-pool-limit-by-account-percentage",
+    "--tx-pool-max-size",
+    "--tx-pool-retention-hours",
+];
+
+/// The settings of Besu's enterprise profile that suit the layered pool, and that no other flag sets.
+const ENTERPRISE_SETTINGS: [(&str, &str); 3] = [
+    ("sync-min-peers", "1"),
+    ("remote-connections-limit-enabled", "false"),
+    ("tx-pool-no-local-priority", "true"),
+];
+
+/// The time for building a block, which Besu before 26.8.1 fixes at this value from Paris on. With either pool, Besu interrupts a slower
 /// transaction and retries it in every block. The default gas limit is chosen for this time.
 const SELECTION_TIME_MS: u64 = 5000;
 
-/// Besu's default for that time before Paris, in percent of the block period.
+/// Besu's default for that time otherwise, in percent of the block period.
 const SELECTION_TIME_PERCENT: u64 = 75;
+
+/// The flags for the option `profile`. Besu does not start with both its enterprise profile and the layered pool, because the
+/// profile sets one of [`SEQUENCED_FLAGS`].
+pub fn profile(options: &Options, version: Option<&Version>) -> Vec<(&'static str, String)> {
+    if options.profile == "none" {
+        Vec::new()
+    } else if implementation(options, version).as_deref() == Some("layered") {
+        ENTERPRISE_SETTINGS
+            .map(|(name, value)| (name, value.to_owned()))
+            .into()
+    } else {
+        vec![("profile", options.profile.clone())]
+    }
+}
 
 /// The names and values of the flags.
 pub fn arguments(
@@ -45,7 +76,7 @@ pub fn arguments(
         set("poa-block-txs-selection-max-time", &percent.to_string());
     }
     // Besu does not start with a flag of the other pool.
-    match implementation(options).as_deref() {
+    match implementation(options, version).as_deref() {
         Some("sequenced" | "legacy") => set("tx-pool-limit-by-account-percentage", "0.25"),
         Some("layered") => set("tx-pool-max-future-by-sender", "1024"),
         _ => {}
@@ -62,26 +93,23 @@ pub fn free_gas(options: &Options, version: Option<&Version>) -> Option<(&'stati
 }
 
 /// The pool that Besu uses. `None` if a file of the user may select the pool.
-fn implementation(options: &Options) -> Option<String> {
-    if let Some(name) = extra_arg(options, "--tx-pool") {
+///
+/// The layered pool is preferred. A full sequenced pool drops the newest transaction, so transactions behind a missing nonce can
+/// fill that pool and block all senders for 13 hours.
+fn implementation(options: &Options, version: Option<&Version>) -> Option<String> {
+    if let Some(name) = options.extra_arg("--tx-pool") {
         return Some(name.to_lowercase());
     }
-    let file = extra_arg(options, "--profile").or(extra_arg(options, "--config-file"));
-    let name = if options.profile == "none" {
-        "layered"
-    } else {
+    let needs_sequenced = version.is_some_and(|version| *version < FIRST_WITH_FREE_LAYERED_POOL)
+        || SEQUENCED_FLAGS
+            .iter()
+            .any(|flag| options.extra_arg(flag).is_some());
+    let name = if needs_sequenced && options.profile != "none" {
         "sequenced"
+    } else {
+        "layered"
     };
-    file.is_none().then(|| name.to_owned())
-}
-
-/// The value of a flag in `extraArgs`, given as `NAME=VALUE` or as two arguments.
-fn extra_arg<'a>(options: &'a Options, name: &str) -> Option<&'a str> {
-    let words = options
-        .extra_args
-        .iter()
-        .flat_map(|argument| argument.splitn(2, '='));
-    words.skip_while(|word| *word != name).nth(1)
+    (!options.has_config_file()).then(|| name.to_owned())
 }
 
 #[cfg(test)]
@@ -92,14 +120,18 @@ mod tests {
 
     fn has(options: &Value, flag: &str) -> bool {
         let options = serde_json::from_value(options.clone()).unwrap();
-        let flags = arguments(&options, 2000, None);
+        let flags = [profile(&options, None), arguments(&options, 2000, None)].concat();
         flags.iter().any(|(name, _)| name.contains(flag))
     }
 
     #[test]
     fn each_pool_gets_only_its_own_limit_per_sender() {
         for (options, expected) in [
-            (json!({}), [true, false]),
+            (json!({}), [false, true]),
+            (
+                json!({"extraArgs": ["--tx-pool-max-size=9000"]}),
+                [true, false],
+            ),
             (json!({"profile": "none"}), [false, true]),
             (json!({"extraArgs": ["--tx-pool=LAYERED"]}), [false, true]),
             (
@@ -117,6 +149,25 @@ mod tests {
                 "{options}"
             );
         }
+    }
+
+    #[test]
+    fn the_layered_pool_gets_the_settings_of_the_profile_instead_of_its_name() {
+        for (options, expected) in [
+            (json!({}), [false, true]),
+            (json!({"extraArgs": ["--tx-pool=layered"]}), [false, true]),
+            (json!({"extraArgs": ["--tx-pool=sequenced"]}), [true, false]),
+            (
+                json!({"extraArgs": ["--config-file=own.toml"]}),
+                [true, false],
+            ),
+            (json!({"profile": "none"}), [false, false]),
+        ] {
+            let found = ["profile", "sync-min-peers"].map(|flag| has(&options, flag));
+            assert_eq!(found, expected, "{options}");
+        }
+        let older = profile(&Options::default(), Some(&Version::new(26, 7, 0)));
+        assert_eq!(older, [("profile", "enterprise".to_owned())]);
     }
 
     #[test]

@@ -294,7 +294,8 @@ fn options_become_arguments() {
     let (rendered, container) = pod(4, 0, 4, "node/node0", &json!({}));
     let args = container["args"].to_string();
     for expected in [
-        "--profile=enterprise",
+        "--sync-min-peers=1",
+        "--rpc-max-logs-range=0",
         "--min-gas-price=0",
         "--tx-pool-enable-save-restore=true",
         "--data-storage-format=FOREST",
@@ -304,6 +305,7 @@ fn options_become_arguments() {
     ] {
         assert!(args.contains(expected), "{expected}: {args}");
     }
+    assert!(container["env"].to_string().contains("limits.memory"));
     assert!(!args.contains("graphql") && !args.contains("metrics") && !args.contains("Xdns"));
     let secrets = |binding: &&Binding| matches!(&binding.source, Source::File(it) if it.name == keys::NODE_KEY);
     assert_eq!(rendered.bindings.iter().filter(secrets).count(), 1);

@@ -88,12 +88,12 @@ test('after the warm-up, only a node that is catching up is unready', async () =
     assert.equal(await isReady({ ...behind, net_peerCount: '0x0' }), true);
 });
 
-test('a node is alive unless it stays behind its peers at the same height', async () => {
+test('a node is alive unless it syncs without progress, even without lag or peers', async () => {
     const isAlive = (currentBlock, net_peerCount = '0x1') =>
         isReady({ eth_syncing: currentBlock && { currentBlock, highestBlock: '0x20' }, net_peerCount }, readiness.alive);
     const results = [];
-    for (const state of [[false], [false], ['0x1'], ['0x1'], ['0x2'], ['0x2', '0x0']]) {
+    for (const state of [[false], [false], ['0x1'], ['0x1'], ['0x2'], ['0x2', '0x0'], ['0x20'], ['0x20'], [false]]) {
         results.push(await isAlive(...state));
     }
-    assert.deepEqual(results, [true, true, true, false, true, true]);
+    assert.deepEqual(results, [true, true, true, false, true, false, true, false, true]);
 });
