@@ -35,7 +35,7 @@ fn a_new_chain_gets_the_values_that_the_user_omits() {
     for (flags, expected) in [
         (
             "--stack evm",
-            json!({"/nodes": 4, "/placement/spread": "strict", "/services/client/resources/limits/memory": "2Gi"}),
+            json!({"/nodes": 6, "/placement/spread": "strict", "/services/client/resources/limits/memory": "2Gi"}),
         ),
         (
             "--stack evm --nodes 1 --storage-size 1Gi",
@@ -104,4 +104,24 @@ fn a_file_keeps_the_release_and_the_sizes_of_an_existing_chain() {
         "apply demo -f chain.yaml --output-dir out",
         &expected,
     );
+}
+
+#[test]
+fn a_pod_label_opens_no_operations_port_of_fabric() {
+    let manifests = run(
+        &tempdir().unwrap(),
+        "create demo --stack fabric --profile production --dry-run=client -o yaml",
+    );
+    let manifests = String::from_utf8(manifests).unwrap();
+    let policy = manifests
+        .split("\n---\n")
+        .find(|object| object.contains("kind: NetworkPolicy"));
+    let policy: Value = serde_yaml::from_str(policy.unwrap()).unwrap();
+    let rules = policy["spec"]["ingress"].as_array().unwrap().iter();
+    let ports: Vec<&Value> = rules
+        .filter(|rule| rule.to_string().contains(r#""namespaceSelector":{}"#))
+        .flat_map(|rule| rule["ports"].as_array().unwrap())
+        .map(|port| &port["port"])
+        .collect();
+    assert_eq!(ports, [7050, 7051, 15008]);
 }

@@ -55,14 +55,25 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_volume_cannot_change_is_said_once_for_all() {
+async fn only_a_claim_that_was_never_bound_can_change_its_class() {
     let admin = plane().namespace("fixed").await;
     let tool = Tool::new(&admin.namespace);
-    tool.run(
-        "create disk --nodes 3 --expose-type ClusterIP --storage-class slow --storage-size 2Gi",
-    );
+    let create =
+        "create disk --nodes 3 --expose-type ClusterIP --storage-class slow --storage-size 2Gi";
+    let cause = "storage class `slow` does not exist";
+    tool.fails(create, 1).assert_contains(cause);
+    assert!(of_chain(&admin, "", "ConfigMap").await.is_empty());
+
+    // This user cannot list the classes, so the PVCs are created and stay unbound.
+    plane().user(&admin, "alice", "edit").await;
+    tool.run(&format!("{create} --as alice"));
+    let diagnosis = text(&tool.output("doctor disk --no-probe").stdout);
+    diagnosis.assert_contains(cause);
+    diagnosis.assert_lacks("chain logs");
+    tool.run("apply disk --storage-class standard --wait --as alice");
+
     let said = tool.fails("apply disk --storage-class fast", 1);
-    said.assert_contains("volumes disk-0-data, disk-1-data, disk-2-data have storage class `slow`, which cannot be changed to `fast`\nhint: keep the class with --storage-class slow");
+    said.assert_contains("volumes disk-0-data, disk-1-data, disk-2-data have storage class `standard`, which cannot be changed to `fast`\nhint: keep the class with --storage-class standard");
     said.assert_lacks("rejected");
     said.assert_lacks("Forbidden");
     let said = tool.fails("apply disk --storage-size 1Gi", 1);

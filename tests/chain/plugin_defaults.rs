@@ -86,6 +86,23 @@ async fn an_upgrade_keeps_what_the_user_has_set_until_it_is_unset() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn doctor_warns_about_a_vulnerable_image_until_its_hint_is_followed() {
+    let user = Operator::new(plane(), "vulnerable-image").await;
+    user.run("create demo --stack evm --nodes 1 --client-image mirror.example/besu:26.8.0 --wait");
+    let report = user.run("doctor demo --no-probe");
+    report.assert_contains("besu:26.8.0 has known vulnerabilities: GHSA-p4h2-gvh4-pv6j");
+    let command = &report[report
+        .find("set image demo client=mirror.example/besu:")
+        .unwrap()..];
+    user.run(&format!(
+        "{} --allow-quorum-loss --wait",
+        command.split(" -").next().unwrap()
+    ));
+    user.run("doctor demo --no-probe")
+        .assert_lacks("vulnerabilities");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_new_binary_keeps_the_image_of_a_node_until_the_user_accepts_the_new_one() {
     use chain_model::state::Store as _;
     use chain_model::state::revision::Setting;

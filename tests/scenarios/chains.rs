@@ -47,7 +47,7 @@ pub static CHAINS: [Chain; 9] = [
     created("goquorum", Stack::Qbft, "node0 node1 node2 node3 gateway", concat!(
         "stack: quorum, nodes: 4, services: {consensus: {plugin: qbft}}, ",
         "addons: [{name: gateway, plugin: gateway}]")),
-    created("raft", Stack::Raft, THREE, "stack: quorum, nodes: 3, services: {consensus: {plugin: raft}}"),
+    created("raft", Stack::Raft, THREE, "stack: quorum, nodes: 3, services: {consensus: {plugin: raft}}, options: {profile: production}"),
     created("fabric", Stack::Fabric(Release::V2_5), "peer0.org1 peer1.org1 orderer0.orderer orderer1.orderer orderer2.orderer",
         "stack: fabric, orgs: 1, peers: 2, orderers: 3, channels: [{name: ch}], options: {namespaces: one}"),
     created("cita", Stack::Cita, THREE, "release: '6.7', nodes: 3, expose: {type: ClusterIP}"),

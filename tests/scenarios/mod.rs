@@ -8,6 +8,8 @@ mod infrastructure;
 mod invariants;
 mod network;
 mod nodes;
+mod permissions;
+mod placement;
 mod process;
 mod regressions;
 mod servers;

@@ -1,7 +1,7 @@
 //! One chain with its simulated nodes, and the steps that act on it.
 
 mod faults;
-mod hosts;
+pub mod hosts;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};

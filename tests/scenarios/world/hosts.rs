@@ -1,5 +1,6 @@
 //! Each created chain has its own Kubernetes nodes, so a scenario can drain them and power them off.
 
+use chain_cluster::Connection;
 use chain_cluster::object_api::ApiKind;
 use rustix::process::Signal;
 use serde_json::json;
@@ -11,41 +12,50 @@ use crate::scenarios::process::Outcome;
 use crate::scenarios::snapshot::{items, text};
 use crate::scenarios::{RUNTIME, wait_until};
 
-impl World {
-    /// Creates four Kubernetes nodes in four zones, and the storage class `local`.
-    pub(super) fn create_hosts(&self) {
-        let names = ["a", "b", "c", "d"].map(|zone| format!("{}-{zone}", self.name));
-        let mut objects = vec![json!({
-            "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "local"},
-            "provisioner": "chain.test/none", "parameters": {"topology": "node", "expansion": "offline"},
-            "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
-        })];
-        objects.extend(names.iter().map(|name| {
-            let labels = json!({
-                "scenario": self.name, "kubernetes.io/arch": "amd64", "kubernetes.io/hostname": name,
-                "topology.kubernetes.io/zone": format!("zone-{name}"),
-            });
-            let taint = json!({"key": "scenario", "value": self.name, "effect": "NoSchedule"});
-            json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {"taints": [taint]}})
-        }));
-        kubectl(
-            "apply --server-side --validate=false -f -",
-            json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string(),
-        );
-        for name in &names {
-            self.wait_for_host(name, true);
+/// Creates the storage class `local`, and the Kubernetes nodes `CHAIN-NAME` of a chain. Each is given as (name, zone).
+pub fn add_hosts(admin: &Connection, chain: &str, hosts: &[(&str, Option<&str>)]) {
+    let mut objects = vec![json!({
+        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "local"},
+        "provisioner": "chain.test/none", "parameters": {"topology": "node", "expansion": "offline"},
+        "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
+    })];
+    objects.extend(hosts.iter().map(|(name, zone)| {
+        let name = format!("{chain}-{name}");
+        let mut labels = json!({"scenario": chain, "kubernetes.io/arch": "amd64", "kubernetes.io/hostname": name});
+        if let Some(zone) = zone {
+            labels["topology.kubernetes.io/zone"] = json!(format!("zone-{chain}-{zone}"));
         }
+        let taint = json!({"key": "scenario", "value": chain, "effect": "NoSchedule"});
+        json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {"taints": [taint]}})
+    }));
+    kubectl(
+        "apply --server-side --validate=false -f -",
+        json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string(),
+    );
+    for (name, _) in hosts {
+        wait_for_host(admin, &format!("{chain}-{name}"), true);
     }
+}
 
-    fn wait_for_host(&self, name: &str, is_schedulable: bool) {
-        let kind = ApiKind::known("", "Node").unwrap();
-        wait_until("the taints of a Kubernetes node change", || {
-            let host = RUNTIME
-                .block_on(self.user.admin.get(&kind, "", name))
-                .unwrap()
-                .unwrap();
-            (items(&host["spec"]["taints"]).count() == 1) == is_schedulable
-        });
+pub fn wait_for_host(admin: &Connection, name: &str, is_schedulable: bool) {
+    let kind = ApiKind::known("", "Node").unwrap();
+    wait_until("the taints of a Kubernetes node change", || {
+        let host = RUNTIME
+            .block_on(admin.get(&kind, "", name))
+            .unwrap()
+            .unwrap();
+        (items(&host["spec"]["taints"]).count() == 1) == is_schedulable
+    });
+}
+
+impl World {
+    /// Creates four Kubernetes nodes in four zones.
+    pub(super) fn create_hosts(&self) {
+        add_hosts(
+            &self.user.admin,
+            &self.name,
+            &["a", "b", "c", "d"].map(|zone| (zone, Some(zone))),
+        );
     }
 
     pub fn host_of(&self, node: &str) -> String {
@@ -69,7 +79,7 @@ impl World {
             ),
             String::new(),
         );
-        self.wait_for_host(host, is_on);
+        wait_for_host(&self.user.admin, host, is_on);
         // The node controller does this only if it has noticed the silence itself.
         for node in self.nodes_on(host).into_iter().filter(|_| !is_on) {
             let patch = json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}});
@@ -107,7 +117,7 @@ impl World {
                 super::faults::reference(&self.now.pods[node]),
             );
             kubectl(&format!("cordon {host}"), String::new());
-            self.wait_for_host(&host, false);
+            wait_for_host(&self.user.admin, &host, false);
             // kubectl can wait forever if a new pod takes the name at once.
             kubectl(&format!("delete pod {pod} --wait=false"), String::new());
             wait_until("the pod is deleted", || {
@@ -115,7 +125,7 @@ impl World {
             });
             self.settle();
             kubectl(&format!("uncordon {host}"), String::new());
-            self.wait_for_host(&host, true);
+            wait_for_host(&self.user.admin, &host, true);
             self.count("drain");
         }
         Vec::new()

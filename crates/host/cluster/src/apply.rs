@@ -192,6 +192,11 @@ pub async fn apply<H: Hooks>(
         }
 
         let (at_once, groups) = if wave == WORKLOAD_WAVE {
+            let new = todo
+                .iter()
+                .filter(|item| item.live.is_none() && pods::starts_pods(item));
+            let new: Vec<_> = new.map(|item| (&item.id, item.object)).collect();
+            hooks.before_create(&new).await?;
             rollout::split_by_restart(&applier, todo).await?
         } else {
             (todo, Vec::new())

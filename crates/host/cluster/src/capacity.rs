@@ -7,19 +7,15 @@ use serde_json::Value;
 
 use super::connect::Connection;
 use super::error::ClusterError;
-use super::labels::{CHAIN, UID, annotation, label, meta};
-use super::object_api::{ApiKind, show_object};
+use super::labels::{CHAIN, UID, label, meta};
+use super::object_api::ApiKind;
 use super::preflight::Finding;
 use super::quota::{pod_amounts, quantity};
 use super::request::ListQuery;
 use chain_model::finding::Code;
-use chain_model::state::ObjectId;
 
 /// Resources that machines run out of, with the unit in which they are shown, and its size.
 const RESOURCES: [(&str, &str, f64); 2] = [("cpu", "", 1.0), ("memory", "Gi", 1_073_741_824.0)];
-
-/// The annotation of the class that claims get which name none.
-const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 
 /// Holds the requests of a chain's objects against the cluster. `uid` is that of the chain.
 ///
@@ -33,21 +29,17 @@ pub async fn check(
     let listed = futures::future::try_join3(
         list(connection, "", "Node"),
         list(connection, "", "Pod"),
-        list(connection, "storage.k8s.io", "StorageClass"),
+        crate::storage_class::check(connection, objects),
     );
-    let (nodes, pods, classes) = listed.await?;
-    let mut findings = Vec::new();
+    let (nodes, pods, mut findings) = listed.await?;
     if let Some(nodes) = nodes {
         findings.extend(check_machines(&nodes, pods.as_deref(), objects, uid));
-    }
-    if let Some(classes) = classes {
-        findings.extend(check_classes(&classes, objects));
     }
     Ok(findings)
 }
 
 /// All objects of a kind in the cluster; none where they may not be listed.
-async fn list(
+pub(crate) async fn list(
     connection: &Connection,
     group: &str,
     kind: &str,
@@ -139,64 +131,6 @@ fn check_machines(
     findings
 }
 
-/// Claims of a storage class that there is not.
-fn check_classes(classes: &[Value], objects: &[Value]) -> Vec<Finding> {
-    let known: BTreeSet<&str> = classes.iter().map(|it| meta(it, "name")).collect();
-    let has_default = classes
-        .iter()
-        .any(|it| annotation(it, DEFAULT_CLASS) == "true");
-    let mut missing: BTreeSet<&str> = BTreeSet::new();
-    let mut without = None;
-    for claim in objects
-        .iter()
-        .filter(|it| it.get("kind").and_then(Value::as_str) == Some("PersistentVolumeClaim"))
-    {
-        let class = claim.pointer("/spec/storageClassName");
-        match class.and_then(Value::as_str) {
-            // "" is a volume that somebody made by hand.
-            Some(class) if !class.is_empty() && !known.contains(class) => {
-                missing.insert(class);
-            }
-            None if !has_default => without = Some(claim),
-            _ => {}
-        }
-    }
-    let names: Vec<&str> = known.iter().copied().collect();
-    let there = if names.is_empty() {
-        "the cluster has no storage classes".to_owned()
-    } else {
-        format!("available storage classes: {}", names.join(", "))
-    };
-    let hint = format!("{there}; use --storage-class NAME to choose the class of new volumes");
-    let mut findings: Vec<Finding> = missing
-        .iter()
-        .map(|class| {
-            Code::Storage.error(
-                format!("storage class `{class}` does not exist"),
-                hint.clone(),
-            )
-        })
-        .collect();
-    if let Some(claim) = without {
-        let id = ObjectId {
-            group: String::new(),
-            kind: "PersistentVolumeClaim".to_owned(),
-            namespace: String::new(),
-            name: meta(claim, "name").to_owned(),
-            cluster: String::new(),
-        };
-        // A volume that is bound already needs no class.
-        findings.push(Code::Storage.warning(
-            format!(
-                "{} has no storage class, and the cluster has no default storage class",
-                show_object(&id)
-            ),
-            hint,
-        ));
-    }
-    findings
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -231,24 +165,5 @@ mod tests {
         let own =
             [json!({"metadata": {"namespace": "n", "labels": {CHAIN: "c"}}, "spec": pod("4")})];
         assert_eq!(check(Some(&own), "3"), "");
-    }
-
-    #[test]
-    fn a_class_that_is_not_there_is_named_with_those_that_are() {
-        let claim = |class: Value| json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "c-0-data"}, "spec": {"storageClassName": class}});
-        let class = |name: &str, is_default: &str| json!({"metadata": {"name": name, "annotations": {DEFAULT_CLASS: is_default}}});
-        let found = check_classes(&[class("slow", "false")], &[claim(json!("fast"))]);
-        assert_eq!(told(&found), ["storage class `fast` does not exist"]);
-        assert!(
-            found[0]
-                .hint
-                .as_ref()
-                .unwrap()
-                .starts_with("available storage classes: slow")
-        );
-        let none = check_classes(&[class("slow", "false")], &[claim(Value::Null)]);
-        assert!(told(&none)[0].contains("has no storage class"));
-        assert!(check_classes(&[class("slow", "true")], &[claim(Value::Null)]).is_empty());
-        assert!(check_classes(&[], &[claim(json!(""))]).is_empty());
     }
 }

@@ -1,5 +1,6 @@
 //! Reads the labels and annotations by which the host finds a chain's objects and records in a cluster again.
 
+use chain_model::object::{get, list, text};
 use serde_json::Value;
 
 pub use chain_model::state::labels::*;
@@ -30,4 +31,21 @@ pub fn meta<'a>(object: &'a Value, name: &str) -> &'a str {
         .and_then(|m| m.get(name))
         .and_then(Value::as_str)
         .unwrap_or_default()
+}
+
+/// Returns whether a label selector matches an object.
+pub(crate) fn selects(selector: &Value, object: &Value) -> bool {
+    let value = |key: &str| get(object, &["metadata", "labels", key]);
+    let mut labels = selector
+        .get("matchLabels")
+        .and_then(Value::as_object)
+        .into_iter()
+        .flatten();
+    labels.all(|(key, wanted)| value(key) == Some(wanted))
+        && list(selector, &["matchExpressions"])
+            .iter()
+            .all(|expression| {
+                let actual = value(text(expression, &["key"])).and_then(Value::as_str);
+                crate::scheduling::satisfies(actual, expression)
+            })
 }

@@ -31,13 +31,14 @@ use super::connect::Connection;
 use super::error::ClusterError;
 use super::labels::meta;
 use super::object_api::identify;
-use super::quota;
 use super::rights::Right;
+use super::{quota, spread, storage_class};
 use chain_model::finding::Code;
 
 pub use finding::{Finding, Severity};
 pub use namespaces::{NamespaceState, cluster_uid, ensure_namespace, namespace_state};
 pub use node_ports::{NodePortBlock, find_free_node_ports, fixed_node_ports};
+pub(crate) use rights::join_rights;
 pub use rights::needed_rights;
 pub use version::MINIMUM_KUBERNETES;
 
@@ -138,6 +139,24 @@ pub async fn before_apply(
         findings.extend(found);
     }
     findings.extend(check_pods(&samples, &objects, states, &full));
+    let is_new = |object: &Value| {
+        identify(object, plan.cluster, &connection.namespace)
+            .is_ok_and(|id| missing(&id.namespace) || samples.new_objects.contains(&id))
+    };
+    let starting = plan.objects.iter().filter(|object| {
+        spread::required_key(object).is_some()
+            && object.pointer("/spec/replicas") != Some(&0.into())
+            && is_new(object)
+    });
+    findings.extend(Box::pin(spread::check_domains(connection, starting)).await?);
+    if known.len() < plan.objects.len()
+        || samples
+            .objects
+            .iter()
+            .any(|preview| preview.id.kind == storage_class::CLAIM)
+    {
+        findings.extend(Box::pin(storage_class::check(connection, plan.objects)).await?);
+    }
     findings.extend(volumes::refused_changes(plan, &mut samples.objects));
     for error in samples.objects.into_iter().filter_map(|it| it.result.err()) {
         if error.is_fatal() {

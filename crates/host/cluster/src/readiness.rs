@@ -180,6 +180,9 @@ pub(crate) fn pod_reason(pod: &Value) -> Option<String> {
             .find(|c| field(c, "type") == kind && field(c, "status") == "False")
     };
     if let Some(scheduled) = condition("PodScheduled") {
+        if field(scheduled, "message").contains("unbound immediate PersistentVolumeClaims") {
+            return Some("Unschedulable: a PVC is not bound; its storage class may be missing, or the cluster may have no default class".to_owned());
+        }
         return Some(format!(
             "{}: {}",
             non_empty_or(field(scheduled, "reason"), "Unschedulable"),

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use chain_model::finding::{Code, Finding};
 use serde_json::{Value, json};
 
 use super::connect::Connection;
@@ -139,6 +140,43 @@ impl Connection {
             )
             .await?;
         Ok(Rights::from_review(&answer))
+    }
+
+    /// Returns an error with a Role if the user lacks some of the `needed` permissions. The result is exact even if the API server
+    /// cannot list the user's rules.
+    pub async fn check_rights(
+        &self,
+        namespace: &str,
+        needed: &BTreeSet<Right>,
+    ) -> Result<Option<Finding>, ClusterError> {
+        let unlisted = self.rights(namespace).await?.missing(needed);
+        let reviews = unlisted.into_iter().map(async |right| {
+            let (resource, subresource) = right.resource.split_once('/').unwrap_or((&right.resource, ""));
+            let review = json!({
+                "apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
+                "spec": {"resourceAttributes": {
+                    "namespace": namespace, "verb": right.verb, "group": right.group, "resource": resource, "subresource": subresource,
+                }},
+            });
+            let answer = self.post_query("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", &review).await?;
+            Ok::<_, ClusterError>((answer.pointer("/status/allowed") != Some(&json!(true))).then_some(right))
+        });
+        let denied: BTreeSet<Right> = futures::future::try_join_all(reviews)
+            .await?
+            .into_iter()
+            .flatten()
+            .collect();
+        Ok((!denied.is_empty()).then(|| {
+            let message = format!(
+                "missing permissions in namespace {namespace:?}: {}",
+                crate::preflight::join_rights(&denied)
+            );
+            let role = role_yaml("kubectl-chain-volumes", namespace, needed.iter().cloned());
+            Code::Permissions.error(
+                message,
+                format!("ask an administrator for this Role and a RoleBinding to it:\n{role}"),
+            )
+        }))
     }
 }
 

@@ -102,7 +102,7 @@ pub fn matches(host: &Value, affinity: &Value) -> bool {
     })
 }
 
-fn satisfies(value: Option<&str>, expression: &Value) -> bool {
+pub(crate) fn satisfies(value: Option<&str>, expression: &Value) -> bool {
     let values = list(expression, &["values"]);
     let is_listed = value.is_some_and(|value| values.iter().any(|listed| listed == value));
     let numbers = || {

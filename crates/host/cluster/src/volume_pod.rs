@@ -2,13 +2,15 @@
 //! reached in any other way. It runs as the node's own, of the same image, user and place, and does nothing.
 
 mod manifest;
+mod placing;
 
 use std::time::Duration;
 
 use serde_json::Value;
 use tokio::time::Instant;
 
-use self::manifest::{manifest, placeholder};
+use self::manifest::manifest;
+pub use self::placing::{is_placed, place, place_with};
 use super::connect::Connection;
 use super::error::ClusterError;
 use super::exec::ExecRequest;
@@ -106,39 +108,16 @@ pub async fn start(
     let object = manifest(&name, &connection.namespace, volumes);
     let namespace = &connection.namespace;
     connection.create(&kind, namespace, &object).await?;
-    if let Err(fault) = wait_for(connection, &name, ("ContainersReady", "ready"), timeout).await {
+    if let Err(fault) = wait_for_containers(connection, &name, timeout).await {
         remove(connection, &request).await.ok();
         return Err(fault);
     }
     Ok(request)
 }
 
-/// Creates a pod that the scheduler treats exactly like the node's pod, and waits until it is scheduled. That binds the PVCs
-/// where the node can run. The pod must exist until the other nodes are placed too.
-pub async fn place(
-    connection: &Connection,
-    volumes: VolumePod<'_>,
-    timeout: Duration,
-) -> Result<(), WaitError> {
-    let (name, kind) = (
-        placeholder_name(volumes.workload),
-        connection.kind_of("v1", "Pod").await?,
-    );
-    connection
-        .create(
-            &kind,
-            &connection.namespace,
-            &placeholder(&name, &connection.namespace, volumes),
-        )
-        .await?;
-    wait_for(connection, &name, ("PodScheduled", "scheduled"), timeout).await
-}
-
-/// Waits for a condition of a pod. `until` describes the condition in the error.
-async fn wait_for(
+async fn wait_for_containers(
     connection: &Connection,
     name: &str,
-    (wanted, until): (&str, &'static str),
     timeout: Duration,
 ) -> Result<(), WaitError> {
     let (kind, start) = (connection.kind_of("v1", "Pod").await?, Instant::now());
@@ -148,13 +127,13 @@ async fn wait_for(
             .get(&kind, &connection.namespace, name)
             .await?
             .unwrap_or_default();
-        if condition(&pod, wanted, "status") == "True" {
+        if condition(&pod, "ContainersReady", "status") == "True" {
             return Ok(());
         }
         if start.elapsed() >= timeout {
             return Err(WaitError::Timeout {
                 what: kind.show(name),
-                until,
+                until: "ready",
                 after: timeout,
                 why: crate::readiness::pod_reason(&pod),
             });

@@ -1,8 +1,10 @@
 //! Diagnoses a chain, and applies the remedies that risk nothing.
 
+mod causes;
 mod certificates;
 mod clocks;
 mod identities;
+mod images;
 mod profile;
 mod schedules;
 mod stopped_nodes;
@@ -14,7 +16,7 @@ use crate::status::{ChainStatus, NodeStatus, Probe, Selection, StatusEvent, can_
 use crate::stored::{ChainContext, home_connection};
 use crate::transaction::{WhenBusy, exclusive};
 use crate::{Engine, Error, Progress, Result, hint_of, with_causes};
-use chain_cluster::Connection;
+use chain_cluster::{Connection, network_policy, spread};
 use chain_model::finding::{Code, Finding, Remedy};
 use chain_model::reasons::{Reason, groups};
 use chain_model::state::Head;
@@ -82,7 +84,7 @@ impl Engine {
                     let resilience = Box::pin(resilience(&stored, &status, request.probe)).await;
                     findings.extend(resilience.unwrap_or_else(|error| vec![of_error(&error)]));
                     findings.extend(certificates::check(&stored));
-                    findings.extend(newer_images(&stored));
+                    findings.extend(images::check(&stored));
                     if let Some(name) = profile {
                         let checked = profile::check(&stored, name);
                         findings.extend(checked.unwrap_or_else(|error| vec![of_error(&error)]));
@@ -108,13 +110,7 @@ impl Engine {
         {
             findings.retain(|finding| finding.code != Code::Drift);
         }
-        // A full volume is the cause of other findings.
-        findings.sort_by_key(|finding| {
-            (
-                std::cmp::Reverse(finding.severity),
-                finding.code != Code::VolumeFull,
-            )
-        });
+        causes::put_first(&mut findings);
         for hint in findings
             .iter_mut()
             .filter_map(|finding| finding.hint.as_mut())
@@ -231,21 +227,7 @@ impl Engine {
     }
 }
 
-/// Returns a warning for each default image that this binary would replace in a new chain.
-fn newer_images(chain: &ChainContext) -> impl Iterator<Item = Finding> {
-    chain_render::settings::newer_images(&chain.resolved, &chain.revision)
-        .into_iter()
-        .map(|(plugin, old, new)| {
-            let command = suggest!("apply", chain.head.chain, "--accept-plugin", plugin)
-                .in_namespace(&chain.resolved.namespace);
-            Code::ImageUpdate.warning(
-                format!("{plugin} uses {old}, but its default image is now {new}"),
-                format!("to upgrade, run: {command}"),
-            )
-        })
-}
-
-/// Returns the warnings about fault tolerance and volume expansion.
+/// Returns the findings about fault tolerance, volume expansion, and pods that could not rejoin after a restart.
 async fn resilience(
     chain: &ChainContext,
     status: &ChainStatus,
@@ -254,6 +236,13 @@ async fn resilience(
     let nodes = crate::stored::live_nodes::read(chain, &|_| true).await?;
     let mut findings = crate::placement::check(chain, status, &nodes, probe).await?;
     findings.extend(crate::status::volumes::pending_expansion(chain, &nodes).filter(|_| !probe));
+    let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+    for (cluster, connection) in chain.clusters.all() {
+        let here = nodes.iter().filter(|node| node.subject.cluster == cluster);
+        let pods: Vec<_> = here.map(|node| &node.pod).collect();
+        findings.extend(network_policy::check_pods(connection, cluster, name, &pods).await?);
+        findings.extend(spread::check_return(connection, &pods, &pods, name, home).await?);
+    }
     Ok(findings)
 }
 

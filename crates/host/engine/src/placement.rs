@@ -1,6 +1,7 @@
 //! Finds the failures that a chain survives, and moves pods to improve that.
 
 mod advice;
+mod first;
 mod layout;
 #[cfg(test)]
 mod tests;
@@ -18,6 +19,7 @@ use chain_render::quorum::Needs;
 use futures::future::try_join_all;
 use futures::{StreamExt as _, stream};
 
+pub(crate) use self::first::FirstPlacement;
 use self::layout::{Freedom, Host, Layout, Member};
 use crate::change::{ChangeError, Options, Request};
 use crate::operate::OperationEvent;

@@ -44,6 +44,7 @@ pub enum Code {
     JobFailed,
     KeysMissing,
     KubernetesNodeDown,
+    NetworkPolicy,
     NoQuorum,
     NodeCrashing,
     NodeNotReady,
@@ -68,6 +69,7 @@ pub enum Code {
     VolumeLost,
     VolumeResizePending,
     VolumeUnreachable,
+    VulnerableImage,
     /// `plugin/` and the plugin's own code.
     #[serde(untagged)]
     Plugin(String),

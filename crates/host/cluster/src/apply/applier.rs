@@ -170,6 +170,10 @@ impl<H: Hooks> Applier<'_, H> {
                 }
                 Some(there) => {
                     self.check_owner(item, there).await?;
+                    if self.delete_unbound_claim(item, there).await? {
+                        live = None;
+                        continue;
+                    }
                     let after = self.patch(item, false, false).await?;
                     if is_terminating(&after) {
                         live = Some(after);
@@ -203,6 +207,37 @@ impl<H: Hooks> Applier<'_, H> {
                 },
             }
         }
+    }
+
+    /// Deletes a PVC that was never bound if its immutable fields must change. Returns whether the PVC is deleted.
+    async fn delete_unbound_claim(
+        &self,
+        item: &Item<'_>,
+        live: &Value,
+    ) -> Result<bool, ClusterError> {
+        let is_replaced = |live: &Value| crate::storage_class::needs_replacement(live, item.object);
+        if !is_replaced(live) {
+            return Ok(false);
+        }
+        self.hooks.fence().await?;
+        let is_deleted = Box::pin(crate::prune::delete_if(
+            self.connection,
+            &item.kind,
+            &item.id,
+            live,
+            is_replaced,
+        ))
+        .await?;
+        if is_deleted {
+            wait_gone(
+                self.connection,
+                &item.kind,
+                &item.id,
+                self.plan.options.timeout,
+            )
+            .await?;
+        }
+        Ok(is_deleted)
     }
 
     async fn wait_gone(&self, item: &Item<'_>) -> Result<(), ClusterError> {

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::future::Future;
 
+use serde_json::Value;
+
 use super::DownLimit;
 use crate::error::ClusterError;
 use chain_model::state::ObjectId;
@@ -53,6 +55,14 @@ pub trait Hooks {
 
     /// Whether this run still holds the operation lock. Called before each write, so it should cache its answer briefly.
     fn fence(&self) -> impl Future<Output = Result<(), ClusterError>> {
+        async { Ok(()) }
+    }
+
+    /// Called with the new workloads that will have pods, after their PVCs and before the workloads are created.
+    fn before_create(
+        &self,
+        _workloads: &[(&ObjectId, &Value)],
+    ) -> impl Future<Output = Result<(), ClusterError>> {
         async { Ok(()) }
     }
 

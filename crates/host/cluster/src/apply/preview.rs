@@ -248,6 +248,10 @@ impl<H: Hooks> Applier<'_, H> {
                     {
                         break self.preview_sync(item, there).await;
                     }
+                    Ok(()) if crate::storage_class::needs_replacement(there, item.object) => {
+                        let deletion = self.connection.try_delete(&item.kind, &item.id).await;
+                        break deletion.map(|()| item.object.clone());
+                    }
                     Ok(()) => break self.patch(item, false, true).await,
                     Err(error) => break Err(error),
                 },

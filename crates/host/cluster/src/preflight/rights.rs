@@ -97,7 +97,7 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
 }
 
 /// `get/list configmaps, patch statefulsets.apps`.
-fn join_rights(rights: &BTreeSet<Right>) -> String {
+pub(crate) fn join_rights(rights: &BTreeSet<Right>) -> String {
     let mut by_resource: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for right in rights {
         let resource = if right.group.is_empty() {

@@ -4,6 +4,7 @@ mod copying;
 mod nodes;
 mod order;
 mod pauses;
+mod permissions;
 mod size;
 mod snapshot_copy;
 mod sources;
@@ -229,6 +230,9 @@ async fn attempt(
         progress,
         ..
     } = *pauses;
+    if request.volumes != VolumeMethod::Snapshot && stopped(nodes).count() < nodes.len() {
+        Box::pin(permissions::check(chain)).await?;
+    }
     // A target that is unwritable or too small must fail the backup before a node is stopped.
     let expected_bytes = Box::pin(size::expected(nodes, request)).await?;
     // Dropping the target aborts its upload. That happens last, after the paused nodes have started.

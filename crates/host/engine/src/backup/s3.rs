@@ -47,7 +47,10 @@ pub(super) enum S3Error {
     Endpoint,
     #[error("{0} contains invalid characters")]
     Characters(String),
-    #[error("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")]
+    #[error(
+        "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY\nhint: AWS_PROFILE and ~/.aws are not read; to use a \
+        profile, run: eval \"$(aws configure export-credentials --format env)\""
+    )]
     NoCredentials,
     #[error("the bucket or the object does not exist")]
     NotFound,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use chain_cluster::preflight::{self, ClaimChecks, Finding, NamespaceState, Severity};
-use chain_cluster::{ClusterError, Connection, platform};
+use chain_cluster::{ClusterError, Connection, network_policy, platform};
 use chain_model::state::{Head, Phase};
 use chain_render::chain_update::Prepared;
 use chain_render::exclusive::is_node_port;
@@ -80,14 +80,19 @@ impl<'a> ClusterChecks<'a> {
             if self.plan.request.is_scheduled || self.plan.request.scaled.is_some() {
                 return Ok(Vec::new());
             }
-            check_claims(
-                prepared,
-                connection,
-                &part.namespaces,
-                part.claims(&claims),
-                makes_vaults,
+            let (mut findings, isolation) = try_join(
+                check_claims(
+                    prepared,
+                    connection,
+                    &part.namespaces,
+                    part.claims(&claims),
+                    makes_vaults,
+                ),
+                Box::pin(network_policy::check_plan(connection, &plan)),
             )
-            .await
+            .await?;
+            findings.extend(isolation);
+            Ok::<_, ClusterError>(findings)
         };
         let second = async {
             let unread = part
@@ -122,7 +127,7 @@ impl<'a> ClusterChecks<'a> {
     }
 
     /// Reports warnings and collects replaceable values. Fails if there are other errors.
-    async fn report(&mut self, cluster: &str, findings: Vec<Finding>) -> Result<()> {
+    pub async fn report(&mut self, cluster: &str, findings: Vec<Finding>) -> Result<()> {
         let (mut problems, mut hints) = (Vec::new(), Vec::new());
         for mut finding in findings {
             if self.plan.may_replace(&finding) {

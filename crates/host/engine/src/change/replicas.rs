@@ -180,7 +180,7 @@ impl Engine {
         );
         let mut plan =
             Box::pin(self.plan_replicas(chain, &nodes, Some(wanted), options, progress)).await?;
-        Box::pin(plan.check_hosts(&nodes)).await?;
+        Box::pin(plan.check_hosts(&nodes, progress)).await?;
         if let Some(digest) = repair {
             let stopping = plan.prepared.changes.stopping.iter().chain(selected);
             let entries = stopping.map(|id| (id.to_owned(), digest.to_owned()));

@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use chain_cluster::apply::{DownLimit, Hooks, Outcome};
 use chain_cluster::{ClusterError, ClusterStore};
 use chain_model::state::ObjectId;
+use serde_json::Value;
 
 use super::ChangeEvent;
 use super::rollout::Rollout;
 use crate::operate::hooks::HookRun;
+use crate::placement::FirstPlacement;
 
 type HookResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
@@ -43,6 +45,20 @@ impl Hooks for ApplyReporter<'_> {
         self.rollout
             .progress
             .emit(ChangeEvent::WaitingForObject { id, reason });
+    }
+
+    async fn before_create(&self, workloads: &[(&ObjectId, &Value)]) -> Result<(), ClusterError> {
+        let Rollout { plan, progress, .. } = self.rollout;
+        let placement = FirstPlacement {
+            clusters: &plan.chain.clusters,
+            store: &plan.chain.store,
+            uid: &plan.chain.uid,
+            image: None,
+            timeout: plan.request.options.timeout,
+            interrupt: &crate::Interrupt::default(),
+            progress,
+        };
+        Box::pin(placement.of_new_nodes(workloads)).await
     }
 
     async fn update_last(

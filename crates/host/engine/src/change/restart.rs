@@ -33,7 +33,7 @@ impl Rollout<'_> {
         if workloads.is_empty() {
             return Err(ChangeError::NothingToRestart.into());
         }
-        Box::pin(self.plan.check_hosts(wanted)).await?;
+        Box::pin(self.plan.check_hosts(wanted, self.progress)).await?;
         Box::pin(
             self.plan
                 .report_downtime(|id| workloads.contains(id), self.progress),

@@ -12,6 +12,7 @@ use super::{ChangeError, Plan};
 use crate::{Error, Progress, Result};
 use chain_cluster::live::LiveObjects;
 use chain_cluster::object_api::ApiKind;
+use chain_cluster::{network_policy, spread};
 
 impl Plan {
     /// Refuses a change that would run a key twice, lose quorum, or set options that a plugin rejects for the running chain.
@@ -35,9 +36,14 @@ impl Plan {
         results.into_iter().filter_map(Result::err).collect()
     }
 
-    /// Refuses to restart or pause nodes whose Kubernetes node is down.
-    pub(super) async fn check_hosts(&self, nodes: &BTreeSet<String>) -> Result<()> {
-        let (chain, mut outages) = (&self.prepared.head.chain, Vec::new());
+    /// Refuses to restart or pause nodes whose Kubernetes node is down, or whose new pod could not rejoin the network.
+    pub(super) async fn check_hosts(
+        &self,
+        nodes: &BTreeSet<String>,
+        progress: &Progress,
+    ) -> Result<()> {
+        let (chain, home) = (&self.prepared.head.chain, &self.chain.primary.namespace);
+        let (mut outages, mut findings) = (Vec::new(), Vec::new());
         for (cluster, connection) in self.chain.clusters.all() {
             let selected = || {
                 self.own_subjects()
@@ -47,15 +53,22 @@ impl Plan {
                 .filter_map(|node| Some((ApiKind::known("", "Pod")?, node.namespace.clone())))
                 .collect();
             let live = LiveObjects::list(connection, cluster, chain, &wanted).await?;
-            let pods =
-                selected().filter_map(|node| live.pod_of(&super::disruption::workload(node)?));
-            outages.extend(chain_cluster::outage::find(connection, pods).await?);
+            let pods: Vec<_> = selected()
+                .filter_map(|node| live.pod_of(&super::disruption::workload(node)?))
+                .collect();
+            let all: Vec<_> = live.iter().map(|(_, pod)| pod).collect();
+            outages.extend(chain_cluster::outage::find(connection, pods.iter().copied()).await?);
+            findings.extend(network_policy::check_pods(connection, cluster, chain, &pods).await?);
+            findings.extend(spread::check_return(connection, &pods, &all, chain, home).await?);
         }
-        Ok(crate::stored::live_nodes::refuse_outages(
+        crate::stored::live_nodes::refuse_outages(
             chain,
-            &self.chain.primary.namespace,
+            home,
             &outages.iter().collect::<Vec<_>>(),
-        )?)
+        )?;
+        super::checks::ClusterChecks::new(self, progress)
+            .report("", findings)
+            .await
     }
 
     /// Refuses to start a node while the workload of another tool that it replaces still runs. Both use one key and one volume.

@@ -18,11 +18,11 @@ use crate::backup::parallel::Tasks;
 use crate::backup::replicas::Replica;
 use crate::backup::volumes::{self, NodeVolumes};
 use crate::backup::{AgeError, ArchiveReader, BackupEvent, part};
-use crate::journal;
 use crate::operate::network_hooks::NetworkHooks;
+use crate::placement::FirstPlacement;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
-use chain_cluster::volume_pod;
+use chain_cluster::spread::required_key;
 
 /// How many parts of one node are decompressed ahead of the upload.
 const READ_AHEAD: usize = 2;
@@ -67,8 +67,12 @@ pub(super) async fn fill(
             return Err(RestoreError::ClaimMissing { node, claim }.into());
         }
     }
-    if !saved.copied.is_empty() {
-        Box::pin(place_volumes(request, chain, &nodes, interrupt)).await?;
+    if !saved.copied.is_empty()
+        || nodes
+            .iter()
+            .any(|node| required_key(&node.workload).is_some())
+    {
+        Box::pin(place_volumes(request, chain, &nodes, interrupt, progress)).await?;
     }
     let most = saved
         .copied
@@ -95,38 +99,30 @@ async fn place_volumes(
     chain: &ChainContext,
     nodes: &[NodeVolumes],
     interrupt: &Interrupt,
+    progress: &Progress,
 ) -> Result<()> {
-    let pods = nodes
-        .iter()
-        .filter_map(|node| {
-            node.object(
-                chain,
-                "",
-                "Pod",
-                &volume_pod::placeholder_name(&node.workload),
-            )
-        })
+    let ids: BTreeMap<_, _> = chain
+        .nodes()
+        .filter_map(|node| Some((&node.id, volumes::workload_id(node)?)))
         .collect();
-    journal::add_temporary(chain, &pods).await?;
-    // An interrupted restore may have left some.
-    journal::delete_temporary(&chain.clusters, &chain.head.uid, &pods, request.timeout).await?;
-    let placing = nodes.iter().map(async |node| {
-        let mounts = node.mounts();
-        let pod = node.pod(&chain.head.uid, &mounts, request.image.as_deref());
-        volume_pod::place(&node.connection, pod, request.timeout)
-            .await
-            .context(format!("cannot place the volumes of {}", node.name))
-    });
-    let placed = interrupt
-        .during(async {
-            futures::future::join_all(placing)
-                .await
-                .into_iter()
-                .collect::<Result<()>>()
-        })
-        .await;
-    journal::remove_temporary(chain, &pods, request.timeout).await?;
-    placed
+    let workloads: Vec<_> = nodes
+        .iter()
+        .filter_map(|node| Some((ids.get(&node.id)?, &node.workload)))
+        .collect();
+    let placement = FirstPlacement {
+        clusters: &chain.clusters,
+        store: &chain.store,
+        uid: &chain.head.uid,
+        image: request.image.as_deref(),
+        timeout: request.timeout,
+        interrupt,
+        progress,
+    };
+    placement
+        .of_restored_nodes(&workloads)
+        .await
+        .context("cannot place the volumes")?;
+    interrupt.check()
 }
 
 /// Reads a backup once, and passes each part to the tasks that fill its nodes.

@@ -16,9 +16,9 @@ pub enum Spread {
     /// Across zones and Kubernetes nodes, where possible.
     #[default]
     Preferred,
-    /// A pod stays Pending unless it keeps its group even across zones and Kubernetes nodes.
+    /// A new node must keep its group even across zones. A node can always return to its volumes.
     Strict,
-    /// Like `Strict`, but zones are only preferred.
+    /// Like `Strict`, but across Kubernetes nodes. Zones are only preferred.
     StrictNodes,
 }
 
@@ -41,8 +41,8 @@ pub struct Placement {
     #[schemars(example = json!([{"key": "dedicated", "operator": "Equal", "value": "chain", "effect": "NoSchedule"}]))]
     #[schemars(with = "Vec<Map<String, Value>>")]
     pub tolerations: Vec<Value>,
-    /// how to spread each group of pods, such as the validators; `strict` requires different zones, and `strict-nodes` requires
-    /// different Kubernetes nodes
+    /// how to spread each group of pods, such as the validators; for a new node, `strict` requires an even spread across zones,
+    /// and `strict-nodes` across Kubernetes nodes
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(example = &"strict", extend("default" = Spread::default()))]
     pub spread: Option<Spread>,

@@ -48,6 +48,8 @@ pub const INGRESS_SPEC: &str = "chain.dev/ingress-spec";
 pub const ARCHITECTURE: &str = "kubernetes.io/arch";
 /// The label with the zone of a Kubernetes node.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
+/// The pod annotation with the topology key across which the first placement of the pod's volumes must spread.
+pub const SPREAD_ACROSS: &str = "chain.dev/spread-across";
 /// Annotation `true`: prune and delete leave the object where it is.
 pub const KEEP: &str = "chain.dev/keep";
 /// Annotation `true` of a head: a tool such as Argo CD or Flux applies the chain from Git.

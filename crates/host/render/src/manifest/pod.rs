@@ -85,8 +85,8 @@ pub fn make_template<'a>(
         apply_placement(spec, settings);
         apply_role_settings(spec, settings, &services);
     }
-    super::spread::apply(&mut template, layout, subject, group, settings.spread);
     write_plan(plan, &mut template, context);
+    super::spread::apply(&mut template, layout, subject, group, settings.spread);
     if let Some(spec) = template.get_mut("spec") {
         pull_policy(spec, settings);
     }

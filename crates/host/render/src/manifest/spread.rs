@@ -2,15 +2,18 @@
 //!
 //! The preference for zones is a pod anti-affinity. A topology spread constraint would make the scheduler ignore every
 //! Kubernetes node without a zone label, and so disable all spreading in a cluster without zones.
+//!
+//! A pod with a PVC has no required rule, because the scheduler applies such a rule even if the volume cannot move. The pod gets the
+//! annotation [`SPREAD_ACROSS`] instead, and the engine enforces the spread when it first binds the PVC.
 
-use chain_model::object::{get, push, set, text};
+use chain_model::object::{get, list, push, set, text};
 use chain_model::spec::Spread;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use chain_runtime::contract::Subject;
 use serde_json::{Value, json};
 
 use super::input::ChainLayout;
-use super::labels::{CHAIN, ZONE};
+use super::labels::{CHAIN, SPREAD_ACROSS, ZONE};
 
 const HOST: &str = "kubernetes.io/hostname";
 const CONSTRAINTS: &str = "topologySpreadConstraints";
@@ -43,10 +46,23 @@ pub(super) fn apply(
         return;
     }
     let selector = json!({"matchLabels": {CHAIN: layout.chain, SPREAD_GROUP: group}});
-    for (key, is_required) in [
+    let has_claim = list(template, &["spec", "volumes"])
+        .iter()
+        .any(|volume| volume.get("persistentVolumeClaim").is_some());
+    if has_claim && spread != Spread::Preferred {
+        let key = if spread == Spread::Strict { ZONE } else { HOST };
+        set(
+            template,
+            &["metadata", "annotations"],
+            SPREAD_ACROSS,
+            json!(key),
+        );
+    }
+    for (key, is_strict) in [
         (HOST, spread != Spread::Preferred),
         (ZONE, spread == Spread::Strict),
     ] {
+        let is_required = is_strict && !has_claim;
         if is_required {
             // Tainted Kubernetes nodes must not count as empty. `minDomains` then keeps a drain from doubling up a group.
             let constraint = json!({
@@ -54,7 +70,7 @@ pub(super) fn apply(
                 "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule",
             });
             push(template, &["spec"], CONSTRAINTS, constraint);
-        } else if key == HOST {
+        } else if is_strict || key == HOST {
             let constraint = json!({"labelSelector": selector, "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway"});
             push(template, &["spec"], CONSTRAINTS, constraint);
         }
@@ -100,8 +116,6 @@ fn namespaces<'a>(
 
 #[cfg(test)]
 mod tests {
-    use chain_model::object::list;
-
     use super::super::input::{Budget, DisruptionGroup, Limit};
     use super::*;
 
@@ -146,13 +160,24 @@ mod tests {
                 subjects: Vec::new(),
                 budgets: namespaces.split(' ').map(budget).collect(),
             });
-            let mut pod = json!({});
-            apply(
-                &mut pod,
-                &layout,
-                layout.subjects.last().unwrap(),
-                Some("voters"),
-                spread,
+            let (mut pod, mut with_claim) = (
+                json!({}),
+                json!({"spec": {"volumes": [{"persistentVolumeClaim": {}}]}}),
+            );
+            for pod in [&mut pod, &mut with_claim] {
+                apply(
+                    pod,
+                    &layout,
+                    layout.subjects.last().unwrap(),
+                    Some("voters"),
+                    spread,
+                );
+            }
+            let with_claim = with_claim.to_string();
+            assert!(!with_claim.contains("DoNotSchedule") && !with_claim.contains("required"));
+            assert_eq!(
+                with_claim.contains(SPREAD_ACROSS),
+                spread != Spread::Preferred
             );
             let mut rules: Vec<_> = list(&pod, &["spec", CONSTRAINTS])
                 .iter()

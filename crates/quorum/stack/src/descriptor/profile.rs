@@ -14,6 +14,12 @@ pub(super) fn schema() -> Value {
             "hint": "move the chain to Besu; see docs/guides/migrate-qubernetes.md",
             "reason": "GoQuorum is no longer maintained",
         }),
+        // Only a default: four validators are enough in four zones, and `doctor` checks the actual placement.
+        json!({
+            "path": "/nodes", "value": 6, "compare": "at-least",
+            "when": {"/nodes": [null], "/services/consensus/plugin": ["qbft", "istanbul", "ibft2"], "/services/client/options/bootnodes": [null, []]},
+            "reason": "four or five voters in three zones do not survive the loss of a zone",
+        }),
         json!({
             "path": "/nodes", "value": 4, "compare": "at-least", "count": "node",
             "when": {"/services/consensus/plugin": ["qbft", "istanbul", "ibft2"], "/services/client/options/bootnodes": [null, []]},

@@ -137,6 +137,16 @@ mod tests {
     }
 
     #[test]
+    fn the_error_explains_how_to_use_a_profile() {
+        let error = configured("PROFILE=work").err().unwrap();
+        assert!(
+            error
+                .to_string()
+                .contains("aws configure export-credentials")
+        );
+    }
+
+    #[test]
     fn incomplete_credentials_do_not_fall_back_to_the_instance_role() {
         for variables in [
             "",

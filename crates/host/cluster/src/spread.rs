@@ -1,0 +1,215 @@
+//! Checks that new nodes can spread as their chain requires, and that existing nodes can return to their volumes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_model::finding::{Code, Finding, Remedy, Severity};
+use chain_model::object::{list, text};
+use chain_plugin_sdk::quorum::SPREAD_GROUP;
+use serde_json::Value;
+
+use crate::labels::{NODE, SPREAD_ACROSS, ZONE, annotation, label, meta, selects};
+use crate::live::is_terminating;
+use crate::outage::host_of;
+use crate::scheduling::{self, admits, condition};
+use crate::{ClusterError, Connection, reasons};
+
+/// With fewer zones or Kubernetes nodes, each gets at most one pod of a group.
+pub(crate) const MIN_DOMAINS: usize = 3;
+
+fn template(workload: &Value) -> &Value {
+    workload.pointer("/spec/template").unwrap_or_default()
+}
+
+/// Returns the topology key across which the first placement of a workload must spread.
+pub fn required_key(workload: &Value) -> Option<&str> {
+    Some(annotation(template(workload), SPREAD_ACROSS)).filter(|key| !key.is_empty())
+}
+
+/// Returns the remedy for nodes that cannot spread across a topology key.
+pub(crate) fn hint(key: &str) -> &'static str {
+    if key == ZONE {
+        "provide Kubernetes nodes with free resources in three zones, or set `placement.spread` to `strict-nodes` or `preferred` in the chain file"
+    } else {
+        "provide at least three Kubernetes nodes with free resources, or set `placement.spread` to `preferred` in the chain file"
+    }
+}
+
+/// Reports the first group of new workloads for which the cluster has too few zones or Kubernetes nodes. An autoscaler may add
+/// more, so only a missing label is an error. Reports nothing if the user may not list Kubernetes nodes.
+pub async fn check_domains<'a>(
+    connection: &Connection,
+    workloads: impl Iterator<Item = &'a Value>,
+) -> Result<Option<Finding>, ClusterError> {
+    let mut groups = BTreeMap::<_, Vec<&Value>>::new();
+    for workload in workloads {
+        if let Some(key) = required_key(workload) {
+            let (namespace, pod) = (meta(workload, "namespace"), template(workload));
+            groups
+                .entry((key, namespace, label(pod, SPREAD_GROUP)))
+                .or_default()
+                .push(pod);
+        }
+    }
+    if groups.is_empty() {
+        return Ok(None);
+    }
+    let hosts = scheduling::hosts(connection, false)
+        .await?
+        .unwrap_or_default();
+    Ok(groups
+        .iter()
+        .find_map(|((key, ..), pods)| too_few_domains(key, pods, &hosts)))
+}
+
+fn too_few_domains(key: &str, pods: &[&Value], hosts: &[Value]) -> Option<Finding> {
+    let usable = hosts
+        .iter()
+        .filter(|host| pods.iter().any(|pod| admits(host, pod)));
+    let mut domains: BTreeSet<&str> = usable.map(|host| label(host, key)).collect();
+    let (has_unlabeled, needed) = (domains.remove(""), pods.len().min(MIN_DOMAINS));
+    let (severity, cause) = match domains.len() {
+        0 if has_unlabeled => (
+            Severity::Error,
+            format!("no schedulable Kubernetes node has the label {key}"),
+        ),
+        count if count > 0 && count < needed => (
+            Severity::Warning,
+            format!("the cluster offers only {count} of {needed}"),
+        ),
+        _ => return None,
+    };
+    let nodes: Vec<&str> = pods.iter().map(|pod| label(pod, NODE)).collect();
+    let noun = if key == ZONE {
+        "zones"
+    } else {
+        "Kubernetes nodes"
+    };
+    let message = format!(
+        "{} must spread across {noun}, but {cause}",
+        reasons::list(&nodes)
+    );
+    Some(Code::Placement.finding(severity, message, hint(key).to_owned()))
+}
+
+/// Returns the required constraints that version 0.2.0 gave to all pods of a strictly spread chain.
+fn required_constraints(pod: &Value) -> impl Iterator<Item = &Value> {
+    list(pod, &["spec", "topologySpreadConstraints"])
+        .iter()
+        .filter(|constraint| {
+            constraint.get("minDomains") == Some(&MIN_DOMAINS.into())
+                && constraint.get("maxSkew") == Some(&1.into())
+                && text(constraint, &["nodeTaintsPolicy"]) == "Honor"
+                && !text(constraint, &["labelSelector", "matchLabels", SPREAD_GROUP]).is_empty()
+        })
+}
+
+/// Reports the `selected` pods whose spread constraints can keep them from their volumes. The finding is an error for those that the
+/// scheduler would refuse now. `all` has the chain's pods in the same namespaces. Sends no request for pods without such constraints.
+pub async fn check_return(
+    connection: &Connection,
+    selected: &[&Value],
+    all: &[&Value],
+    chain: &str,
+    home: &str,
+) -> Result<Option<Finding>, ClusterError> {
+    let is_constrained = |pod: &&Value| {
+        required_constraints(pod).next().is_some() && scheduling::claims(pod).next().is_some()
+    };
+    let constrained: Vec<&Value> = selected.iter().copied().filter(is_constrained).collect();
+    if constrained.is_empty() {
+        return Ok(None);
+    }
+    let hosts = scheduling::hosts(connection, false).await?;
+    let mut nodes = BTreeMap::<_, Vec<&str>>::new();
+    for pod in constrained {
+        let is_blocked = match (
+            scheduling::volume_affinities(connection, pod).await?,
+            &hosts,
+        ) {
+            (Some(volumes), _) if volumes.is_empty() => continue,
+            (Some(volumes), Some(hosts)) => is_blocked(pod, &volumes, all, hosts),
+            _ => condition(pod, "PodScheduled", "message").contains("topology spread"),
+        };
+        nodes.entry(is_blocked).or_default().push(label(pod, NODE));
+    }
+    Ok(nodes.pop_last().map(|(is_blocked, nodes)| {
+        let (severity, verb) = if is_blocked { (Severity::Error, "keep") } else { (Severity::Warning, "can keep") };
+        let message = format!("{}: required topology spread constraints {verb} a new pod from its volumes", reasons::list(&nodes));
+        let lead = "remove any such constraints from the chain file; to replace those of version 0.2.0, run";
+        Code::Placement.finding(severity, message, lead.to_owned()).resolved_by(Remedy::APPLY, chain, home)
+    }))
+}
+
+/// Returns whether some Kubernetes nodes can mount a pod's volumes, but the pod's constraints exclude all of them.
+fn is_blocked(pod: &Value, volumes: &[(String, Value)], all: &[&Value], hosts: &[Value]) -> bool {
+    let has_labels = |host| {
+        required_constraints(pod)
+            .all(|constraint| !label(host, text(constraint, &["topologyKey"])).is_empty())
+    };
+    let usable: Vec<&Value> = hosts
+        .iter()
+        .filter(|host| admits(host, pod) && has_labels(*host))
+        .collect();
+    let violates = |candidate: &Value, constraint: &Value| {
+        let key = text(constraint, &["topologyKey"]);
+        let group = all.iter().filter(|other| {
+            meta(other, "namespace") == meta(pod, "namespace")
+                && meta(other, "name") != meta(pod, "name")
+                && !is_terminating(other)
+                && selects(constraint.get("labelSelector").unwrap_or_default(), other)
+        });
+        let occupied: Vec<&str> = group.map(|other| host_of(other)).collect();
+        let mut counts = BTreeMap::<_, usize>::new();
+        for host in &usable {
+            *counts.entry(label(host, key)).or_default() += occupied
+                .iter()
+                .filter(|name| **name == meta(host, "name"))
+                .count();
+        }
+        let least = counts
+            .values()
+            .min()
+            .filter(|_| counts.len() >= MIN_DOMAINS);
+        counts.get(label(candidate, key)) > least.or(Some(&0))
+    };
+    let mut candidates = usable
+        .iter()
+        .filter(|host| {
+            volumes
+                .iter()
+                .all(|(_, affinity)| scheduling::matches(host, affinity))
+        })
+        .peekable();
+    candidates.peek().is_some()
+        && candidates
+            .all(|host| required_constraints(pod).any(|constraint| violates(host, constraint)))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_missing_zone_labels_are_an_error() {
+        for (zones, pods, expected) in [
+            (&["", "", ""][..], 6, Some(Severity::Error)),
+            (&["a", "b", "b", ""], 6, Some(Severity::Warning)),
+            (&["a", "b"], 2, None),
+            (&["a", "b", "c", ""], 6, None),
+            (&[], 6, None),
+        ] {
+            let hosts: Vec<Value> = zones
+                .iter()
+                .map(|zone| json!({"metadata": {"labels": {ZONE: zone}}}))
+                .collect();
+            let finding = too_few_domains(ZONE, &vec![&json!({}); pods], &hosts);
+            assert_eq!(
+                finding.map(|finding| finding.severity),
+                expected,
+                "{zones:?}"
+            );
+        }
+    }
+}

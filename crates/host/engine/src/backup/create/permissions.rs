@@ -1,0 +1,51 @@
+//! Checks the permissions that a backup first uses after it has stopped a node.
+
+use std::collections::BTreeMap;
+
+use chain_cluster::rights::Right;
+
+use crate::change::ChangeError;
+use crate::operate::hooks::pod_rights;
+use crate::stored::ChainContext;
+use crate::{ErrorContext as _, Result};
+
+/// Fails with a Role for each namespace in which the user cannot pause, copy, resume or check a node.
+pub(super) async fn check(chain: &ChainContext) -> Result<()> {
+    let mut for_pods = pod_rights(&chain.services);
+    for_pods.extend(Right::each(
+        "",
+        "pods",
+        &["get", "list", "watch", "create", "delete"],
+    ));
+    for_pods.extend(Right::each("", "pods/exec", &["get", "create"]));
+    let mut needed = BTreeMap::new();
+    for id in &chain.revision.inventory {
+        let (resource, verbs): (_, &[&str]) = match id.kind.as_str() {
+            "StatefulSet" => ("statefulsets", &["get", "list", "watch", "patch"]),
+            "Deployment" => ("deployments", &["get", "list", "watch", "patch"]),
+            "PodDisruptionBudget" => ("poddisruptionbudgets", &["list", "patch"]),
+            _ => continue,
+        };
+        let rights = needed
+            .entry((&id.cluster, &id.namespace))
+            .or_insert_with(|| for_pods.clone());
+        rights.extend(Right::each(&id.group, resource, verbs));
+    }
+    let (mut problems, mut hints) = (Vec::new(), Vec::new());
+    for ((cluster, namespace), rights) in needed {
+        if let Some(finding) = chain
+            .clusters
+            .of(cluster)?
+            .check_rights(namespace, &rights)
+            .await?
+        {
+            problems.push(finding.message);
+            hints.extend(finding.hint);
+        }
+    }
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(ChangeError::Preflight { problems, hints })
+        .context("cannot back up the chain; no node was stopped")
+}

@@ -1,0 +1,72 @@
+//! Keeps the advice for a symptom from contradicting the advice for its cause.
+
+use std::cmp::Reverse;
+
+use chain_model::finding::{Code, Finding, Remedy, Severity};
+
+/// Sorts findings by severity, with causes before their symptoms. Replaces the remedies that fail or do harm while a cause remains.
+pub(super) fn put_first(findings: &mut [Finding]) {
+    let is_cause = |finding: &Finding| {
+        finding.severity == Severity::Error
+            && [Code::NetworkPolicy, Code::Storage, Code::Placement].contains(&finding.code)
+    };
+    findings.sort_by_key(|finding| {
+        (
+            Reverse(finding.severity),
+            !is_cause(finding) && finding.code != Code::VolumeFull,
+        )
+    });
+    let has = |code| {
+        findings
+            .iter()
+            .any(|finding| finding.code == code && is_cause(finding))
+    };
+    let (is_isolated, is_unschedulable) = (
+        has(Code::NetworkPolicy),
+        has(Code::Storage) || has(Code::Placement),
+    );
+    for finding in findings.iter_mut().filter(|finding| !is_cause(finding)) {
+        // Open connections survive a new policy, so each restart disconnects another node.
+        let may_restart = finding.remedy != Remedy::Manual
+            || matches!(
+                finding.code,
+                Code::Plugin(_) | Code::NodeCrashing | Code::NodeNotReady | Code::NodeUnresponsive
+            );
+        let hint = if is_isolated && may_restart {
+            "first delete the NetworkPolicy, and then check again"
+        } else if is_unschedulable
+            && finding.code == Code::NodeNotReady
+            && finding.remedy == Remedy::Manual
+        {
+            "first fix the errors above, and then check again"
+        } else {
+            continue;
+        };
+        (finding.hint, finding.remedy) = (Some(hint.to_owned()), Remedy::Manual);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_restart_is_advised_while_a_policy_isolates_the_nodes() {
+        let error = |code: Code, hint: &str| code.error(String::new(), hint.to_owned());
+        let restart = Remedy::Restart {
+            nodes: vec!["node0".to_owned()],
+        };
+        let mut findings = vec![
+            error(Code::of_plugin("halted"), "run restart-validators"),
+            error(Code::NodeUnresponsive, "run").resolved_by(restart, "demo", "team"),
+        ];
+        let symptoms = findings.clone();
+        put_first(&mut findings);
+        assert_eq!(findings, symptoms);
+
+        findings.push(error(Code::NetworkPolicy, "delete"));
+        put_first(&mut findings);
+        assert_eq!(findings[0], error(Code::NetworkPolicy, "delete"));
+        assert!(!format!("{findings:?}").to_lowercase().contains("restart"));
+    }
+}

@@ -1,0 +1,52 @@
+//! Warns about images that are outdated or have known vulnerabilities.
+
+use crate::stored::ChainContext;
+use chain_model::finding::{Code, Finding};
+use chain_process::suggestion::{Suggestion, suggest};
+use chain_render::{advisories, settings};
+
+/// Returns a warning for each vulnerable image, and for each default image that this binary would replace in a new chain.
+pub(super) fn check(chain: &ChainContext) -> Vec<Finding> {
+    let (resolved, chain_name) = (&chain.resolved, &chain.head.chain);
+    let upgrade = |command: Suggestion| {
+        format!(
+            "to upgrade, run: {}",
+            command.in_namespace(&resolved.namespace)
+        )
+    };
+    let accept = |plugin: &str| upgrade(suggest!("apply", chain_name, "--accept-plugin", plugin));
+    let outdated = settings::newer_images(resolved, &chain.revision);
+    let shared = resolved.all().map(|service| (service, true));
+    let of_nodes = resolved.overrides.values().map(|service| (service, false));
+    let mut findings = Vec::new();
+    for (service, is_shared) in shared.chain(of_nodes) {
+        let plugin = &service.plugin.descriptor;
+        for (name, image) in &service.images {
+            let Some(affected) = advisories::affecting(plugin, name, image) else {
+                continue;
+            };
+            let replacement = affected.replacement;
+            let hint = if outdated
+                .iter()
+                .any(|(owner, old, _)| *owner == plugin.name && old == image)
+            {
+                accept(&plugin.name)
+            } else if is_shared && *name == plugin.container {
+                let change = format!("{}={replacement}", service.instance);
+                upgrade(suggest!("set", "image", chain_name, change))
+            } else {
+                format!("replace the image with {replacement} in chain.yaml, and apply the file")
+            };
+            let message = format!(
+                "{image} has known vulnerabilities: {}",
+                affected.advisories.join(", ")
+            );
+            findings.push(Code::VulnerableImage.warning(message, hint));
+        }
+    }
+    findings.extend(outdated.iter().map(|(plugin, old, new)| {
+        let message = format!("{plugin} uses {old}, but its default image is now {new}");
+        Code::ImageUpdate.warning(message, accept(plugin))
+    }));
+    findings
+}
