@@ -14,13 +14,13 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 BUILTINS := $(or $(CHAIN_BUILTINS),target/builtins)
 # Every crate under plugins/ that can become a component.
 PLUGINS ?= $(shell grep -lE '^crate-type.*"cdylib"' plugins/*/*/Cargo.toml 2>/dev/null)
-SCRIPTS := setup .cargo/runner .ci/cache .ci/run tests/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
+SCRIPTS := setup .cargo/runner .ci/cache .ci/run tests/get-promtool tests/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
 	$(filter-out %.go %.py,$(wildcard packaging/*))
 
 # Where `make lint` installs its tools: all of them with micromamba or conda, or else only cargo-deny.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kubectl-chain/tools
 DENY_VERSION := 0.19.0
-export PATH := $(PATH):$(TOOLS)/bin
+export PATH := $(PATH):$(TOOLS)/bin:$(TOOLS)-prometheus/bin
 
 # rustc is a little faster if its allocator uses huge pages and keeps freed memory.
 ifneq ($(wildcard /sys/kernel/mm/transparent_hugepage),)
@@ -58,6 +58,7 @@ test:
 ## test-integration    Run the other tests, with plugins and a local control plane (requires Go and Chromium)
 .PHONY: test-integration
 test-integration: setup-go plugins
+	@command -v promtool >/dev/null || tests/get-promtool "$(TOOLS)-prometheus/bin"
 	@tests/run test-integration
 
 ## test-all            Run both suites with every injected failure instead of a sample, and with more generated scenarios

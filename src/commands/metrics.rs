@@ -2,7 +2,9 @@
 //! so that no pod restarts for them and nobody needs the operator's kinds to run a chain.
 
 mod alerts;
+mod matchers;
 mod panels;
+mod policies;
 mod scraping;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +16,7 @@ use serde_json::{Value, json};
 use super::Context;
 use crate::ui::plugin_notes;
 use chain_cluster::{ClusterError, Connection};
-use chain_model::state::labels;
+use chain_model::state::{Inventory, labels};
 use chain_render::manifest::yaml;
 use chain_render::metrics::metrics;
 use chain_render::operate::OperationScope;
@@ -27,8 +29,8 @@ const OPERATOR: &str = "monitoring.coreos.com/v1";
 ///
 /// The manifests contain scrape targets, alerting rules, and a dashboard in a
 /// ConfigMap that the Grafana sidecar loads. Applying them does not restart any
-/// node, and they also cover nodes that you add later. Generate them again after
-/// you change the chain's settings or certificates.
+/// node, and they also cover nodes that `scale` adds later. Generate them again
+/// after you restore the chain, or change its settings or certificates.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Set up monitoring for a chain
@@ -66,6 +68,8 @@ struct Watched<'a> {
     uid: &'a str,
     /// The namespaces of its pods, in its own cluster.
     namespaces: BTreeSet<&'a str>,
+    /// The objects of the chain.
+    inventory: Inventory,
     /// The labels of all objects.
     labels: BTreeMap<String, String>,
 }
@@ -127,10 +131,23 @@ impl Metrics {
             name: &stored.head.chain,
             uid: &stored.head.uid,
             namespaces: pods.map(|it| it.namespace.as_str()).collect(),
+            inventory: stored.revision.inventory.clone(),
             labels: self.labels(&stored.head.chain)?,
         };
         let home = &stored.resolved.namespace;
         let mut objects = scraping::objects(&watched, scrape, &told.endpoints);
+        for namespace in watched
+            .namespaces
+            .iter()
+            .filter(|_| !told.endpoints.is_empty())
+        {
+            match policies::read(stored.clusters.of("")?, &watched, namespace, &told.endpoints).await? {
+                Some(policies) => objects.extend(policies),
+                None => context.printer.warning(&format!(
+                    "the manifests open no metrics port in namespace {namespace}; that needs the permission to list networkpolicies, statefulsets and deployments"
+                )),
+            }
+        }
         objects.push(alerts::object(
             &watched,
             scrape,
@@ -175,7 +192,23 @@ async fn scrape_of(connection: &Connection) -> Result<Scrape, ClusterError> {
 /// A chain of two organisations.
 #[cfg(test)]
 fn sample() -> Watched<'static> {
+    let objects = [
+        ("StatefulSet", "demo-node0"),
+        ("StatefulSet", "demo-0"),
+        ("StatefulSet", "kafka0"),
+        ("Deployment", "demo-kv"),
+        ("PersistentVolumeClaim", "demo-0-data"),
+        ("PodDisruptionBudget", "demo-validators"),
+    ];
+    let inventory = objects.map(|(kind, name)| chain_model::state::ObjectId {
+        group: String::new(),
+        kind: kind.to_owned(),
+        namespace: "org1".to_owned(),
+        name: name.to_owned(),
+        cluster: String::new(),
+    });
     Watched {
+        inventory: inventory.into(),
         name: "demo",
         uid: "0a1b2c3d-0a1b-4a1b-8a1b-0a1b2c3d4e5f",
         namespaces: BTreeSet::from(["org1", "org2"]),

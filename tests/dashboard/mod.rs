@@ -144,6 +144,31 @@ async fn a_server_takes_what_metrics_prints() {
     assert_eq!(found.matches("tide-").count(), 4, "{found}");
     let by_operator = one.run("metrics tide --scrape operator");
     assert!(by_operator.contains("kind: PodMonitor") && by_operator.contains("ChainStandsStill"));
+
+    one.run("apply tide --network-policy=false");
+    one.kubectl(
+        &["wait", "--for=delete", "--timeout=100s"],
+        "networkpolicy/tide-metrics-node",
+    );
+    one.run("metrics tide").assert_lacks("NetworkPolicy");
+
+    // Version 0.2.0 printed the policy without an owner.
+    let policy = manifests
+        .split("---\n")
+        .find(|object| object.contains("kind: NetworkPolicy"));
+    let mut policy: serde_json::Value = serde_yaml::from_str(policy.unwrap()).unwrap();
+    policy["metadata"]["ownerReferences"].take();
+    one.write_file("metrics.yaml", &policy.to_string());
+    one.kubectl(&["apply", "-f"], file.to_str().unwrap());
+    let remedy = "kubectl delete networkpolicy tide-metrics-node -n ";
+    one.output("doctor tide --no-probe")
+        .1
+        .assert_contains(remedy);
+    one.fails("restart tide --all").assert_contains(remedy);
+    one.run("apply tide --network-policy=true");
+    one.output("doctor tide --no-probe").1.assert_lacks(remedy);
+    one.fails("apply tide --network-policy=false")
+        .assert_contains(remedy);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -104,10 +104,14 @@ fn of_schedule(chain: &str, home: &str, name: &str, schedule: &Schedule) -> [Ale
 
 /// What kube-state-metrics and the kubelets tell of any chain.
 fn usual(chain: &Watched<'_>) -> [Alert; 4] {
-    let (name, namespaces) = (chain.name, chain.namespaces());
-    let place = |label: &str| format!("namespace=~\"{namespaces}\",{label}=~\"{name}-.+\"");
-    let (pod, budget) = (place("pod"), place("poddisruptionbudget"));
-    let claim = place("persistentvolumeclaim");
+    let pod = chain.pod_matchers();
+    let [set, deployment, budget, claim] = [
+        "StatefulSet",
+        "Deployment",
+        "PodDisruptionBudget",
+        "PersistentVolumeClaim",
+    ]
+    .map(|kind| chain.matchers(kind));
     let alert = |name: &str, query: String, seconds: u32, summary: &str, can_wait: bool| Alert {
         name: name.to_owned(),
         query,
@@ -118,14 +122,21 @@ fn usual(chain: &Watched<'_>) -> [Alert; 4] {
     [
         alert(
             "ChainNodeDown",
-            format!("kube_pod_status_ready{{condition=\"true\",{pod}}} == 0"),
+            // A pod that is missing or not scheduled has no Ready condition.
+            format!(
+                "kube_statefulset_status_replicas_ready{{{set}}} < kube_statefulset_replicas \
+                 or kube_deployment_status_replicas_available{{{deployment}}} < kube_deployment_spec_replicas"
+            ),
             600,
-            "pod {{ $labels.pod }} is not ready",
+            "{{ $labels.statefulset }}{{ $labels.deployment }} is not ready",
             true,
         ),
         alert(
             "ChainQuorumAtItsEdge",
-            format!("kube_poddisruptionbudget_status_pod_disruptions_allowed{{{budget}}} == 0"),
+            format!(
+                "kube_poddisruptionbudget_status_pod_disruptions_allowed{{{budget}}} == 0 \
+                 unless kube_poddisruptionbudget_status_expected_pods == 0"
+            ),
             300,
             "the chain halts if one more voter goes down",
             false,
@@ -180,10 +191,31 @@ mod tests {
             (&rules[0]["for"], &rules[0]["labels"]["severity"]),
             (&json!("60s"), &json!("critical"))
         );
-        assert_eq!(
-            rules[2]["expr"],
-            "kube_poddisruptionbudget_status_pod_disruptions_allowed{namespace=~\"org1|org2\",poddisruptionbudget=~\"demo-.+\"} == 0"
-        );
+    }
+
+    #[test]
+    #[ignore = "needs promtool: make test-integration"]
+    fn needs_tools_the_rules_fire_only_for_problems_of_this_chain() {
+        let schedules =
+            serde_json::from_value(json!({"nightly": {"cron": "@daily", "deadlineMinutes": 30}}))
+                .unwrap();
+        let rules = object(&sample(), Scrape::Operator, "org1", &[], &schedules);
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(
+            folder.path().join("rules.yaml"),
+            yaml::value(&rules["spec"]).unwrap(),
+        )
+        .unwrap();
+        std::fs::write(
+            folder.path().join("test.yaml"),
+            include_str!("alerts_test.yaml"),
+        )
+        .unwrap();
+        assert_cmd::Command::new("promtool")
+            .args(["test", "rules", "test.yaml"])
+            .current_dir(&folder)
+            .assert()
+            .success();
     }
 
     #[test]

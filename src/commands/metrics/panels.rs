@@ -56,9 +56,10 @@ fn chart((at, panel): (usize, Panel)) -> Value {
 }
 
 fn usual(chain: &Watched<'_>) -> [Panel; 3] {
-    let (name, namespaces) = (chain.name, chain.namespaces());
-    let place = |label: &str| format!("namespace=~\"{namespaces}\",{label}=~\"{name}-.+\"");
-    let (pod, claim) = (place("pod"), place("persistentvolumeclaim"));
+    let (pod, claim) = (
+        chain.pod_matchers(),
+        chain.matchers("PersistentVolumeClaim"),
+    );
     let panel = |title: &str, query: String, unit: &str, legend: &str| Panel {
         title: title.to_owned(),
         query,

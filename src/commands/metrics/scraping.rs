@@ -1,4 +1,4 @@
-//! How Prometheus finds the pods of a chain, and may reach them.
+//! How Prometheus finds the pods of a chain.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 use super::{OPERATOR, Scrape, Watched};
 use chain_model::state::labels::{CHAIN, KIND};
 
-/// For each namespace and kind of nodes a `PodMonitor`, or a Service with annotations; and a `NetworkPolicy`, since those of chains
-/// let nobody else in.
+/// For each namespace and kind of nodes a `PodMonitor`, or a Service with annotations.
 pub fn objects(chain: &Watched<'_>, scrape: Scrape, endpoints: &[Endpoint]) -> Vec<Value> {
     let endpoints: BTreeSet<&Endpoint> = endpoints.iter().collect();
     let mut all = Vec::new();
@@ -21,21 +20,6 @@ pub fn objects(chain: &Watched<'_>, scrape: Scrape, endpoints: &[Endpoint]) -> V
                 Scrape::Operator => monitor(chain, namespace, &name, endpoint, &pods),
                 Scrape::Annotations => service(chain, namespace, &name, endpoint, &pods),
             });
-            let mut policy =
-                chain.object("networking.k8s.io/v1", "NetworkPolicy", namespace, &name);
-            set(
-                &mut policy,
-                "spec",
-                json!({
-                    "podSelector": {"matchLabels": pods},
-                    "policyTypes": ["Ingress"],
-                    "ingress": [{
-                        "from": [{"namespaceSelector": {}}],
-                        "ports": [{"port": endpoint.number, "protocol": "TCP"}],
-                    }],
-                }),
-            );
-            all.push(policy);
         }
     }
     all
@@ -123,7 +107,7 @@ mod tests {
     #[test]
     fn pods_are_found_by_their_labels_so_that_new_nodes_are_too() {
         let all = objects(&sample(), Scrape::Operator, &[endpoint(), endpoint()]);
-        assert_eq!(all.len(), 4, "monitor and policy in two namespaces");
+        assert_eq!(all.len(), 2, "one monitor in each of two namespaces");
         assert_eq!(all[0]["kind"], "PodMonitor");
         assert_eq!(all[0]["metadata"]["name"], "demo-metrics-peer");
         let selected = &all[0]["spec"]["selector"]["matchLabels"];
@@ -131,8 +115,7 @@ mod tests {
             *selected,
             json!({"chain.dev/chain": "demo", "chain.dev/kind": "peer"})
         );
-        assert_eq!(all[1]["spec"]["podSelector"]["matchLabels"], *selected);
-        assert_eq!(all[2]["metadata"]["namespace"], "org2");
+        assert_eq!(all[1]["metadata"]["namespace"], "org2");
     }
 
     #[test]
