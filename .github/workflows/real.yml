@@ -44,7 +44,7 @@ jobs:
         # The scenario change-image needs a second tag of these images. The cluster pulls all other images itself.
         include:
           - network: besu
-            images: hyperledger/besu:26.8.0
+            images: hyperledger/besu:26.11.2
           - network: goquorum-qbft
             images: quorumengineering/quorum:24.4.1
           - network: goquorum-raft
@@ -74,6 +74,8 @@ jobs:
           - network: fabric-keys
             images: ''
           - network: production-evm
+            images: ''
+          - network: production-goquorum
             images: ''
           - network: production-fabric
             images: ''
@@ -130,6 +132,10 @@ jobs:
         run: |
           export KUBECONFIG=$CHAIN_TEST_KUBECONFIG
           mkdir /tmp/kind-volumes
+          # The checklist scenario removes a fourth worker, and adds it later.
+          if [[ $NETWORK == production-* ]]; then
+            echo '  - {role: worker, labels: {topology.kubernetes.io/zone: zone-a}}' >>tests/real/kind/cluster.yaml
+          fi
           kind create cluster --config tests/real/kind/cluster.yaml --wait 3m
           kubectl wait nodes --all --for=condition=Ready --timeout=3m
           kubectl apply --server-side --force-conflicts --field-manager=real -f tests/real/kind/storage.yaml

@@ -33,7 +33,7 @@ type founder struct {
 
 func joinBesu() network {
 	f := &founder{
-		stack: "evm", image: "hyperledger/besu:26.8.0", protocol: "besu", propose: "qbft_proposeValidatorVote",
+		stack: "evm", image: "hyperledger/besu:26.11.2", protocol: "besu", propose: "qbft_proposeValidatorVote",
 		script: `cd /data
 cat > config.json <<'END'
 {"genesis": {"config": {"chainId": 4711, "berlinBlock": 0, "qbft": {"blockperiodseconds": 2, "epochlength": 30000, "requesttimeoutseconds": 6}},

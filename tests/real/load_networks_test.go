@@ -19,7 +19,7 @@ type loadNetwork struct {
 
 func loadNetworks() []loadNetwork {
 	return []loadNetwork{
-		{defaultQBFT("evm", "besu", "hyperledger/besu:26.8.0"), "Besu", 4000, "QBFT tutorial", useBesuTutorial},
+		{defaultQBFT("evm", "besu", "hyperledger/besu:26.11.2"), "Besu", 4000, "QBFT tutorial", useBesuTutorial},
 		{defaultQBFT("quorum", "goquorum-qbft", "quorumengineering/quorum:24.4.1"), "GoQuorum", 4000, "QBFT tutorial", useGoQuorumTutorial},
 		{defaultFabric(), "Fabric", 1000, "test-network", useTestNetwork},
 	}

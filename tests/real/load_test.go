@@ -16,9 +16,13 @@ import (
 const (
 	manySenders   = 50
 	burstDuration = 14 * time.Second
+	// measuredDuration ends just before the ninth block of 5 s.
+	measuredDuration = 44 * time.Second
 
 	overloadSenders  = 400
 	overloadDuration = 2 * time.Minute
+	// leastOverloadRatio is the share of its peak rate that a network must keep during an overload.
+	leastOverloadRatio = 0.7
 )
 
 func init() {
@@ -69,16 +73,35 @@ func (loadNetwork) commitBursts(r *run) {
 	}
 }
 
-// overload checks that all pods stay ready while the senders submit more than the network can commit.
+// warmUp fills the caches. A JVM also needs thousands of transactions to compile its hot methods.
+func (n loadNetwork) warmUp(target burstTarget) {
+	target.send(client.Burst{Senders: manySenders, Pending: n.pending / 2, Duration: 2 * burstDuration})
+}
+
+// overload checks that commits continue and all pods stay ready while the senders submit more than the network can commit.
 func (n loadNetwork) overload(r *run) {
 	target, before := r.serviceTarget(), r.cluster.Pods()
+	n.warmUp(target)
+	var peak float64
+	for _, pending := range []int{n.pending / 2, n.pending} {
+		peak = max(peak, target.send(client.Burst{Senders: manySenders, Pending: pending, Duration: measuredDuration}).Sustained())
+	}
 	var sampling sync.WaitGroup
 	var usages map[string]client.Usage
 	var err error
 	sampling.Go(func() { usages, err = r.cluster.MeasureUsage(overloadDuration) })
-	target.send(client.Burst{Senders: overloadSenders, Pending: 5 * n.pending, Duration: overloadDuration})
+	end := time.Now().Add(overloadDuration)
+	rate := target.send(client.Burst{Senders: overloadSenders, Pending: 5 * n.pending, Duration: overloadDuration}).Sustained()
 	sampling.Wait()
 	r.check(err)
+	work := n.title + ", overload"
+	r.report(measurement{Work: work, Unit: "tx/s", Value: rate, Peer: "peak", PeerValue: peak, Least: leastOverloadRatio})
+	if rate < leastOverloadRatio*peak {
+		r.errorf("the network committed %.0f tx/s during the overload, and %.0f tx/s at its peak", rate, peak)
+	}
+	// On an EVM chain, `test` sends from a new account.
+	r.must("test", chainName, timeoutFlag())
+	r.report(measurement{Work: work + ": backlog and a new sender", Unit: "s", Value: time.Since(end).Seconds(), Unchecked: true})
 	for _, old := range before {
 		undisturbed := func(pod client.Pod) bool {
 			return pod.UID == old.UID && pod.Ready && pod.Disruptions == old.Disruptions
@@ -87,7 +110,6 @@ func (n loadNetwork) overload(r *run) {
 			r.errorf("pod %s restarted or left its Service during the overload", old.Name)
 		}
 	}
-	work := n.title + ", overload"
 	for _, name := range slices.Sorted(maps.Keys(usages)) {
 		r.report(measurement{Work: work + ": CPU of `" + name + "`", Unit: "millicores", Value: usages[name].Millicores, Unchecked: true})
 		r.report(measurement{Work: work + ": memory of `" + name + "`", Unit: "MiB", Value: usages[name].MiB, Unchecked: true})
@@ -111,15 +133,13 @@ func (n loadNetwork) compare(r *run) {
 		r.check(err)
 		targets = append(targets, burstTarget{r, direct})
 	}
-	burst := client.Burst{Senders: manySenders, Pending: n.pending, Duration: burstDuration}
-	// Warm up the caches and JVMs of both chains. A JVM needs thousands of transactions to compile its hot methods.
+	burst := client.Burst{Senders: manySenders, Pending: n.pending, Duration: measuredDuration}
 	for _, target := range targets[:2] {
-		target.send(client.Burst{Senders: manySenders, Pending: n.pending / 2, Duration: 2 * burstDuration})
+		n.warmUp(target)
 	}
-	// These bursts saturate the CPU, so they vary the most.
-	many := alternate(burst, targets, 3)
+	many := alternate(burst, targets)
 	burst.Senders = 1
-	one := alternate(burst, targets, 1)
+	one := alternate(burst, targets)
 	for _, row := range []struct {
 		work    string
 		results []client.Throughput
@@ -128,30 +148,29 @@ func (n loadNetwork) compare(r *run) {
 		if ours.Failed > 0 {
 			r.errorf("%s: %s", row.work, ours)
 		}
-		r.report(measurement{Work: row.work, Unit: "tx/s", Value: ours.PerSecond(), Peer: n.reference, PeerValue: theirs.PerSecond(), Least: 1})
+		r.report(measurement{Work: row.work, Unit: "tx/s", Value: ours.Sustained(), Peer: n.reference, PeerValue: theirs.Sustained(), Least: 1})
 		r.report(measurement{
 			Work: row.work + ": p99 latency", Unit: "s", Value: ours.P99().Seconds(),
 			Peer: n.reference, PeerValue: theirs.P99().Seconds(), Unchecked: true,
 		})
 		if proxied {
 			r.report(measurement{
-				Work: row.work + ": `CHAIN-rpc`", Unit: "tx/s", Value: ours.PerSecond(),
-				Peer: "direct", PeerValue: row.results[2].PerSecond(), Least: 0.9,
+				Work: row.work + ": `CHAIN-rpc`", Unit: "tx/s", Value: ours.Sustained(),
+				Peer: "direct", PeerValue: row.results[2].Sustained(), Least: 0.9,
 			})
 		}
 	}
 }
 
-// alternate sends the burst to each target in order and then in reverse, so that a steady drift affects all targets equally.
-func alternate(burst client.Burst, targets []burstTarget, rounds int) []client.Throughput {
+// alternate sends the burst in the order A, B, B, A, with any third target in the middle, so that a steady drift
+// affects all targets equally.
+func alternate(burst client.Burst, targets []burstTarget) []client.Throughput {
 	results := make([]client.Throughput, len(targets))
-	for range rounds {
-		for index, target := range targets {
-			results[index].Add(target.send(burst))
-		}
-		for index, target := range slices.Backward(targets) {
-			results[index].Add(target.send(burst))
-		}
+	for index, target := range targets {
+		results[index].Add(target.send(burst))
+	}
+	for index, target := range slices.Backward(targets[:2]) {
+		results[index].Add(target.send(burst))
 	}
 	return results
 }

@@ -143,7 +143,7 @@ func qbft(name, stack, clientImage string, blockPeriod, requestTimeout int) netw
 }
 
 func besu() network {
-	n := qbft("besu", "evm", "hyperledger/besu:26.8.0", 2, 6)
+	n := qbft("besu", "evm", "hyperledger/besu:26.11.2", 2, 6)
 	n.scenarios = slices.Concat(
 		[]scenario{{name: "erc721", steps: deployERC721, seamless: true}},
 		n.scenarios,
@@ -163,7 +163,7 @@ func fabricSpec(release, version string, s settings) object {
 	chaincode := object{"name": client.FabricChaincode}
 	if s.fromSource {
 		chaincode["source"] = "./" + sourceFolder
-		services["chaincode"] = object{"images": object{"go": image("golang:1.26.6-alpine3.23")}}
+		services["chaincode"] = object{"images": object{"go": image("golang:1.27.4-alpine3.24")}}
 	} else {
 		chaincode["version"], chaincode["image"] = s.chaincodeVersion(), image("chain-test/chaincode:"+s.chaincodeVersion())
 	}
@@ -227,7 +227,7 @@ func fabricWithCouchDB() network {
 	n.spec = func(s settings) object {
 		spec := fabricSpec("2.5", "2.5.16", s)
 		spec["orgs"], spec["orderers"] = 1, 1
-		spec["services"].(object)["state-db"] = object{"plugin": "couchdb", "image": image("couchdb:3.4.2")}
+		spec["services"].(object)["state-db"] = object{"plugin": "couchdb", "image": image("couchdb:3.4.3")}
 		return spec
 	}
 	n.scenarios = []scenario{{name: "lose-volume-couchdb", steps: loseVolume("peer1.org1", "couchdb", needsRepair)}}

@@ -43,18 +43,25 @@ func controlNode(args ...string) outcome {
 	return execute(exec.Command(os.Getenv("CHAIN_TEST_POWER"), args...))
 }
 
-// powerOff turns a Kubernetes node off until the scenario and its checks have ended.
-func (r *run) powerOff(node string) {
+// powerOff turns a Kubernetes node off until the scenario and its checks have ended, or until you call powerOn.
+func (r *run) powerOff(node string) (powerOn func()) {
 	if os.Getenv("CHAIN_TEST_POWER") == "" {
 		r.check(errors.New("set CHAIN_TEST_POWER to a program that takes `off NODE` and `on NODE`"))
 	}
-	r.t.Cleanup(func() {
+	isOff := true
+	powerOn = func() {
+		if !isOff {
+			return
+		}
+		isOff = false
 		r.succeed(controlNode("on", node))
 		for _, condition := range []string{"create", "condition=Ready"} {
 			r.succeed(r.exec(context.Background(), "kubectl", "wait", "node/"+node, "--for="+condition, timeoutFlag()))
 		}
-	})
+	}
+	r.t.Cleanup(powerOn)
 	r.succeed(controlNode("off", node))
+	return powerOn
 }
 
 // expectPromptReads checks that the read-only commands return in time, and that `logs` prints the lines of a healthy node.

@@ -24,7 +24,7 @@ var (
 const previousGasLimit = 0xe0000000
 
 func init() {
-	registerNetwork(poolNetwork("besu-pool", "besu", "evm", "hyperledger/besu:26.8.0",
+	registerNetwork(poolNetwork("besu-pool", "besu", "evm", "hyperledger/besu:26.11.2",
 		withClientOptions("lower-gas-limit", object{"gasLimit": previousGasLimit}, lowerGasLimit),
 		scenario{name: "paid-gas", initial: &settings{extraVoters: -1}, create: testWithPaidGas, steps: testTwiceAtOnce}))
 	registerNetwork(poolNetwork("goquorum-pool", "goquorum-qbft", "quorum", "quorumengineering/quorum:24.4.1",
@@ -42,6 +42,7 @@ func poolNetwork(name, protocol, stack, clientImage string, own ...scenario) net
 		scenarios: slices.Concat([]scenario{
 			{name: "endless-loop", steps: surviveEndlessLoop},
 			{name: "many-pending", steps: sendManyPending},
+			{name: "nonce-gaps", steps: surviveNonceGaps},
 			withClientOptions("blocked-pool", object{"gasLimit": previousGasLimit}, dropEndlessLoop),
 		}, own),
 	}
@@ -105,14 +106,27 @@ func sendManyPending(r *run) {
 	r.awaitReceipt(last, "0x1")
 }
 
+// surviveNonceGaps sends more transactions that cannot run than fit into Besu's sequenced pool.
+func surviveNonceGaps(r *run) {
+	for index := range uint64(4200) {
+		r.sendDeployment(client.Deployment{Sender: fmt.Sprint("gap", index%5), Nonce: index/5 + 1, Gas: 60_000})
+	}
+	r.must("test", chainName)
+}
+
 func dropEndlessLoop(r *run) {
 	loop := r.sendDeployment(client.Deployment{Sender: "loop", Gas: r.blockGasLimit() / 2, Code: endlessLoop})
 	// GoQuorum has already built the next block.
 	r.sleep(pauseAllowance)
 	waiting := r.sendDeployment(client.Deployment{Sender: "other", Gas: 60_000})
-	const situation = "an endless loop blocks the pool"
-	r.expectFailure(r.try("test", chainName, "--timeout=20s"), situation, "not committed")
-	r.expectFailure(r.status(), situation, "run drop-transaction hash="+loop)
+	if r.protocol == "besu" {
+		// The layered pool tries the loop after the other transactions.
+		r.must("test", chainName)
+	} else {
+		const situation = "an endless loop blocks the pool"
+		r.expectFailure(r.try("test", chainName, "--timeout=20s"), situation, "not committed")
+		r.expectFailure(r.status(), situation, "run drop-transaction hash="+loop)
+	}
 	r.must("run", "drop-transaction", "hash="+loop, "--chain", chainName)
 	r.awaitReceipt(waiting, "0x1")
 	r.must("test", chainName)

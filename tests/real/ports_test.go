@@ -100,7 +100,7 @@ func (r *run) foreignPod() func(script string) string {
 	cluster := &client.Cluster{Kubeconfig: kubeconfig, Namespace: namespace}
 	r.await(func() error {
 		return cluster.Command(interrupted, "kubectl", "run", "scanner", "--labels=chain.dev/chain="+chainName,
-			"--image", image("nginx:1.30.6-alpine"), "--command", "--", "sleep", "1200").Run()
+			"--image", image("nginx:1.30.8-alpine"), "--command", "--", "sleep", "1200").Run()
 	})
 	r.succeed(execute(cluster.Command(interrupted, "kubectl", "wait", "pod/scanner", "--for=condition=Ready", timeoutFlag())))
 	return func(script string) string {

@@ -64,11 +64,16 @@ func backUpAndRestore(r *run) {
 	r.check(os.WriteFile(passphrase, []byte(rand.Text()), 0o600))
 	began := time.Now()
 	r.must("backup", chainName, "-o", archive, "--passphrase-file", passphrase, timeoutFlag())
+	r.purgeAndRestore(began, archive, "--passphrase-file", passphrase)
+}
+
+// purgeAndRestore replaces the chain with a backup that started at `began`.
+func (r *run) purgeAndRestore(began time.Time, backup, keyFlag, key string) {
 	r.awaitCommit()
 	r.must("delete", chainName, "--purge", "-y", timeoutFlag())
 	r.awaitStopped(r.nodes()...)
 	r.traffic.AllowLoss(began)
-	r.must("restore", archive, "--passphrase-file", passphrase, "--wait", timeoutFlag())
+	r.must("restore", backup, keyFlag, key, "--wait", timeoutFlag())
 }
 
 func renewCertificates(r *run) {

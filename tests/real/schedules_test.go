@@ -48,11 +48,7 @@ func backUpOnSchedule(r *run) {
 	newer := savedURL.FindString(output)
 	r.expectFailure(r.try("backup", "verify", older, "-i", key), "only one backup is kept", "does not exist")
 
-	r.awaitCommit()
-	r.must("delete", chainName, "--purge", "-y", timeoutFlag())
-	r.awaitStopped(r.nodes()...)
-	r.traffic.AllowLoss(began)
-	r.must("restore", newer, "-i", key, "--wait", timeoutFlag())
+	r.purgeAndRestore(began, newer, "-i", key)
 	r.kubectl("get", "cronjob", cronJobName)
 	r.apply(func(s *settings) { s.schedules = nil })
 }
@@ -73,13 +69,15 @@ func renewOnSchedule(r *run) {
 
 // setSchedule gives the chain one schedule, which runs in the minute of `when`.
 func (r *run) setSchedule(when time.Time, task string, options object) {
-	r.apply(func(s *settings) {
-		s.schedules = object{scheduleName: object{
-			"cron": when.UTC().Format("4 15 2 1 *"), task: options,
-			"image":     image("localhost/kubectl-chain:test"),
-			"resources": object{"requests": object{"cpu": "10m"}},
-		}}
-	})
+	r.apply(func(s *settings) { s.schedules = object{scheduleName: schedule(when, task, options)} })
+}
+
+func schedule(when time.Time, task string, options object) object {
+	return object{
+		"cron": when.UTC().Format("4 15 2 1 *"), task: options,
+		"image":     image("localhost/kubectl-chain:test"),
+		"resources": object{"requests": object{"cpu": "10m"}},
+	}
 }
 
 // runOnSchedule lets Kubernetes start the task. It returns the scheduled time and the log of the run.

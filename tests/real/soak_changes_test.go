@@ -154,7 +154,7 @@ func (s *soak) toggleExpected(peer string) (added bool) {
 }
 
 func (s *soak) toggleAddon() {
-	s.toggleEntry("addons", object{"name": "idle", "plugin": "idle", "image": image("nginx:1.30.6-alpine")})
+	s.toggleEntry("addons", object{"name": "idle", "plugin": "idle", "image": image("nginx:1.30.8-alpine")})
 }
 func (s *soak) toggleChannel() { s.toggleEntry("channels", object{"name": "extra"}) }
 

@@ -37,7 +37,7 @@ func soakNetworks() []soakNetwork {
 		{besu(), 30},
 		{variant("fabric-bft", soakBFT, func(spec object) {
 			private(spec)
-			spec["services"].(object)["state-db"] = object{"plugin": "couchdb", "image": image("couchdb:3.4.2")}
+			spec["services"].(object)["state-db"] = object{"plugin": "couchdb", "image": image("couchdb:3.4.3")}
 		}), 30},
 		{cita(), 30},
 	}

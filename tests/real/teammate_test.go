@@ -110,7 +110,7 @@ func (r *run) installEdited(source, file string, replacements ...string) {
 func runAddonJob(r *run) {
 	const compare = `grep -qx "requirepass $PASSWORD" /etc/db.conf`
 	r.installEdited("../fixtures/addon", "templates/objects.yaml",
-		"{{ images.cache }}", "nginx:1.30.6-alpine",
+		"{{ images.cache }}", "nginx:1.30.8-alpine",
 		"- name: cache", `- name: cache`+"\n"+`      command: [sh, -c, "trap exit TERM; sleep 3600 & wait"]`,
 		"- name: init", "- name: init\n          command: [sh, -c, '"+compare+"']")
 	change := func(flags ...string) {

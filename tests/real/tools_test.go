@@ -20,7 +20,7 @@ var (
 )
 
 func init() {
-	besu := qbft("besu", "evm", "hyperledger/besu:26.8.0", 2, 6)
+	besu := qbft("besu", "evm", "hyperledger/besu:26.11.2", 2, 6)
 	besu.name = "tools-evm"
 	besu.scenarios = []scenario{{name: "ethereum-tools", initial: &settings{extraVoters: -3}, steps: func(r *run) {
 		p := r.newProject("osaka")

@@ -16,6 +16,8 @@ const (
 	burstTimeout = time.Minute
 	// rejectionPause is the longest time that a sender waits for the next block after a rejection.
 	rejectionPause = 2 * time.Second
+	// longestRampUp is how long empty blocks at the start of a burst count as latency, and not as lost throughput.
+	longestRampUp = 10 * time.Second
 )
 
 // Endpoint is a client port. Host is the name that TLS verifies.
@@ -39,6 +41,10 @@ type Throughput struct {
 	// Rejected counts submissions that returned an error. Failed counts accepted transactions that were not committed in time.
 	Rejected, Failed int
 	LastRejection    error
+	// window runs from the first block with commits to the first block after the senders stop. inWindow counts its commits,
+	// including late ones.
+	window   time.Duration
+	inWindow int
 }
 
 // Add merges the result of another burst.
@@ -47,6 +53,8 @@ func (t *Throughput) Add(other Throughput) {
 	t.Elapsed += other.Elapsed
 	t.Rejected += other.Rejected
 	t.Failed += other.Failed
+	t.window += other.window
+	t.inWindow += other.inWindow
 	if other.LastRejection != nil {
 		t.LastRejection = other.LastRejection
 	}
@@ -54,6 +62,9 @@ func (t *Throughput) Add(other Throughput) {
 
 // PerSecond returns the rate of committed transactions.
 func (t Throughput) PerSecond() float64 { return float64(len(t.Latencies)) / t.Elapsed.Seconds() }
+
+// Sustained returns the rate of commits while the senders were active, regardless of their latency.
+func (t Throughput) Sustained() float64 { return float64(t.inWindow) / t.window.Seconds() }
 
 // P99 returns the 99th percentile of the latency by nearest rank, or zero if nothing was committed.
 func (t Throughput) P99() time.Duration {
@@ -64,8 +75,8 @@ func (t Throughput) P99() time.Duration {
 }
 
 func (t Throughput) String() string {
-	text := fmt.Sprintf("%.1f tx/s, p99 %.2fs, committed %d, failed %d, rejected %d",
-		t.PerSecond(), t.P99().Seconds(), len(t.Latencies), t.Failed, t.Rejected)
+	text := fmt.Sprintf("%.1f tx/s (%.1f sustained), p99 %.2fs, committed %d, failed %d, rejected %d",
+		t.PerSecond(), t.Sustained(), t.P99().Seconds(), len(t.Latencies), t.Failed, t.Rejected)
 	if t.LastRejection != nil {
 		text += fmt.Sprintf(" (%.200v)", t.LastRejection)
 	}
@@ -105,26 +116,33 @@ func (b Burst) Run(ctx context.Context, ledger Ledger, endpoint Endpoint) (Throu
 	if err := run.commitOne(ctx); err != nil {
 		return Throughput{}, fmt.Errorf("the first transaction of the burst failed: %w", err)
 	}
-	run.start, run.result.Elapsed = time.Now(), b.Duration
+	run.mutex.Lock()
+	run.start, run.end, run.result.Elapsed = time.Now(), time.Now().Add(b.Duration), b.Duration
+	run.mutex.Unlock()
 	sending, stop := context.WithTimeout(ctx, b.Duration)
 	defer stop()
 	for range b.Senders {
 		run.tasks.Go(func() { run.send(ctx, sending, b.Pending/b.Senders) })
 	}
 	run.tasks.Wait()
+	run.mutex.Lock()
+	defer run.mutex.Unlock()
+	// A network that has halted produces no block that ends the window.
+	run.result.window = max(run.result.window, min(run.end.Sub(run.windowStart), b.Duration), time.Nanosecond)
 	return run.result, context.Cause(ctx)
 }
 
 type burstRun struct {
 	connection burstConnection
-	start      time.Time
+	start, end time.Time
 	tasks      sync.WaitGroup
 	waiting    sync.Map // transaction ID -> chan time.Time
 
 	mutex sync.Mutex
 	// block is closed and replaced at each block.
-	block  chan struct{}
-	result Throughput
+	block       chan struct{}
+	result      Throughput
+	windowStart time.Time
 }
 
 func (r *burstRun) follow(ctx context.Context) error {
@@ -133,13 +151,22 @@ func (r *burstRun) follow(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("cannot read the next block: %w", err)
 		}
-		now := time.Now()
+		now, committed := time.Now(), 0
+		r.mutex.Lock()
 		for _, id := range ids {
 			if commit, found := r.waiting.LoadAndDelete(id); found {
 				commit.(chan time.Time) <- now
+				committed++
 			}
 		}
-		r.mutex.Lock()
+		if r.windowStart.IsZero() {
+			if !r.start.IsZero() && (committed > 0 || now.Sub(r.start) >= longestRampUp) {
+				r.windowStart = now
+			}
+		} else if r.result.window < r.end.Sub(r.windowStart) {
+			r.result.window = now.Sub(r.windowStart)
+			r.result.inWindow += committed
+		}
 		close(r.block)
 		r.block = make(chan struct{})
 		r.mutex.Unlock()

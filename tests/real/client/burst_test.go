@@ -60,13 +60,13 @@ func TestBurst(t *testing.T) {
 		want  string
 	}{
 		"pending transactions are bounded": {
-			&pool{capacity: 100}, Burst{4, 20, almostTen}, "20.0 tx/s, p99 1.00s, committed 200, failed 0, rejected 0",
+			&pool{capacity: 100}, Burst{4, 20, almostTen}, "20.0 tx/s (20.0 sustained), p99 1.00s, committed 200, failed 0, rejected 0",
 		},
 		"latency includes rejections": {
-			&pool{capacity: 5}, Burst{1, 20, almostTen}, "5.0 tx/s, p99 2.00s, committed 50, failed 0, rejected 10 (the pool is full)",
+			&pool{capacity: 5}, Burst{1, 20, almostTen}, "5.0 tx/s (5.0 sustained), p99 2.00s, committed 50, failed 0, rejected 10 (the pool is full)",
 		},
 		"a sender continues after a loss": {
-			&pool{capacity: 100, dropAt: 2}, Burst{1, 7, burstTimeout + almostTen}, "1.0 tx/s, p99 1.00s, committed 70, failed 7, rejected 0",
+			&pool{capacity: 100, dropAt: 2}, Burst{1, 7, burstTimeout + almostTen}, "1.0 tx/s (1.2 sustained), p99 1.00s, committed 70, failed 7, rejected 0",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
