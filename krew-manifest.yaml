@@ -20,7 +20,7 @@ spec:
     networks. It generates the keys, configuration and manifests for each node,
     and applies them to your cluster or writes them to a directory.
 
-      kubectl {{NAME}} create --wait
+      kubectl {{NAME}} create --stack evm --wait
       kubectl {{NAME}} status
 
     You can add other blockchains with WebAssembly plugins. Plugins run in a
