@@ -41,7 +41,16 @@ pub async fn place(
     volumes: VolumePod<'_>,
     timeout: Duration,
 ) -> Result<(), WaitError> {
-    Ok(place_with(connection, volumes, None, timeout, |_| {}).await?)
+    let what = format!("pod/{}", placeholder_name(volumes.workload));
+    match place_with(connection, volumes, None, timeout, |_| {}).await {
+        Err(ClusterError::NotReady { after, why, .. }) => Err(WaitError::Timeout {
+            what,
+            until: "scheduled",
+            after,
+            why: Some(why),
+        }),
+        result => Ok(result?),
+    }
 }
 
 /// Like [`place`], but the pod must keep its group even across the topology key `across`. `waiting` receives the reason while the
