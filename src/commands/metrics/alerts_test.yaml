@@ -1,4 +1,4 @@
-# Input for `promtool test rules`. The rules are those of `sample()` in metrics.rs.
+# Input for `promtool test rules`. The rules come from `sample()` in metrics.rs.
 rule_files: [rules.yaml]
 tests:
   - name: a successful scheduled backup

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_model::finding::{Code, Finding};
-use chain_model::object::list;
+use chain_model::object::{list, text};
 use chain_process::suggestion::Suggestion;
 use serde_json::Value;
 
@@ -74,7 +74,7 @@ pub async fn check_plan(
     let of_kind = |kind: &'static str| {
         plan.objects
             .iter()
-            .filter(move |object| object.get("kind").is_some_and(|its| its == kind))
+            .filter(move |object| text(object, &["kind"]) == kind)
     };
     let own: Vec<&Value> = of_kind("NetworkPolicy").collect();
     let pods = of_kind("StatefulSet")

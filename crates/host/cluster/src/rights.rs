@@ -144,7 +144,7 @@ impl Connection {
 
     /// Returns an error with a Role if the user lacks some of the `needed` permissions. The result is exact even if the API server
     /// cannot list the user's rules.
-    pub async fn check_rights(
+    pub async fn check_permissions(
         &self,
         namespace: &str,
         needed: &BTreeSet<Right>,

@@ -135,7 +135,7 @@ pub async fn check_return(
     Ok(nodes.pop_last().map(|(is_blocked, nodes)| {
         let (severity, verb) = if is_blocked { (Severity::Error, "keep") } else { (Severity::Warning, "can keep") };
         let message = format!("{}: required topology spread constraints {verb} a new pod from its volumes", reasons::list(&nodes));
-        let lead = "remove any such constraints from the chain file; to replace those of version 0.2.0, run";
+        let lead = "remove any such constraints from the chain file; to replace the constraints of version 0.2.0, run";
         Code::Placement.finding(severity, message, lead.to_owned()).resolved_by(Remedy::APPLY, chain, home)
     }))
 }

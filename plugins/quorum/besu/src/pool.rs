@@ -30,7 +30,7 @@ const ENTERPRISE_SETTINGS: [(&str, &str); 3] = [
     ("tx-pool-no-local-priority", "true"),
 ];
 
-/// The time for building a block, which Besu before 26.8.1 fixes at this value from Paris on. With either pool, Besu interrupts a slower
+/// The time for building a block, which Besu before 26.8.1 fixes at this value with Paris and later. With either pool, Besu interrupts a slower
 /// transaction and retries it in every block. The default gas limit is chosen for this time.
 const SELECTION_TIME_MS: u64 = 5000;
 

@@ -34,7 +34,7 @@ pub struct ReplicaVolume {
     pub exclude: Vec<String>,
 }
 
-/// The nodes that can restore each other, and those of them that must not be a source.
+/// The nodes that can restore each other, and the nodes that must not be a source.
 #[derive(Default)]
 pub struct Sources {
     pub groups: Vec<Replicas>,

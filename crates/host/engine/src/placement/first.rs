@@ -49,7 +49,7 @@ impl FirstPlacement<'_> {
             if let Some(denied) = self
                 .clusters
                 .of(cluster)?
-                .check_rights(namespace, &needed)
+                .check_permissions(namespace, &needed)
                 .await?
             {
                 self.warn(&denied.message);

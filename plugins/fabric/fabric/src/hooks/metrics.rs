@@ -62,7 +62,7 @@ fn missing_orderers(network: &Network) -> String {
             "{size} - max by (channel) (consensus_etcdraft_active_nodes{{$chain}}) > 0"
         );
     }
-    // Fabric 1.4 does not report its active nodes. Count the scraped orderers, and assume that those of other parties run.
+    // Fabric 1.4 does not report its active nodes. Count the scraped orderers, and assume that other parties' orderers run.
     let foreign = network
         .of_kind(kind::ORDERER)
         .filter(|node| node.foreign)

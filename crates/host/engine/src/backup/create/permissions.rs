@@ -26,17 +26,17 @@ pub(super) async fn check(chain: &ChainContext) -> Result<()> {
             "PodDisruptionBudget" => ("poddisruptionbudgets", &["list", "patch"]),
             _ => continue,
         };
-        let rights = needed
+        let permissions = needed
             .entry((&id.cluster, &id.namespace))
             .or_insert_with(|| for_pods.clone());
-        rights.extend(Right::each(&id.group, resource, verbs));
+        permissions.extend(Right::each(&id.group, resource, verbs));
     }
     let (mut problems, mut hints) = (Vec::new(), Vec::new());
-    for ((cluster, namespace), rights) in needed {
+    for ((cluster, namespace), permissions) in needed {
         if let Some(finding) = chain
             .clusters
             .of(cluster)?
-            .check_rights(namespace, &rights)
+            .check_permissions(namespace, &permissions)
             .await?
         {
             problems.push(finding.message);
