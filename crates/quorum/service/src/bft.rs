@@ -65,6 +65,7 @@ pub fn configured_with_transition(
         .collect();
     let mut facts = ConsensusFacts {
         kind: kind.to_owned(),
+        quorum: None,
         block_period_ms: options.block_period.saturating_mul(MILLIS_PER_SECOND),
         empty_block_period_ms: options
             .empty_block_period

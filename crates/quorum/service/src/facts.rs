@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::quorum::Rule;
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Host, Provisioned};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -153,6 +154,25 @@ pub struct ConsensusFacts {
     pub numbers: BTreeMap<String, u16>,
     /// Its fields of the genesis block.
     pub genesis: GenesisFields,
+    /// How many members must run, if `kind` does not imply it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quorum: Option<Rule>,
+}
+
+impl ConsensusFacts {
+    /// Returns how many members must run. A protocol that is unknown and declares no rule gets the strictest rule.
+    pub fn rule(&self) -> Rule {
+        self.quorum.unwrap_or(match self.kind.as_str() {
+            "istanbul" | "qbft" | "ibft2" => Rule::TwoThirds,
+            "clique" | "raft" => Rule::Majority,
+            _ => Rule::MoreThanTwoThirds,
+        })
+    }
+
+    /// Applies the [rule](Self::rule) to a number of members.
+    pub fn needed(&self, members: usize) -> usize {
+        usize::try_from(self.rule().of(members as u128)).unwrap_or(usize::MAX)
+    }
 }
 
 /// What the consensus says about a node.
@@ -337,6 +357,10 @@ fn consensus() -> Value {
         "requestTimeoutMs": number(0, "milliseconds before a consensus round times out"),
         "epochLength": number(1, "number of blocks after which pending votes are discarded"),
         "qbftFromBlock": number(1, "first QBFT block, if the chain switches to QBFT"),
+        "quorum": {
+            "enum": ["majority", "two-thirds", "more-than-two-thirds"],
+            "description": "how many members must run (default for an unknown protocol: more-than-two-thirds)",
+        },
         "proposerPolicy": {
             "enum": ["round-robin", "sticky"],
             "description": "how the proposer is chosen: round-robin rotates with each block, sticky keeps the proposer until it fails",
@@ -378,6 +402,24 @@ mod tests {
             member_number: None,
         };
         assert_eq!(text(&facts), r#"{"founder":true,"kind":"raft"}"#);
+    }
+
+    #[test]
+    fn an_unknown_protocol_without_a_rule_gets_the_strictest_rule() {
+        for (kind, quorum, expected) in [
+            ("qbft", None, 6),
+            ("clique", None, 5),
+            ("aura", None, 7),
+            ("aura", Some("majority"), 5),
+        ] {
+            let facts = json!({"kind": kind, "quorum": quorum, "blockPeriodMs": 1, "identity": "node", "members": [],
+                "genesis": {"difficulty": "", "mixHash": "", "extraData": ""}});
+            assert_eq!(
+                ConsensusFacts::deserialize(facts).unwrap().needed(9),
+                expected,
+                "{kind}"
+            );
+        }
     }
 
     #[test]

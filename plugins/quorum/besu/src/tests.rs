@@ -50,6 +50,7 @@ pub(crate) fn consensus(kind: &str) -> ConsensusFacts {
     );
     ConsensusFacts {
         kind: kind.to_owned(),
+        quorum: None,
         block_period_ms: 2000,
         empty_block_period_ms: None,
         request_timeout_ms: Some(4000),

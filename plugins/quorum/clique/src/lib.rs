@@ -65,6 +65,7 @@ impl Plugin for Clique {
         let signers = member::addresses(&self.nodes, at, Identity::Account)?;
         let mut facts = ConsensusFacts {
             kind: KIND.to_owned(),
+            quorum: None,
             block_period_ms: options.block_period.saturating_mul(MILLIS_PER_SECOND),
             empty_block_period_ms: None,
             request_timeout_ms: None,

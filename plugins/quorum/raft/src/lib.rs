@@ -194,6 +194,7 @@ impl Plugin for Raft {
         }
         let facts = ConsensusFacts {
             kind: KIND.to_owned(),
+            quorum: None,
             block_period_ms: options.block_time,
             empty_block_period_ms: None,
             request_timeout_ms: None,

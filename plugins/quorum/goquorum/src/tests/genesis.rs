@@ -54,6 +54,7 @@ pub(crate) fn consensus(kind: &str, nodes: u32) -> ConsensusFacts {
     let raft = kind == "raft";
     ConsensusFacts {
         kind: kind.to_owned(),
+        quorum: None,
         block_period_ms: if raft { 50 } else { 2000 },
         empty_block_period_ms: None,
         request_timeout_ms: Some(4000),
