@@ -10,6 +10,7 @@ mod mistakes;
 mod oci_registry;
 mod projects;
 mod registry;
+mod replacement;
 mod schema;
 mod signatures;
 mod stacks;

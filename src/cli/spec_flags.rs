@@ -180,6 +180,7 @@ impl Overlay {
             &TypedFlags {
                 values: &values,
                 folder: loaded.folder(),
+                stored: loaded.path.is_none().then(|| loaded.file.spec.clone()),
             },
             catalog,
         )
@@ -298,6 +299,8 @@ struct TypedFlags<'a> {
     values: &'a BTreeMap<String, Vec<String>>,
     /// The folder of the chain file.
     folder: PathBuf,
+    /// The spec without the flags, unless it comes from a file.
+    stored: Option<ChainSpec>,
 }
 
 impl TypedFlags<'_> {
@@ -336,6 +339,11 @@ impl TypedFlags<'_> {
             if let Some(value) = values.last() {
                 options.push((name, &flag.effect, value));
             }
+        }
+        if let Some(stored) = self.stored.clone() {
+            warnings.extend(chain_render::settings::reset_replaced(
+                spec, stored, catalog,
+            ));
         }
         for (name, effect, value) in options {
             match effect {

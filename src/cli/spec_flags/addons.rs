@@ -40,12 +40,17 @@ impl AddonFlags {
                 stopped.retain(|id| id != name && owner_of_id(id) != Some(name));
             }
         }
+        let stored = loaded.path.is_none().then(|| loaded.file.spec.clone());
         for text in &self.added {
             let index = add(&mut loaded.file.spec, text, catalog)?;
             let pointer = format!("/spec/addons/{index}/plugin");
             loaded.flags.insert(pointer, "--addon".to_owned());
         }
-        let mut warnings = Vec::new();
+        let mut warnings = stored
+            .map(|stored| {
+                chain_render::settings::reset_replaced(&mut loaded.file.spec, stored, catalog)
+            })
+            .unwrap_or_default();
         for text in &self.addon_options {
             warnings.extend(set_option(loaded, text, catalog).context("--addon-option")?);
         }

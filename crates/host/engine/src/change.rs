@@ -336,9 +336,21 @@ pub(crate) async fn apply_amendment_with(
             return Err(ChangeError::RepairOnly(subject.clone()).into());
         }
     }
-    let request = engine
+    let mut request = engine
         .resolve(Request::new(file, options), progress)
         .await?;
+    // An operation that replaces a plugin is a migration, so the data format may change.
+    for service in &request.resolved.services {
+        let name = service.plugin.name();
+        if before
+            .all()
+            .chain(before.overrides.values())
+            .all(|old| old.plugin.name() != name)
+            && service.plugin.is_built_in()
+        {
+            request.resolved.accepted_plugins.insert(name.to_owned());
+        }
+    }
     let mut patches = request
         .resolved
         .spec

@@ -16,6 +16,7 @@ mod head;
 mod hosts;
 mod known;
 mod own_secrets;
+pub(crate) mod replacement;
 mod returning;
 pub(crate) mod volume_sizes;
 
@@ -125,7 +126,7 @@ pub struct Prepared {
     pub quorums: Vec<Group>,
     /// The builds of third-party plugins that the chain does not store yet.
     pub builds: Vec<Vec<u8>>,
-    /// One line for each default that changes, and for each image that an upgrade keeps.
+    /// One line for each plugin or default that changes, and for each image that an upgrade keeps.
     pub changed_defaults: Vec<String>,
 }
 
@@ -184,6 +185,7 @@ pub async fn prepare_from<S: Store>(
     )?);
     check_verb(verb, resolved, before.as_ref(), last.as_ref())?;
     volume_sizes::check(&resolved.spec, last.as_ref().map(|last| &last.spec))?;
+    let replacements = replacement::check(resolved, last.as_ref())?;
     if let Some(last) = &last {
         check_record(resolved, last)?;
         check_fixed(resolved, last)?;
@@ -274,6 +276,15 @@ pub async fn prepare_from<S: Store>(
     outcome
         .notes
         .extend(key_warnings.into_iter().chain(old_keys));
+    let mut changed_defaults = Vec::new();
+    for replacement in &replacements {
+        replacement.check_outcome(&known.public, &mut outcome)?;
+        changed_defaults.push(replacement.describe());
+    }
+    changed_defaults.extend(
+        last.iter()
+            .flat_map(|last| crate::settings::describe_changes(resolved, last)),
+    );
     // The hook `before-remove` may still need the facts about its subject.
     outcome.public.facts.extend(facts_of_removed);
     for vault in &outcome.vaults {
@@ -396,9 +407,7 @@ pub async fn prepare_from<S: Store>(
         added_hosts,
         quorums: identity.quorums,
         builds,
-        changed_defaults: last
-            .map(|last| crate::settings::describe_changes(resolved, &last))
-            .unwrap_or_default(),
+        changed_defaults,
     })
 }
 

@@ -4,6 +4,7 @@
 //! the new defaults, and a new binary can keep the old images.
 
 mod entries;
+mod reset;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,10 +18,12 @@ use chain_runtime::{Catalog, Plugin};
 use serde_json::{Value, json};
 
 use crate::chain_update::recorded_entry;
+use crate::chain_update::replacement::{declared_formats, replaced_plugin};
 use crate::options::{aliases, is_fixed, properties};
 use crate::resolve::{Resolved, ResolvedService, STACK_ROLE};
 
 pub use entries::unset;
+pub use reset::reset_replaced;
 
 /// Returns the path of an image in a service's entry.
 pub(crate) fn image_path(plugin: &Descriptor, name: &str) -> String {
@@ -230,7 +233,7 @@ pub(crate) fn record(resolved: &Resolved, last: Option<&Revision>) -> BTreeMap<S
             }(field.value.clone()),
         )
     });
-    settings.collect()
+    settings.chain(declared_formats(resolved)).collect()
 }
 
 /// Removes the defaults of the `accepted` plugins from a stored spec. Of a built-in plugin, removes only the images.
@@ -363,9 +366,13 @@ pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<Stri
             field.service.instance,
             field.path.trim_start_matches("options/").replace('/', ".")
         );
-        let (previous, is_upgraded) = (field.previous(last), is_upgraded(last, field.service));
+        let previous = field.previous(last);
+        let is_new_build = is_upgraded(last, field.service)
+            || is_image(&field.path)
+                && previous.is_none()
+                && replaced_plugin(last, field.service).is_some();
         if field.value != field.default {
-            let is_notable = is_upgraded && is_image(&field.path);
+            let is_notable = is_new_build && is_image(&field.path);
             return is_notable.then(|| {
                 format!(
                     "keep {name} {}; for the default {}, add --unset {name}",
@@ -374,8 +381,8 @@ pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<Stri
                 )
             });
         }
-        let is_taken =
-            !field.is_listed() && previous.map_or(is_upgraded, |previous| *previous != field.value);
+        let is_taken = !field.is_listed()
+            && previous.map_or(is_new_build, |previous| *previous != field.value);
         is_taken.then(|| {
             format!(
                 "use the default of {name}: {} -> {}",

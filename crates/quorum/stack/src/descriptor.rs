@@ -6,7 +6,7 @@ use chain_plugin_sdk::descriptor::{
     Descriptor, Kind, Operation, Phase, Release, Role, Rollout, Volume,
 };
 use chain_plugin_sdk::schema;
-use plugin_pods::descriptor::observe;
+use plugin_pods::descriptor::{observe, with_data_formats};
 use quorum_service::container::need;
 use quorum_service::{
     CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, EXPLORER, MONITOR, PRIVACY, SOCKET_VOLUME, facts,
@@ -68,7 +68,10 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         license: "Apache-2.0".to_owned(),
         stack: profile.name.to_owned(),
         series: vec![profile.release.to_owned()],
-        options: schema::merge([schema::of::<options::Options>(), profile::schema()]),
+        options: with_data_formats(
+            schema::merge([schema::of::<options::Options>(), profile::schema()]),
+            &["besu", "goquorum", "tessera", "constellation"],
+        ),
         on: [(Phase::Render, render)].into(),
         needs: vec![
             // What the client works with; and for the converter, which writes the list of external nodes.

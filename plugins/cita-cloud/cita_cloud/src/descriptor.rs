@@ -11,9 +11,9 @@ use cita_cloud_formats::syncthing::config::SYNC_PORT;
 use cita_cloud_service::{
     CHAIN, RELEASE, Release as Older, STACK, STACK_ROLE, container, facts, gate, run, v6,
 };
-use plugin_pods::descriptor::{health, kept_by_node, metrics, need, observe};
+use plugin_pods::descriptor::{health, kept_by_node, metrics, need, observe, with_data_formats};
 
-use crate::roles::{CURRENT_ROLES, ROLES};
+use crate::roles::{CURRENT_ROLES, DATA_FORMATS, ROLES};
 use crate::{connect, convert, made, options, status, sync, tools};
 
 /// The descriptor of the stack.
@@ -37,11 +37,14 @@ pub fn descriptor() -> Descriptor {
             .chain([v6::RELEASE])
             .map(str::to_owned)
             .collect(),
-        options: schema::merge([
-            schema::of::<options::Options>(),
-            schema::of::<crate::device::Options>(),
-            profile::schema(),
-        ]),
+        options: with_data_formats(
+            schema::merge([
+                schema::of::<options::Options>(),
+                schema::of::<crate::device::Options>(),
+                profile::schema(),
+            ]),
+            DATA_FORMATS,
+        ),
         on: [
             (Phase::Provision, vec!["node".to_owned()]),
             (Phase::Render, vec!["chain".to_owned(), "node".to_owned()]),

@@ -1,5 +1,26 @@
 //! The roles of the stack.
 
+/// The services whose data or keys no other built-in service can use.
+pub const DATA_FORMATS: &[&str] = &[
+    "consensus_bft",
+    "consensus_overlord",
+    "consensus_raft",
+    "controller_hsm",
+    "controller_poc",
+    "crypto_eth",
+    "crypto_sm",
+    "executor_chaincode",
+    "executor_chaincode_ext",
+    "executor_evm",
+    "kms_eth",
+    "kms_sm",
+    "network_zenoh",
+    "storage_opendal",
+    "storage_rocksdb",
+    "storage_sqlite",
+    "storage_tikv",
+];
+
 /// Roles in the order of their containers, with the plugin that fills each when the user says nothing. The kms is last,
 /// as in the original.
 pub const ROLES: [(&str, &str); 6] = [

@@ -44,6 +44,19 @@ fn options_schema() -> Value {
         ..KindPaths::default()
     };
     schema = block.declare(key::CHANNELS, schema);
+    schema = plugin_pods::descriptor::with_data_formats(
+        schema,
+        &[
+            "couchdb",
+            "fabric_peer",
+            "goleveldb",
+            "msp_native",
+            "orderer_bft",
+            "orderer_kafka",
+            "orderer_raft",
+            "orderer_solo",
+        ],
+    );
     if let Some(keywords) = schema.as_object_mut() {
         keywords.insert(
             "x-chain-binary".to_owned(),

@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::checks::recorded_entry;
+use super::replacement::replaced_plugin;
 use crate::resolve::Resolved;
 use chain_model::state::{Head, Revision, Store, StoreError};
 
-/// The options until now of each service whose options change, by the service's key. A service that comes later had none.
+/// The options until now of each service whose options change, by the service's key. A new service or plugin had none.
 pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<String, Value> {
     let changed = resolved.services.iter().filter_map(|service| {
-        let recorded = recorded_entry(last, service)?;
+        let recorded =
+            recorded_entry(last, service).filter(|_| replaced_plugin(last, service).is_none())?;
         let before = recorded.get("options").cloned();
         let before = before.unwrap_or_else(|| json!({}));
         let same = before.as_object() == Some(&service.options.public);

@@ -62,10 +62,11 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
                     .find_map(|name| old?.get(name)),
                 service.options.public.get(name),
             );
-            // The option is new in this build.
+            // The option is new in this build or plugin.
             if was.is_none()
                 && !service.options.given.contains(name)
-                && crate::settings::is_upgraded(last, service)
+                && (crate::settings::is_upgraded(last, service)
+                    || super::replacement::replaced_plugin(last, service).is_some())
             {
                 continue;
             }

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::checks::recorded_entry;
+use super::replacement::replaced_plugin;
 use crate::exclusive::place_of;
 use crate::options::{PREVIOUS_DEFAULT, properties};
 use crate::resolve::Resolved;
@@ -13,7 +14,10 @@ use chain_model::state::Revision;
 /// Returns `None` if there is no such option.
 pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let stack = std::iter::once((&resolved.stack, Some(&last.spec)));
-    let services = resolved.services.iter();
+    let services = resolved
+        .services
+        .iter()
+        .filter(|service| replaced_plugin(last, service).is_none());
     let services = services.map(|service| (service, recorded_entry(last, service)));
     let mut kept: Vec<(String, &Value)> = Vec::new();
     let mut newer: Vec<(String, &Value)> = Vec::new();

@@ -45,6 +45,8 @@ struct Fields {
     stack: String,
     role: String,
     series: Vec<String>,
+    #[serde(rename = "dataFormat")]
+    data_format: Option<String>,
     on: BTreeMap<String, Vec<String>>,
     container: String,
     images: BTreeMap<String, String>,
@@ -185,7 +187,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
         budget: by_phase(&root, "budget", fields.budget)?,
         needs: fields.needs.into_iter().map(Need::from).collect(),
         takes: fields.takes,
-        options: options_schema(fields.options),
+        options: options_schema(fields.options, fields.data_format),
         kept,
         operations: hook.into_iter().collect(),
         ..Descriptor::default()
@@ -328,8 +330,11 @@ fn by_phase<T>(
 }
 
 /// Builds a JSON Schema from its properties. `required: true` moves from a property to the schema's list.
-fn options_schema(mut properties: BTreeMap<String, Map<String, Value>>) -> Value {
-    if properties.is_empty() {
+fn options_schema(
+    mut properties: BTreeMap<String, Map<String, Value>>,
+    data_format: Option<String>,
+) -> Value {
+    if properties.is_empty() && data_format.is_none() {
         return Value::Null;
     }
     let mut required = Vec::new();
@@ -346,6 +351,7 @@ fn options_schema(mut properties: BTreeMap<String, Map<String, Value>>) -> Value
     if !required.is_empty() {
         schema.insert("required".to_owned(), json!(required));
     }
+    schema.extend(data_format.map(|format| ("x-chain-data-format".to_owned(), json!(format))));
     Value::Object(schema)
 }
 

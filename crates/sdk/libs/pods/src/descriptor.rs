@@ -2,7 +2,7 @@
 
 use chain_plugin_sdk::Item;
 use chain_plugin_sdk::descriptor::{KeptSpec, Need, Operation, Phase};
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// A need: in `phase` the plugin reads the facts that `role` gives in the phase `from` about subjects of `kind`.
 pub fn need(phase: Phase, role: &str, from: Phase, kind: &str, optional: bool) -> Need {
@@ -165,4 +165,13 @@ pub fn kept_by_node(name: &str, secret: bool) -> KeptSpec {
         secret,
         ..KeptSpec::default()
     }
+}
+
+/// Adds the plugins whose data and keys have a format of their own to the option schema of a stack.
+#[must_use]
+pub fn with_data_formats(mut schema: Value, plugins: &[&str]) -> Value {
+    if let Some(keywords) = schema.as_object_mut() {
+        keywords.insert("x-chain-data-formats".to_owned(), plugins.into());
+    }
+    schema
 }

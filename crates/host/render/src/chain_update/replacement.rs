@@ -1,0 +1,223 @@
+//! Checks that a plugin can use the data and keys of the plugin that it replaces.
+//!
+//! A stack lists the plugins that have a data format of their own. Any plugin can declare the format that it uses. The revision
+//! records that declaration, because the plugin may be unavailable when it is replaced.
+
+use std::collections::BTreeMap;
+
+use chain_model::object::text;
+use chain_model::state::revision::Setting;
+use chain_model::state::{PublicData, Revision};
+use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::recorded::was_built_in;
+use serde_json::Value;
+
+use super::{ChainUpdateError, recorded_entry};
+use crate::resolve::{Resolved, ResolvedService};
+use crate::run::Outcome;
+use crate::run_state::kept_spec;
+use crate::settings::place;
+
+const FORMAT: &str = "x-chain-data-format";
+const STACK_FORMATS: &str = "x-chain-data-formats";
+
+/// A service that gets another plugin, on all nodes or on some.
+pub(super) struct Replacement<'a> {
+    service: &'a ResolvedService,
+    old: String,
+    old_format: Option<String>,
+    new_format: Option<String>,
+    has_third_party: bool,
+    /// The user, or an operation of the stack, has converted the data.
+    is_accepted: bool,
+}
+
+/// Returns the declared data formats, as settings of a revision.
+pub(crate) fn declared_formats(resolved: &Resolved) -> impl Iterator<Item = (String, Setting)> {
+    let services = resolved.all().chain(resolved.overrides.values());
+    services.filter_map(|service| {
+        let format = service.plugin.descriptor.options.get(FORMAT)?;
+        let place = place(&service.key(), service.plugin.name(), FORMAT);
+        Some((place, Setting::Default(format.clone())))
+    })
+}
+
+/// Returns the plugin that a service had in the last revision, if the service now has another plugin.
+pub(crate) fn replaced_plugin<'a>(
+    last: &'a Revision,
+    service: &ResolvedService,
+) -> Option<&'a str> {
+    let old = recorded_entry(last, service)?.get("plugin")?.as_str()?;
+    (!is_named(service, old)).then_some(old)
+}
+
+fn is_named(service: &ResolvedService, name: &str) -> bool {
+    let plugin = &service.plugin.descriptor;
+    plugin.name == name || plugin.aliases.iter().any(|alias| alias == name)
+}
+
+/// Returns the entries under `nodes` with their indexes, by name.
+fn nodes_by_name(nodes: &Value) -> BTreeMap<String, (usize, &Value)> {
+    let count = nodes.as_u64().and_then(|count| count.try_into().ok());
+    let count = count.or(nodes.as_array().map(Vec::len)).unwrap_or_default();
+    let named = (0..count).map(|index| {
+        let entry: &Value = nodes.get(index).unwrap_or_default();
+        let name = entry.get("name").and_then(Value::as_str);
+        (
+            name.map_or_else(|| format!("node{index}"), str::to_owned),
+            (index, entry),
+        )
+    });
+    named.collect()
+}
+
+/// Finds the replacements, and refuses a plugin that has another data format. New nodes can have any plugin.
+pub(super) fn check<'a>(
+    resolved: &'a Resolved,
+    last: Option<&Revision>,
+) -> Result<Vec<Replacement<'a>>, ChainUpdateError> {
+    let Some(last) = last else {
+        return Ok(Vec::new());
+    };
+    let nodes = serde_json::json!(resolved.spec.nodes);
+    let before = nodes_by_name(last.spec.get("nodes").unwrap_or_default());
+    let mut found = BTreeMap::new();
+    for (name, (index, _)) in nodes_by_name(&nodes) {
+        let Some((_, entry)) = before.get(&name) else {
+            continue;
+        };
+        for service in &resolved.services {
+            let key = service.key();
+            let service = resolved
+                .overrides
+                .get(&(index, key.clone()))
+                .unwrap_or(service);
+            let old = match text(entry, &["services", &key, "plugin"]) {
+                "" => replaced_plugin(last, service),
+                own => Some(own).filter(|own| !is_named(service, own)),
+            };
+            found.extend(old.map(|old| ((key, old, service.plugin.name()), service)));
+        }
+    }
+    let replacements = found.into_iter().map(|((_, old, _), service)| {
+        let replacement = Replacement::new(resolved, last, service, old);
+        if replacement.changes_format() && !replacement.is_accepted {
+            return Err(replacement.refusal("its data and keys have another format"));
+        }
+        Ok(replacement)
+    });
+    replacements.collect()
+}
+
+impl<'a> Replacement<'a> {
+    fn new(resolved: &Resolved, last: &Revision, service: &'a ResolvedService, old: &str) -> Self {
+        let listed = resolved.stack.plugin.descriptor.options.get(STACK_FORMATS);
+        let format = |name: &str, declared: Option<&Value>| {
+            let own = || listed?.as_array()?.iter().find(|listed| *listed == name);
+            declared.or_else(own)?.as_str().map(str::to_owned)
+        };
+        let recorded = last
+            .settings
+            .as_ref()
+            .and_then(|all| all.get(&place(&service.key(), old, FORMAT)));
+        let recorded = recorded.map(|(Setting::Default(format) | Setting::User(format))| format);
+        let new = &service.plugin;
+        Self {
+            service,
+            old: old.to_owned(),
+            old_format: format(old, recorded),
+            new_format: format(new.name(), new.descriptor.options.get(FORMAT)),
+            has_third_party: !new.is_built_in() || !was_built_in(last, old),
+            is_accepted: resolved.accepted_plugins.contains(new.name()),
+        }
+    }
+
+    fn are_formats_known(&self) -> bool {
+        self.old_format.is_some() && self.new_format.is_some()
+    }
+
+    fn changes_format(&self) -> bool {
+        self.are_formats_known() && self.old_format != self.new_format
+    }
+
+    fn refusal(&self, reason: &str) -> ChainUpdateError {
+        let (old, new) = (&self.old, self.service.plugin.name());
+        ChainUpdateError::Fixed {
+            message: format!("{new} cannot replace {old} on existing nodes: {reason}"),
+            hint: format!(
+                "keep {old}, run the stack's migration if it has one, or create a new chain with {new}\n\
+                 hint: if you have converted the data and keys yourself, add --accept-plugin {new}"
+            ),
+        }
+    }
+
+    /// Returns the line for the plan.
+    pub(super) fn describe(&self) -> String {
+        let (name, old, new) = (
+            &self.service.instance,
+            &self.old,
+            self.service.plugin.name(),
+        );
+        let format = if self.changes_format() {
+            ", which has another data format"
+        } else {
+            ""
+        };
+        format!("replace the plugin of {name}: {old} -> {new}{format}")
+    }
+
+    /// Describes a key that the new plugin generates for a subject whose stored key it ignores.
+    fn replaced_key(&self, stored: &PublicData, outcome: &Outcome) -> Option<String> {
+        let service = self.service;
+        outcome.vaults.iter().find_map(|vault| {
+            let subject = outcome
+                .subjects
+                .iter()
+                .find(|subject| subject.id == vault.subject)?;
+            let mut names = stored.sealed.get(&subject.id)?.get(&service.key())?.keys();
+            let ignored = names.find(|name| {
+                kept_spec(&service.plugin.descriptor.kept, name, &subject.kind).is_none()
+            })?;
+            let ((_, _, generated), _) =
+                vault.items.iter().find(|((role, instance, _), item)| {
+                    item.secret && *role == service.role && *instance == service.instance
+                })?;
+            Some(format!(
+                "it ignores the key `{ignored}` of {}, and generates the key `{generated}`",
+                subject.name
+            ))
+        })
+    }
+
+    /// Refuses new keys for data that depends on the old keys. Adds a warning if the formats are unknown.
+    pub(super) fn check_outcome(
+        &self,
+        stored: &PublicData,
+        outcome: &mut Outcome,
+    ) -> Result<(), ChainUpdateError> {
+        let (old, new) = (&self.old, self.service.plugin.name());
+        let reason = match self.replaced_key(stored, outcome) {
+            Some(reason) if self.old_format.is_some() && !self.is_accepted => {
+                return Err(self.refusal(&reason));
+            }
+            Some(reason) => reason,
+            None if self.has_third_party && !self.are_formats_known() => {
+                let undeclared = if self.new_format.is_none() { new } else { old };
+                format!("{undeclared} does not declare its data format")
+            }
+            None => return Ok(()),
+        };
+        let warning = Diagnostic {
+            severity: Severity::Warning,
+            code: "data-format".to_owned(),
+            path: String::new(),
+            message: format!("the plugin may be unable to use the data of {old}: {reason}"),
+            hint: Some(
+                "back up the chain first; a rollback restores the plugin, but not the data"
+                    .to_owned(),
+            ),
+        };
+        outcome.notes.push((new.to_owned(), warning));
+        Ok(())
+    }
+}

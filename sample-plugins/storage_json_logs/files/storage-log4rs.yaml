@@ -1,0 +1,5 @@
+appenders:
+  stdout: {kind: console, encoder: {kind: json}}
+root:
+  level: {{ options.logLevel }}
+  appenders: [stdout]
