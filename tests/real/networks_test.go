@@ -29,6 +29,10 @@ type network struct {
 	secondRound time.Duration
 	// defaultResources keeps the CPU requests of the product.
 	defaultResources bool
+	// hasNoTestTransaction means that `test` cannot send a transaction to this network.
+	hasNoTestTransaction bool
+	// partnerNodes has the nodes of the parties other than alpha, by party.
+	partnerNodes map[string][]string
 	// remedy is the operation that `status` may name after an outage, because the consensus is slow to resume by itself.
 	remedy    string
 	scenarios []scenario

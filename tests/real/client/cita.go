@@ -66,6 +66,21 @@ func (c *cita) invoke(ctx context.Context, pod Pod, method string, request wire.
 func (*cita) Kinds() []string { return []string{"node"} }
 
 func (c *cita) Submit(ctx context.Context, pod Pod, label string) (string, error) {
+	return c.submit(ctx, pod, label, nil)
+}
+
+// citaChaincode is the client for executor_chaincode.
+type citaChaincode struct{ *cita }
+
+// Submit calls the chaincode's function `put`.
+func (c citaChaincode) Submit(ctx context.Context, pod Pod, label string) (string, error) {
+	input := wire.Message{}.WithBytes(1, []byte("put")).WithBytes(1, []byte(label)).WithBytes(1, []byte("value-"+label))
+	message := wire.Message{}.WithUint(1, 5).WithBytes(3, input).WithBytes(4, []byte(label)) // type TRANSACTION, input, ID
+	invocation := wire.Message{}.WithBytes(1, []byte(FabricChaincode)).WithBytes(2, message)
+	return c.submit(ctx, pod, label, wire.Message{}.WithBytes(1, invocation))
+}
+
+func (c *cita) submit(ctx context.Context, pod Pod, label string, data []byte) (string, error) {
 	config, err := c.invoke(ctx, pod, "GetSystemConfig", nil)
 	if err != nil {
 		return "", err
@@ -81,6 +96,7 @@ func (c *cita) Submit(ctx context.Context, pod Pod, label string) (string, error
 		WithBytes(3, []byte(label)).    // nonce
 		WithUint(4, 100_000).           // quota
 		WithUint(5, height.Uint(1)+80). // valid until this block
+		WithBytes(6, data).             // input for the executor
 		WithBytes(7, make([]byte, 32)). // value
 		WithBytes(8, config.Bytes(2))   // chain ID
 	hash := sm3.Sum(transaction)

@@ -25,7 +25,7 @@ type Ledger interface {
 	Voters(ctx context.Context, pod Pod) (int, error)
 }
 
-// Open returns the client for a protocol: besu, goquorum-qbft, goquorum-raft, fabric, fabric-1.4 or cita.
+// Open returns the client for a protocol: besu, goquorum-qbft, goquorum-raft, fabric, fabric-1.4, cita or cita-chaincode.
 func Open(cluster *Cluster, protocol string) (Ledger, error) {
 	switch protocol {
 	case "besu":
@@ -39,6 +39,9 @@ func Open(cluster *Cluster, protocol string) (Ledger, error) {
 	case "fabric-1.4":
 		fabric, err := openFabric(cluster)
 		return legacyFabric{fabric}, err
+	case "cita-chaincode":
+		cita, err := openCita(cluster)
+		return citaChaincode{cita}, err
 	case "cita":
 		return openCita(cluster)
 	}
