@@ -27,6 +27,11 @@ type chain struct {
 	cluster *client.Cluster
 	traffic *client.Traffic
 	cancel  context.CancelFunc
+	// ledger reads the blocks of a partner's nodes.
+	ledger client.Ledger
+	// partyName is empty unless the network has several parties. Only alpha has partners.
+	partyName string
+	partners  []*chain
 }
 
 func newChain(n network) *chain {
@@ -93,6 +98,11 @@ func (c *chain) saveLogs(scenario string) error {
 	if logFolder == "" {
 		return nil
 	}
+	for _, partner := range c.partners {
+		if err := partner.saveLogs(scenario); err != nil {
+			return err
+		}
+	}
 	folder := filepath.Join(logFolder, c.cluster.Namespace+"-"+scenario)
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
@@ -113,6 +123,9 @@ func (c *chain) saveLogs(scenario string) error {
 }
 
 func (c *chain) disconnect() {
+	for _, partner := range c.partners {
+		partner.disconnect()
+	}
 	c.cancel()
 	c.cluster.Wait()
 }
@@ -123,6 +136,15 @@ func (c *chain) remove() {
 		return
 	}
 	c.disconnect()
-	c.exec(context.Background(), binary, "delete", chainName, "--purge", "-y")
+	for _, partner := range c.partners {
+		partner.remove()
+	}
+	if c.partyName == "" {
+		c.exec(context.Background(), binary, "delete", chainName, "--purge", "-y")
+	} else {
+		// A party cannot delete its own namespace.
+		c.cluster.Kubeconfig = kubeconfig
+		defer os.RemoveAll(c.cluster.Home)
+	}
 	c.exec(context.Background(), "kubectl", "delete", "namespace", c.cluster.Namespace, "--wait=false")
 }

@@ -1,6 +1,7 @@
 package real
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,6 +35,8 @@ type run struct {
 	*chain
 	t        *testing.T
 	problems []string
+	// parent is the run of alpha, if this run acts for another party.
+	parent *run
 }
 
 func (r *run) execute(s scenario) {
@@ -98,7 +101,8 @@ func (r *run) startTraffic() {
 // errorf records a problem, and the scenario continues.
 func (r *run) errorf(format string, args ...any) {
 	r.t.Helper()
-	r.problems = append(r.problems, fmt.Sprintf(format, args...))
+	owner := cmp.Or(r.parent, r)
+	owner.problems = append(owner.problems, fmt.Sprintf(format, args...))
 	r.t.Errorf(format, args...)
 }
 
@@ -287,9 +291,19 @@ func (r *run) awaitCommit() {
 // verify runs the checks that follow every scenario.
 func (r *run) verify() {
 	r.t.Helper()
-	r.check(r.traffic.Verify(r.nodes(), timeout))
-	r.awaitHealthy()
-	r.must("test", chainName, timeoutFlag())
+	for _, party := range r.parties() {
+		party.verifyBlocks()
+		party.awaitHealthy()
+		if !r.hasNoTestTransaction {
+			party.must("test", chainName, timeoutFlag())
+		}
+	}
+}
+
+// verifyBlocks checks that the nodes of one party have every acknowledged transaction, and have not forked.
+func (r *run) verifyBlocks() {
+	r.t.Helper()
+	r.check(r.traffic.VerifyParty(r.cluster, cmp.Or(r.ledger, r.traffic.Ledger), r.nodes(), timeout))
 }
 
 func (r *run) expectShortPause(summary client.Summary) {

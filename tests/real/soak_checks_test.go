@@ -97,6 +97,10 @@ func (s *soak) succeedOrRefuse(o outcome) (refused bool) {
 
 // checkInvariants follows each step.
 func (s *soak) checkInvariants() {
+	if s.partnerNodes != nil {
+		s.checkParties()
+		return
+	}
 	s.heal()
 	s.await(func() error {
 		var running []string

@@ -24,6 +24,9 @@ type stepKind struct {
 
 // stepKinds lists the steps of a network. A new row changes the sequence of every seed.
 func stepKinds(n network) []stepKind {
+	if n.partnerNodes != nil {
+		return partyStepKinds(n)
+	}
 	const short, medium, long = time.Second, 8 * time.Second, 45 * time.Second
 	nodes := (&chain{network: n}).nodes()
 	keys := slices.Clone(nodes)

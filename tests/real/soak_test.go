@@ -40,6 +40,8 @@ func soakNetworks() []soakNetwork {
 			spec["services"].(object)["state-db"] = object{"plugin": "couchdb", "image": image("couchdb:3.4.3")}
 		}), 30},
 		{cita(), 30},
+		{quorumParties("parties-goquorum"), 15},
+		{fabricParties("parties-fabric", 3, 2), 15},
 	}
 }
 
@@ -127,6 +129,10 @@ func (s *soak) isFabric() bool { return s.protocol == "fabric" }
 
 // begin creates the network and starts the clients.
 func (s *soak) begin() {
+	if s.partnerNodes != nil {
+		s.beginWithParties()
+		return
+	}
 	s.kubernetesNodes()
 	s.becomeNewUser()
 	tested, old := binary, os.Getenv("CHAIN_TEST_OLD_BINARY")

@@ -37,6 +37,8 @@ type Pod struct {
 // Cluster watches the pods of one chain and reaches them through `kubectl port-forward`.
 type Cluster struct {
 	Kubeconfig, Namespace, Chain string
+	// Home, if set, is the home and working directory of kubectl-chain.
+	Home string
 
 	ctx      context.Context
 	children sync.WaitGroup
@@ -78,6 +80,10 @@ func (c *Cluster) Command(ctx context.Context, program string, args ...string) *
 	command := exec.CommandContext(ctx, program, slices.Concat(args[:end], []string{"-n", c.Namespace}, args[end:])...)
 	// A binary with the feature crash-points would derive every key from the seed of the soak test.
 	command.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig, "NO_COLOR=1", "CHAIN_TEST_SEED=")
+	if program != "kubectl" && c.Home != "" {
+		command.Dir = c.Home
+		command.Env = append(command.Env, "HOME="+c.Home, "XDG_CONFIG_HOME="+c.Home, "XDG_DATA_HOME="+c.Home)
+	}
 	return command
 }
 

@@ -13,6 +13,11 @@ const stateSamples = 20
 // Verify checks that each node has every transaction that was acknowledged so far, and that the nodes agree on block hashes
 // with each other and with all earlier calls of Verify. It gives the nodes until the timeout to catch up.
 func (t *Traffic) Verify(nodes []string, timeout time.Duration) error {
+	return t.VerifyParty(t.Cluster, t.Ledger, nodes, timeout)
+}
+
+// VerifyParty is like Verify, for the nodes of any party of the network.
+func (t *Traffic) VerifyParty(cluster *Cluster, ledger Ledger, nodes []string, timeout time.Duration) error {
 	required := slices.DeleteFunc(t.snapshot(), func(record transaction) bool { return !record.acknowledged() || record.mayBeLost })
 	if len(required) == 0 {
 		return fmt.Errorf("no transaction was acknowledged")
@@ -20,15 +25,15 @@ func (t *Traffic) Verify(nodes []string, timeout time.Duration) error {
 	deadline := time.Now().Add(timeout)
 	for _, node := range nodes {
 		var fork error
-		err := Eventually(t.Cluster.ctx, time.Until(deadline), 2*time.Second, func() error {
-			ctx, cancel := context.WithTimeout(t.Cluster.ctx, time.Minute)
+		err := Eventually(cluster.ctx, time.Until(deadline), 2*time.Second, func() error {
+			ctx, cancel := context.WithTimeout(cluster.ctx, time.Minute)
 			defer cancel()
-			pod, err := t.Cluster.Pod(node)
+			pod, err := cluster.Pod(node)
 			if err != nil {
 				return err
 			}
-			blocks, err := t.Ledger.Blocks(ctx, pod)
-			t.Cluster.Report(pod, err)
+			blocks, err := ledger.Blocks(ctx, pod)
+			cluster.Report(pod, err)
 			if err != nil {
 				return err
 			}
@@ -39,7 +44,7 @@ func (t *Traffic) Verify(nodes []string, timeout time.Duration) error {
 			if err := containsAll(blocks, required); err != nil {
 				return err
 			}
-			if fabric, ok := t.Ledger.(*Fabric); ok {
+			if fabric, ok := ledger.(*Fabric); ok {
 				return fabric.checkState(ctx, pod, sampleLabels(required))
 			}
 			return nil
