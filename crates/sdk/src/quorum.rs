@@ -8,11 +8,13 @@
 
 mod group;
 mod requirement;
+mod view;
 
 use serde::{Deserialize, Serialize};
 
 pub use group::{Group, Groups, Rule};
 pub use requirement::{Condition, Requirement, SPREAD_GROUP};
+pub use view::{Liveness, Member, ViewArguments, Wait};
 
 /// The arguments that the host passes to the operation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,0 +1,106 @@
+//! What a party's nodes know about the other parties of a network.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// An entry of `members`, an optional list beside `quorums` in the result of the hook `quorum`. List every node of
+/// another party, whether or not it votes. The host observes the chain's own nodes itself.
+///
+/// ```
+/// use chain_plugin_sdk::quorum::{Liveness, Member};
+///
+/// let mut member = Member::new("node/beta-node0", Liveness::Alive);
+/// member.heights.insert(String::new(), 252);
+/// assert_eq!(
+///     serde_json::json!(member),
+///     serde_json::json!({"id": "node/beta-node0", "state": "alive", "heights": {"": 252}}),
+/// );
+/// ```
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Member {
+    /// The subject ID, or any other name for a node that is not a subject. A voter has the same ID as in `voters`.
+    pub id: String,
+    /// The party that runs the node. The host knows the party of a subject from its bundle.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub party: String,
+    /// Whether the node runs.
+    #[serde(default)]
+    pub state: Liveness,
+    /// The node's block height by ledger, with the ledger names and the unit of the hook `observe`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub heights: BTreeMap<String, u64>,
+    /// Why the node is down or unknown, such as `not connected to node0`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+}
+
+impl Member {
+    /// Creates a member without heights.
+    pub fn new(id: impl Into<String>, state: Liveness) -> Self {
+        Self {
+            id: id.into(),
+            party: String::new(),
+            state,
+            heights: BTreeMap::new(),
+            reason: String::new(),
+        }
+    }
+}
+
+/// Whether a node of another party runs. Only a voter that is alive counts toward a quorum.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Liveness {
+    /// The node takes part in the network.
+    Alive,
+    /// The node is absent from the network.
+    Down,
+    /// The node cannot be observed.
+    #[default]
+    Unknown,
+}
+
+/// An entry of `waits`, an optional list beside `quorums`: a change that another party must continue.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Wait {
+    /// Who must act, such as `beta` or `one of beta, gamma`.
+    pub party: String,
+    /// What they must do, starting with a verb, such as `approve chaincode kv 2.0 on channel trade`.
+    pub action: String,
+    /// The command that they run, if there is one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub command: String,
+}
+
+impl Wait {
+    /// Creates a wait, which `status` prints as `waiting for PARTY to ACTION`.
+    pub fn new(
+        party: impl Into<String>,
+        action: impl Into<String>,
+        command: impl Into<String>,
+    ) -> Self {
+        Self {
+            party: party.into(),
+            action: action.into(),
+            command: command.into(),
+        }
+    }
+}
+
+/// The [`Arguments`](super::Arguments) of the hook, with the request for details about other parties.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ViewArguments {
+    /// IDs of the running nodes, as in [`Arguments`](super::Arguments).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ready: Option<Vec<String>>,
+    /// Whether the host also needs the heights, the members without a vote, and the waits. Only then does the operation
+    /// get the secrets that it declares, and only if the user may read them.
+    pub details: bool,
+}
