@@ -3,6 +3,7 @@
 mod causes;
 mod certificates;
 mod clocks;
+mod features;
 mod identities;
 mod images;
 mod profile;
@@ -85,6 +86,7 @@ impl Engine {
                     findings.extend(resilience.unwrap_or_else(|error| vec![of_error(&error)]));
                     findings.extend(certificates::check(&stored));
                     findings.extend(images::check(&stored));
+                    findings.extend(features::check(&stored));
                     if let Some(name) = profile {
                         let checked = profile::check(&stored, name);
                         findings.extend(checked.unwrap_or_else(|error| vec![of_error(&error)]));

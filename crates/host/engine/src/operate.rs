@@ -12,6 +12,7 @@ use chain_plugin_sdk::descriptor::Operation;
 
 use self::hooks::HookCall;
 use chain_cluster::status::{Fault, repair_command};
+use chain_operate::inheritance::is_listed;
 use chain_process::suggestion::suggest;
 use chain_render::ResolvedService;
 use chain_runtime::contract::{Diagnostic, Subject};
@@ -22,14 +23,16 @@ pub use run::Request;
 /// An operation of a plugin, with the service that the plugin provides.
 pub type ServiceOperation<'a> = (&'a ResolvedService, &'a Operation);
 
-/// Returns the operations of the plugins of these services.
+/// Returns the operations of the plugins of these services, without the defaults that a service overrides.
 pub fn operations<'a>(
     services: impl IntoIterator<Item = &'a ResolvedService>,
 ) -> impl Iterator<Item = ServiceOperation<'a>> {
-    services.into_iter().flat_map(|service| {
+    let services: Vec<_> = services.into_iter().collect();
+    let declared = services.clone().into_iter().flat_map(|service| {
         let operations = service.plugin.descriptor.operations.iter();
         operations.map(move |operation| (service, operation))
-    })
+    });
+    declared.filter(move |(service, operation)| is_listed(service, operation, &services))
 }
 
 /// Something that happened while an operation or a hook ran.

@@ -54,6 +54,7 @@ pub enum Code {
     Permissions,
     Placement,
     Platform,
+    PluginLimits,
     PluginUnavailable,
     Profile,
     Quota,

@@ -3,6 +3,7 @@
 #![deny(deprecated)]
 
 pub mod chain_hook;
+pub mod inheritance;
 pub mod metrics;
 pub mod observe;
 pub mod operate;

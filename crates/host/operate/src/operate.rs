@@ -25,6 +25,7 @@ use self::step_log::StepLog;
 use super::restore_state::{operation_states, restore_facts, restore_public_data};
 use super::run_state::{RunState, ServiceView};
 use super::secrets::{Consents, Secrets, WHOLE_CHAIN};
+use crate::inheritance::is_overridden;
 use crate::service::ResolvedService;
 use crate::view::{hide_in_arguments, topology_for};
 use chain_model::state::{Head, PublicData};
@@ -505,7 +506,7 @@ pub fn hooks<'a>(
             .descriptor
             .operations
             .iter()
-            .filter(move |it| it.hook == hook)
+            .filter(move |it| it.hook == hook && !is_overridden(service, it, services))
             .map(move |it| (service, it))
     })
 }

@@ -48,7 +48,7 @@ use chain_operate::refusing;
 
 // These modules were part of this crate, and keep their paths.
 pub use chain_operate::{
-    chain_hook, metrics, observe, operate, run_state, secrets, subject_changes,
+    chain_hook, inheritance, metrics, observe, operate, run_state, secrets, subject_changes,
 };
 pub use chain_transaction::holder;
 

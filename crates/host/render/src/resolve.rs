@@ -239,7 +239,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         options: spec.options.clone(),
         ..stack_overrides(&loaded, &spec)?
     };
-    let stack_service = service(
+    let mut stack_service = service(
         &loaded, "/spec", STACK_ROLE, STACK_ROLE, &stack, &of_stack, &spec,
     )?;
     let mut services = Vec::new();
@@ -272,6 +272,10 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
             chain_wide.insert(service_key(&role.name, &instance), given);
         }
     }
+    let unused = chain_operate::inheritance::unused(&stack_service, &services).images;
+    stack_service
+        .images
+        .retain(|(name, _)| !unused.contains(name));
     let mut overrides = BTreeMap::new();
     for (index, node) in spec.node_entries().iter().enumerate() {
         for (key, given) in &node.services {

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use super::{Check, CheckedPlugin};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::rotate;
+use chain_render::inheritance::{self, Inheritance};
 use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties, validator};
 use chain_render::{advisories, exclusive};
 use chain_runtime::flags;
@@ -51,6 +52,13 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         );
     }
     check_keys(&mut check, subject.descriptor());
+    if let Err(error) = Inheritance::parse(subject.descriptor()) {
+        check.fault(
+            format!("/options/{}", inheritance::KEYWORD),
+            error.to_string(),
+            None,
+        );
+    }
     if let Some(message) = advisories::mistake(subject.descriptor()) {
         check.fault(format!("/options/{}", advisories::KEYWORD), message, None);
     }

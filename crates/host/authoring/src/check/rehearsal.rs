@@ -5,6 +5,7 @@
 //! nothing used are named.
 
 mod connect;
+mod features;
 mod hooks;
 mod leaks;
 mod objects;
@@ -267,6 +268,7 @@ async fn rehearse(
         let made = all_outputs(&outcome);
         match &first {
             None => {
+                features::check(subject, &resolved, &outcome.public, check);
                 first = Some(made);
                 seen = objects::check_parts(subject, &outcome, check);
                 leaks = leaks::check(subject, &resolved, &outcome, &run_inputs.seed, check);

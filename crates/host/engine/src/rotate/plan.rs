@@ -2,6 +2,7 @@
 
 use chain_model::reasons::list;
 use chain_model::state::head::name_of_id;
+use chain_operate::inheritance::is_default;
 use chain_operate::operate::{ROTATE, hooks};
 use chain_plugin_sdk::rotate::{Action, Arguments, Key, Plan};
 use chain_render::run::replace::keys_of;
@@ -110,21 +111,19 @@ pub(super) async fn make(
     if let Some(reason) = &declared.refusal {
         return Err(refuse(reason));
     }
-    if !declared.coordinated {
-        let mut plan = Plan::generate();
-        plan.add(
-            "activate the new key, and restart the pods that use it",
-            Action::Activate,
-        );
-        return Ok(rotation(String::new(), plan));
-    }
+    // A service that inherits the hook cannot know which of its keys the network must learn about, so the stack decides.
+    let (inherited, mut planners): (Vec<_>, Vec<_>) = hooks(&chain.services, ROTATE)
+        .filter(|_| addon_of(subject).is_none())
+        .partition(|(service, operation)| is_default(service, operation));
+    planners.retain(|_| declared.coordinated);
+    planners.extend(inherited);
     let network = NetworkHooks::new(chain)?;
     let arguments = json!(Arguments::<()> {
         subject: subject.id.clone(),
         key: key.clone(),
         step: None
     });
-    for hook in hooks(&chain.services, ROTATE).filter(|_| addon_of(subject).is_none()) {
+    for hook in planners {
         let secrets = network.secrets(hook, "chain").await?;
         let report = network
             .call(
@@ -144,5 +143,13 @@ pub(super) async fn make(
             return Ok(rotation(hook.0.key(), plan));
         }
     }
-    Err(refuse("no plugin of this chain can update the network"))
+    if declared.coordinated {
+        return Err(refuse("no plugin of this chain can update the network"));
+    }
+    let mut plan = Plan::generate();
+    plan.add(
+        "activate the new key, and restart the pods that use it",
+        Action::Activate,
+    );
+    Ok(rotation(String::new(), plan))
 }

@@ -9,6 +9,7 @@ use super::{CallOrder, PipelineError, RenderedPart, Run};
 use crate::addons::view::{kind_for, topology_for};
 use crate::resolve::ResolvedService;
 use crate::run_state::ServiceView;
+use chain_operate::inheritance::unused;
 use chain_runtime::{Entropy, Sandbox, Session, address_space};
 
 /// The calls of one phase of one service for some of the subjects.
@@ -33,6 +34,7 @@ impl Run<'_> {
             .services
             .get(service)
             .filter(|called| !called.plugin.is_placeholder())
+            .filter(|called| !unused(called, self.services).phases.contains(&phase))
         else {
             return Vec::new();
         };

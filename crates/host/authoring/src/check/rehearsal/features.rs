@@ -1,0 +1,23 @@
+//! Lists the features that a chain loses with the plugin.
+
+use chain_model::state::PublicData;
+use chain_render::Resolved;
+use chain_render::inheritance::lost_features;
+
+use crate::check::{Check, CheckedPlugin};
+
+/// Adds a warning for each lost feature. `public` has the facts of the rehearsed chain.
+pub fn check(
+    subject: &CheckedPlugin<'_>,
+    resolved: &Resolved,
+    public: &PublicData,
+    check: &mut Check,
+) {
+    let own = resolved
+        .all()
+        .filter(|service| service.plugin.name() == subject.descriptor().name);
+    for feature in own.flat_map(|service| lost_features(&resolved.stack, service, public)) {
+        let message = format!("a chain with this plugin lacks {}", feature.name);
+        check.warn("", message, feature.hint.as_deref());
+    }
+}

@@ -1,0 +1,20 @@
+//! Lists the features that a chain loses with its third-party plugins.
+
+use crate::stored::ChainContext;
+use chain_model::finding::{Code, Finding};
+use chain_operate::inheritance::lost_features;
+
+/// Returns one warning for each plugin with which the chain loses features.
+pub(super) fn check(chain: &ChainContext) -> impl Iterator<Item = Finding> {
+    chain.services.iter().filter_map(|service| {
+        let lost = lost_features(&chain.resolved.stack, service, &chain.public);
+        let names: Vec<String> = lost.into_iter().map(|feature| feature.name).collect();
+        let message = format!(
+            "with plugin {}, the chain lacks: {}",
+            service.plugin.name(),
+            names.join("; ")
+        );
+        let hint = "`plugin check` shows the plugin's author what to add";
+        (!names.is_empty()).then(|| Code::PluginLimits.warning(message, hint.to_owned()))
+    })
+}

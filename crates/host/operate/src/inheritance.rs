@@ -1,0 +1,210 @@
+//! What services inherit from their stack, and what a chain loses with a plugin that provides too little.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_model::state::PublicData;
+use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase};
+use serde::Deserialize;
+
+use crate::service::ResolvedService;
+
+/// The keyword at the top level of a stack's options schema.
+pub const KEYWORD: &str = "x-chain-inheritance";
+
+/// The value of [`KEYWORD`].
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Inheritance {
+    /// The names of the default operations, each with the roles that can override it.
+    operations: BTreeMap<String, Vec<String>>,
+    on_demand: OnDemand,
+    /// The features that depend on a role's plugin, by role.
+    features: BTreeMap<String, Vec<Feature>>,
+}
+
+/// The parts of a stack that a chain uses only if the plugin of `role` lists the stack under `needs`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct OnDemand {
+    role: String,
+    /// Phases of the stack plugin.
+    pub phases: Vec<Phase>,
+    /// Names of its images.
+    pub images: Vec<String>,
+}
+
+/// A feature that depends on a service's plugin.
+#[derive(Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Feature {
+    /// What the chain loses, such as `repair of a forked node`.
+    pub name: String,
+    /// What the plugin's author can do.
+    pub hint: Option<String>,
+    /// Alternatives, each a space-separated list of declarations that the plugin must have.
+    requires: Vec<String>,
+}
+
+impl Inheritance {
+    /// Reads the declaration of a stack. Fails if it is malformed.
+    pub fn parse(stack: &Descriptor) -> Result<Self, serde_json::Error> {
+        let declared = stack.options.get(KEYWORD).filter(|_| stack.role.is_empty());
+        declared.map_or_else(|| Ok(Self::default()), Self::deserialize)
+    }
+
+    fn of(stack: &ResolvedService) -> Self {
+        Self::parse(&stack.plugin.descriptor).unwrap_or_default()
+    }
+}
+
+/// Returns whether an operation is a default that a service can override.
+pub fn is_default(owner: &ResolvedService, operation: &Operation) -> bool {
+    Inheritance::of(owner)
+        .operations
+        .contains_key(&operation.name)
+}
+
+/// Returns whether an operation is a default, and a service has its own operation for the same hook.
+pub fn is_overridden<'a>(
+    owner: &ResolvedService,
+    operation: &Operation,
+    services: impl IntoIterator<Item = &'a ResolvedService>,
+) -> bool {
+    let roles = Inheritance::of(owner)
+        .operations
+        .remove(&operation.name)
+        .unwrap_or_default();
+    services
+        .into_iter()
+        .filter(|service| !service.is_addon() && roles.contains(&service.role))
+        .flat_map(|service| &service.plugin.descriptor.operations)
+        .any(|own| !own.hook.is_empty() && own.hook == operation.hook)
+}
+
+/// Returns whether users can run an operation. A default leaves its name to any other plugin, but its hook still runs.
+pub fn is_listed(
+    owner: &ResolvedService,
+    operation: &Operation,
+    services: &[&ResolvedService],
+) -> bool {
+    let is_name_taken = services
+        .iter()
+        .filter(|service| service.role != owner.role)
+        .flat_map(|service| &service.plugin.descriptor.operations)
+        .any(|other| other.name == operation.name);
+    !(is_overridden(owner, operation, services.iter().copied())
+        || (is_name_taken && is_default(owner, operation)))
+}
+
+/// Returns the parts of a stack that these services do not use.
+pub fn unused(stack: &ResolvedService, services: &[ResolvedService]) -> OnDemand {
+    let parts = Inheritance::of(stack).on_demand;
+    let is_needed = services
+        .iter()
+        .filter(|service| !service.is_addon() && service.role == parts.role)
+        .flat_map(|service| &service.plugin.descriptor.needs)
+        .any(|need| need.role == stack.role);
+    if is_needed {
+        OnDemand::default()
+    } else {
+        parts
+    }
+}
+
+/// Returns the features that a chain loses with a third-party service.
+pub fn lost_features(
+    stack: &ResolvedService,
+    service: &ResolvedService,
+    public: &PublicData,
+) -> Vec<Feature> {
+    if service.plugin.is_built_in() || service.is_addon() {
+        return Vec::new();
+    }
+    let declared = declarations(service, public);
+    let is_met = |required: &String| required.split(' ').all(|word| declared.contains(word));
+    let mut features = Inheritance::of(stack)
+        .features
+        .remove(&service.role)
+        .unwrap_or_default();
+    features.retain(|feature| !feature.requires.iter().any(is_met));
+    features
+}
+
+/// Returns what a service declares, each as `KIND:NAME`.
+fn declarations(service: &ResolvedService, public: &PublicData) -> BTreeSet<String> {
+    let (plugin, key) = (&service.plugin.descriptor, service.key());
+    let keys = plugin.keys();
+    let facts = public
+        .facts
+        .values()
+        .filter_map(|facts| facts.get(&key)?.as_object());
+    [("plugin", &plugin.name), ("container", &plugin.container)]
+        .into_iter()
+        .chain(
+            plugin
+                .operations
+                .iter()
+                .flat_map(|operation| [("operation", &operation.name), ("hook", &operation.hook)]),
+        )
+        .chain(plugin.needs.iter().map(|need| ("needs", &need.role)))
+        .chain(plugin.ports.iter().map(|port| ("port", &port.purpose)))
+        .chain(plugin.images.iter().map(|image| ("image", &image.name)))
+        .chain(plugin.kept.iter().map(|item| ("kept", &item.name)))
+        .chain(keys.keys().map(|name| ("key", name)))
+        .chain(facts.flatten().map(|(name, _)| ("fact", name)))
+        .map(|(kind, name)| format!("{kind}:{name}"))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use chain_runtime::Plugin;
+    use chain_runtime::builtin::Code;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::operate::hooks;
+    use crate::service::Options;
+
+    fn service(role: &str, descriptor: &Value) -> ResolvedService {
+        let plugin = Plugin::built_in(&descriptor.to_string(), "sha256:0", Code::Ready(b""));
+        ResolvedService {
+            plugin: Arc::new(plugin.unwrap()),
+            role: role.to_owned(),
+            instance: role.to_owned(),
+            options: Options::default(),
+            images: Vec::new(),
+            resources: Value::Null,
+            is_addon: false,
+        }
+    }
+
+    #[test]
+    fn only_the_same_hook_in_a_listed_role_replaces_a_default_check() {
+        let stack = json!({
+            "name": "s", "operations": [{"name": "voters", "hook": "quorum"}],
+            "options": {KEYWORD: {"operations": {"voters": ["engine"]}}},
+        });
+        for (role, name, hook, called, listed) in [
+            ("engine", "other", "", vec!["stack"], true),
+            ("engine", "voters", "", vec!["stack"], false),
+            ("engine", "other", "quorum", vec!["engine"], false),
+            ("store", "other", "quorum", vec!["stack", "store"], true),
+        ] {
+            let own =
+                json!({"name": "p", "role": role, "operations": [{"name": name, "hook": hook}]});
+            let services = [service("stack", &stack), service(role, &own)];
+            let roles = hooks(&services, "quorum").map(|(owner, _)| owner.role.as_str());
+            assert_eq!(roles.collect::<Vec<_>>(), called, "{own}");
+            let default = &services[0].plugin.descriptor.operations[0];
+            assert_eq!(
+                is_listed(&services[0], default, &services.each_ref()),
+                listed,
+                "{own}"
+            );
+        }
+    }
+}
