@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::spec::ServiceSpec;
 use chain_plugin_sdk::{Host, Subject, Topology};
 use serde::Deserialize;
 
 use crate::v6::facts::ServiceFacts;
-use crate::v6::voters::more_than_two_thirds;
+use crate::v6::voters::{Needs, rule};
 use crate::{Authorities, KmsFacts, Nodes, v6};
 
 /// Bytes of a validator address that a block header contains. Addresses of `consensus_overlord` are longer.
@@ -31,6 +30,7 @@ pub struct ChainInfo {
     pub nodes: Nodes,
     /// Whether the consensus is Raft. Any other consensus is treated as a BFT consensus.
     pub is_raft: bool,
+    rule: Needs,
     /// Node ids by the hex digits that identify them as proposers.
     by_address: BTreeMap<String, String>,
 }
@@ -48,6 +48,7 @@ impl ChainInfo {
         Self {
             by_address: by_address.collect(),
             is_raft: is_raft(&nodes.topology),
+            rule: rule(&nodes.topology, host),
             nodes,
         }
     }
@@ -95,11 +96,7 @@ impl ChainInfo {
     /// How many of the validators must run.
     #[must_use]
     pub fn quorum(&self, validators: usize) -> usize {
-        if self.is_raft {
-            Needed::Majority.of(validators)
-        } else {
-            more_than_two_thirds(validators).of(validators)
-        }
+        (self.rule)(validators).of(validators)
     }
 
     /// Milliseconds without a block after which the chain counts as halted. They allow for one election or round change.

@@ -100,6 +100,14 @@ fn count(description: &str) -> Value {
     json!({"type": "integer", "minimum": 1, "description": description})
 }
 
+/// The schema of the consensus's fact `quorum`.
+pub(crate) fn quorum() -> Value {
+    json!({
+        "enum": ["majority", "two-thirds", "more-than-two-thirds"],
+        "description": "how many validators must run (default: more-than-two-thirds)",
+    })
+}
+
 /// `0x` and so many hex digits.
 fn hex(digits: u8, description: &str) -> Value {
     let pattern = format!("^0x[0-9a-f]{{{digits}}}$");
@@ -120,7 +128,11 @@ pub fn schema(role: &str, kind: &str) -> Value {
             }),
             json!(["grpcPort", "p2pPort"]),
         ),
-        ("consensus" | "executor" | "storage" | "controller", "node") => {
+        ("consensus", "node") => (
+            json!({"grpcPort": grpc_port(), "quorum": quorum()}),
+            json!(["grpcPort"]),
+        ),
+        ("executor" | "storage" | "controller", "node") => {
             (json!({"grpcPort": grpc_port()}), json!(["grpcPort"]))
         }
         ("controller", "chain") => (

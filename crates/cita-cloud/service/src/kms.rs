@@ -16,6 +16,7 @@ use cita_cloud_formats::kms::Generation;
 use cita_cloud_formats::kms_db;
 use cita_cloud_formats::service::Service;
 use cita_cloud_formats::v6::Family;
+use plugin_pods::descriptor::need;
 use serde_json::json;
 
 use crate::admin::rotation;
@@ -104,6 +105,13 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
                 test_transaction::operation(),
             ])
             .collect(),
+        needs: vec![need(
+            Phase::Operate,
+            "consensus",
+            Phase::Provision,
+            "node",
+            true,
+        )],
         ports: vec![port()],
         resources: container::requests("10m", "16Mi"),
         series: Release::series(),

@@ -12,6 +12,7 @@ mod descriptor;
 mod device;
 mod expand;
 mod exposure;
+mod inherited;
 mod made;
 mod metrics;
 mod names;
@@ -60,7 +61,7 @@ pub struct CitaCloud {
 
 impl Plugin for CitaCloud {
     fn descriptor() -> Descriptor {
-        descriptor::descriptor()
+        inherited::declare(descriptor::descriptor())
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {

@@ -2,9 +2,10 @@
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
+use cita_cloud_service::v6::voters;
 use cita_cloud_service::{gate, health};
 
-use crate::{connect, made, metrics, observe, status};
+use crate::{connect, inherited, made, metrics, observe, status};
 
 /// A running operation.
 #[derive(Debug)]
@@ -19,6 +20,10 @@ impl Operate for Operation {
             gate::NAME => gate::start(topology, &request, host),
             connect::NAME => AsyncOperation::ready(connect::describe(topology, &request, host)?),
             "health" => health::start(topology, &request, host)?,
+            inherited::VOTERS => {
+                let rule = voters::rule(&topology, host);
+                voters::start(topology, &request, host, rule)?
+            }
             metrics::NAME => AsyncOperation::ready(metrics::report(&topology, host)),
             observe::NAME => observe::start(topology, &request, host)?,
             _ => status::start(&topology, request, host)?,

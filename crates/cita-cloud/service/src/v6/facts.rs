@@ -120,6 +120,9 @@ pub fn schema(role: &str, kind: &str) -> Value {
     if let (Some((name, schema)), Some(all)) = (more, properties.as_object_mut()) {
         all.insert(name.to_owned(), schema);
         required.push(name);
+        if role == "consensus" {
+            all.insert("quorum".to_owned(), facts::quorum());
+        }
     }
     json!({"type": "object", "properties": properties, "required": required})
 }

@@ -30,6 +30,28 @@ pub fn more_than_two_thirds(voters: usize) -> Needed {
     Needed::Number(u32::try_from(needed).unwrap_or(u32::MAX))
 }
 
+/// Returns the rule that the consensus declares in its fact `quorum`. A consensus without that fact gets the strictest rule.
+#[must_use]
+pub fn rule(topology: &Topology, host: &dyn Host) -> Needs {
+    if crate::chain_info::is_raft(topology) {
+        return |_| Needed::Majority;
+    }
+    let node = topology
+        .subjects
+        .iter()
+        .find(|subject| subject.kind == "node" && !subject.foreign);
+    let facts = node.and_then(|node| host.facts(&node.id, "consensus").pop());
+    let facts = facts.and_then(|(_, text)| serde_json::from_str::<serde_json::Value>(&text).ok());
+    match facts
+        .as_ref()
+        .and_then(|facts| facts.get("quorum")?.as_str())
+    {
+        Some("majority") => |_| Needed::Majority,
+        Some("two-thirds") => |_| Needed::TwoThirds,
+        _ => more_than_two_thirds,
+    }
+}
+
 /// What the hook needs to know about the chain.
 struct Voters {
     needs: Needs,
