@@ -280,6 +280,11 @@ pub fn schema(role: &str, kind: &str) -> Value {
                 "enode": string("^enode://[0-9a-f]{128}@.+$", "URL that other nodes use to connect to the node"),
                 "consensus": words("consensus protocols that the client supports (default: any)"),
                 "roles": words("roles other than consensus that the client supports (default: all)"),
+                "dataFolders": {
+                    "type": "array", "items": {"type": "string"},
+                    "description": "paths on the volume `data` with the blocks and the state, which `repair` discards after a fork",
+                },
+                "genesisOverrides": {"type": "object", "description": "fields to merge into the genesis file that the stack generates"},
                 "externalPeers": boolean("whether the node connects to bootnodes outside the chain"),
                 "discovery": boolean("whether the node runs peer discovery over UDP, on the number of its p2p port"),
                 "joinsNetwork": boolean("whether the node belongs to a running network with validators outside the chain"),
@@ -297,6 +302,10 @@ pub fn schema(role: &str, kind: &str) -> Value {
                 "periodInGenesis": boolean("whether an existing genesis file sets the block period"),
                 "privacyEnhancements": boolean("whether the genesis block enables privacy enhancements"),
                 "membersMethod": {"type": "string", "description": "JSON-RPC method that lists the consensus members"},
+                "rpcNamespace": {
+                    "enum": ["istanbul", "clique", "qbft", "ibft"],
+                    "description": "JSON-RPC namespace of the methods that list and vote on validators; replaces `membersMethod` and `votes`",
+                },
                 "votes": votes(),
             }),
             json!(["chainId", "genesisHash", "networkId"]),

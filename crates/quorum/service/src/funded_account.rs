@@ -38,7 +38,7 @@ const KEYS_VERSION: &str = "keys-version";
 const NODE_ID: &str = "node-id";
 
 /// The file that every client configures for the chain.
-const GENESIS_FILE: &str = "genesis.json";
+pub const GENESIS_FILE: &str = "genesis.json";
 
 /// The option that turns the account off.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -142,7 +142,8 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
             .map(|signer| signer.address().to_string())
             .collect();
         keep.push(item(SIGNER_ADDRESSES, &addresses.join(","), false));
-        if options.min_gas_price > 0 {
+        // The stack does not know whether its client charges for gas.
+        if options.min_gas_price > 0 || at.call.role == STACK_ROLE {
             let payer = test_key(key.pair().private()).map_err(fault_at("entropy", ""))?;
             keep.push(item(TEST_ADDRESS, &payer.address().to_string(), false));
         }

@@ -1,14 +1,15 @@
 //! The fields that forks from London on add to the header of block 0, and so to its hash: as Besu's `GenesisState` sets them.
 
 use chain_plugin_sdk::Diagnostics;
-use quorum_formats::genesis::besu;
+use quorum_formats::genesis::besu::{self, setting};
 use quorum_formats::genesis::block::Block;
 use quorum_formats::quantity::Quantity;
 use quorum_formats::rlp::Item;
-use quorum_service::fault::{at as fault_at, refuse};
 use serde_json::Value;
 
-use crate::existing_genesis::{PATH, setting};
+use crate::fault::{at as fault_at, refuse};
+
+const PATH: &str = "/genesis";
 
 /// The forks that begin at a time, in their order. One that a file leaves out begins with the next.
 const FORKS: [&str; 5] = [

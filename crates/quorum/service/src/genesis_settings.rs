@@ -247,6 +247,15 @@ pub fn adopt(nodes: &Nodes, at: &CallContext<'_>, facts: &mut ConsensusFacts) ->
         .unwrap_or_default()
 }
 
+/// Derives a chain ID from the name of a chain.
+pub fn default_chain_id(name: &str) -> u64 {
+    // FNV-1a is short and stable. The ID does not have to withstand an attack.
+    let hash = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+    });
+    1_000_000 + hash % 2_000_000_000
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -20,6 +20,7 @@ pub mod facts;
 pub mod fork;
 pub mod funded_account;
 pub mod gas_limit;
+pub mod genesis_header;
 pub mod genesis_settings;
 pub mod member;
 pub mod members_call;

@@ -3,7 +3,7 @@
 use chain_plugin_sdk::{Diagnostics, Host};
 use serde_json::{Value, json};
 
-use crate::facts::{ClientChain, ClientVotes, known};
+use crate::facts::{ClientChain, ClientVotes, VoteMethods, known};
 use crate::fault::refuse_with;
 use crate::{CHAIN, CLIENT, Nodes};
 
@@ -41,6 +41,13 @@ impl MembersCall {
                 method: votes.list,
                 params: json!(["latest"]),
                 miner_is_author: true,
+            });
+        }
+        if let Some(namespace) = crate::voting::namespace(host) {
+            return Some(Self {
+                method: VoteMethods::in_namespace(&namespace).list,
+                params: json!(["latest"]),
+                miner_is_author: !matches!(namespace.as_str(), "istanbul" | "clique"),
             });
         }
         let method = known::<ClientChain>(host, CHAIN, CLIENT)?.members_method?;

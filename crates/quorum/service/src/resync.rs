@@ -10,7 +10,7 @@ use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use plugin_pods::descriptor::repair;
 use serde_json::json;
 
-use crate::fault::at as fault_at;
+use crate::fault::{at as fault_at, refuse_with};
 use crate::operation::{perform, report, step};
 use crate::probe::ChainProbe;
 use crate::{DATA_VOLUME, fork};
@@ -32,12 +32,17 @@ pub fn start(
     topology: Topology,
     request: Request,
     host: &dyn Host,
-    chain_data: &'static [&'static str],
+    chain_data: &[impl AsRef<str>],
 ) -> Result<AsyncOperation, Diagnostics> {
     let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
     let probe = ChainProbe::new(topology, host)?;
+    let paths: Vec<String> = chain_data
+        .iter()
+        .map(|path| path.as_ref().to_owned())
+        .collect();
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-        resync(&runner, &probe, &request.subject, args.plan, chain_data).await
+        let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
+        resync(&runner, &probe, &request.subject, args.plan, &paths).await
     }))
 }
 
@@ -54,6 +59,17 @@ async fn resync(
         let text = format!("no fork found on {name}");
         return Ok(report(text, &json!(Plan::default()), Vec::new()));
     };
+    if chain_data.is_empty() {
+        let message = format!(
+            "{name} has forked, but the client's plugin does not declare where it stores blocks"
+        );
+        return Err(refuse_with(
+            NAME,
+            "",
+            message,
+            "ask the plugin's author to add the fact `dataFolders`",
+        ));
+    }
     let majority = probe.nodes.names(&fork.majority);
     let plan = Plan {
         actions: vec![format!(

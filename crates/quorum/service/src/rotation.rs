@@ -211,7 +211,9 @@ pub fn start(
             Ok(AsyncOperation::ready(Report::from_table(&Plan::default())))
         }
         None => {
-            let old = known(host, &subject, CLIENT).filter(|_| key == NODE);
+            // Only the client's own plugin can make the nodes refuse a peer.
+            let old = known(host, &subject, CLIENT)
+                .filter(|_| key == NODE && request.role != crate::STACK_ROLE);
             let may_vote = vote::check_no_contract(request);
             Ok(AsyncOperation::new(request.now_ms, |runner| async move {
                 plan(

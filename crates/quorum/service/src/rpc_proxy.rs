@@ -93,10 +93,7 @@ pub fn add_containers(
     node: &Subject,
     at: &CallContext<'_>,
 ) -> RenderedBuilder {
-    let Some(apis) = apis(&nodes.extra) else {
-        return builder.container(&client);
-    };
-    if let Some(fields) = client.as_object_mut() {
+    if let Some(fields) = client.as_object_mut().filter(|_| is_enabled(&nodes.extra)) {
         let drain = json!({"preStop": {"sleep": {"seconds": DRAIN_SECONDS}}});
         fields.insert("lifecycle".to_owned(), drain);
         // The client declares the proxy's port: Services resolve the port names of sidecars only from Kubernetes 1.33.
@@ -104,6 +101,19 @@ pub fn add_containers(
             ports.extend(container::ports(&[port()]));
         }
     }
+    add_sidecar(builder.container(&client), nodes, node, at)
+}
+
+/// Adds the proxy to the pod of a node, if it is enabled.
+pub fn add_sidecar(
+    builder: RenderedBuilder,
+    nodes: &Nodes,
+    node: &Subject,
+    at: &CallContext<'_>,
+) -> RenderedBuilder {
+    let Some(apis) = apis(&nodes.extra) else {
+        return builder;
+    };
     // A node that joins a network is not in sync before it has a peer, even if it is the chain's only node.
     let joins = crate::bootnodes::Peering::of(at.host, node).joins_network;
     let peers = min_peers(nodes, node).max(joins.into());
@@ -133,7 +143,7 @@ pub fn add_containers(
         },
         "volumeMounts": [{"name": NAME, "mountPath": "/tmp"}],
     });
-    let builder = builder.container(&client).pod(&json!({"spec": {
+    let builder = builder.pod(&json!({"spec": {
         "initContainers": [proxy],
         "volumes": [{"name": NAME, "emptyDir": {}}],
     }}));

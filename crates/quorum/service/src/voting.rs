@@ -16,42 +16,55 @@ use crate::quorum::hook;
 use crate::{CHAIN, CLIENT, timeout};
 use chain_plugin_sdk::descriptor::Changes;
 
-/// The JSON-RPC methods of GoQuorum that concern votes: list, activity, pending, propose, discard.
-const ISTANBUL: [&str; 5] = [
-    "istanbul_getValidators",
-    "istanbul_status",
-    "istanbul_candidates",
-    "istanbul_propose",
-    "istanbul_discard",
-];
-
-/// The same for signers.
-const CLIQUE: [&str; 5] = [
-    "clique_getSigners",
-    "clique_status",
-    "clique_proposals",
-    "clique_propose",
-    "clique_discard",
-];
-
-/// The methods with which members are voted on: those that the client names, or else those of GoQuorum. None where members are
-/// not voted on.
-pub(crate) fn methods(host: &dyn Host, identity: Identity) -> Option<VoteMethods> {
-    let usual = match identity {
-        Identity::Node => ISTANBUL,
-        Identity::Account => CLIQUE,
-        Identity::Number => return None,
-    };
-    let named = known::<ClientVotes>(host, CHAIN, CLIENT).and_then(|client| client.votes);
-    Some(named.unwrap_or_else(|| {
-        let [list, activity, pending, propose, discard] = usual.map(str::to_owned);
-        VoteMethods {
+impl VoteMethods {
+    /// Returns the methods of a JSON-RPC namespace. `istanbul` and `clique` follow GoQuorum, and the others follow Besu.
+    pub fn in_namespace(namespace: &str) -> Self {
+        let names = match namespace {
+            "istanbul" => [
+                "getValidators",
+                "status",
+                "candidates",
+                "propose",
+                "discard",
+            ],
+            "clique" => ["getSigners", "status", "proposals", "propose", "discard"],
+            _ => [
+                "getValidatorsByBlockNumber",
+                "getSignerMetrics",
+                "getPendingVotes",
+                "proposeValidatorVote",
+                "discardValidatorVote",
+            ],
+        };
+        let [list, activity, pending, propose, discard] =
+            names.map(|name| format!("{namespace}_{name}"));
+        Self {
             list,
             activity: Some(activity),
             pending,
             propose,
             discard,
         }
+    }
+}
+
+/// Returns the client's fact `rpcNamespace`.
+pub(crate) fn namespace(host: &dyn Host) -> Option<String> {
+    let facts: Value = known(host, CHAIN, CLIENT)?;
+    Some(facts.get("rpcNamespace")?.as_str()?.to_owned())
+}
+
+/// The methods with which members are voted on: those that the client names, or else those of GoQuorum. None where members are
+/// not voted on.
+pub(crate) fn methods(host: &dyn Host, identity: Identity) -> Option<VoteMethods> {
+    let default = match identity {
+        Identity::Node => "istanbul",
+        Identity::Account => "clique",
+        Identity::Number => return None,
+    };
+    let named = known::<ClientVotes>(host, CHAIN, CLIENT).and_then(|client| client.votes);
+    Some(named.unwrap_or_else(|| {
+        VoteMethods::in_namespace(namespace(host).as_deref().unwrap_or(default))
     }))
 }
 
@@ -91,7 +104,7 @@ pub fn operations() -> Vec<Operation> {
 }
 
 /// The address by which a node votes.
-pub(crate) fn voting_address(host: &dyn Host, node: &str, identity: Identity) -> Option<Address> {
+pub fn voting_address(host: &dyn Host, node: &str, identity: Identity) -> Option<Address> {
     let facts: ClientFacts = known(host, node, CLIENT)?;
     let text = match identity {
         Identity::Account => facts.account_address?,
@@ -160,6 +173,11 @@ mod tests {
             "clique_getSigners"
         );
         assert_eq!(methods(&host, Identity::Number), None);
+        let besu = TestHost::new().fact(CHAIN, CLIENT, &json!({"rpcNamespace": "qbft"}));
+        assert_eq!(
+            methods(&besu, Identity::Node).unwrap().propose,
+            "qbft_proposeValidatorVote"
+        );
         let votes = json!({"list": "a", "pending": "b", "propose": "c", "discard": "d"});
         let host = host.fact(CHAIN, CLIENT, &json!({"chainId": 1, "votes": votes}));
         let named = methods(&host, Identity::Node).unwrap();

@@ -5,12 +5,12 @@ mod snippets;
 use chain_plugin_sdk::connect::{Answer, Arguments, Endpoint, Variable};
 use chain_plugin_sdk::descriptor::{Operation, Phase, Port, SecretRequest};
 use chain_plugin_sdk::{
-    Diagnostic, Diagnostics, Host, Ref, Report, Request, Severity, Subject, Topology, warning,
+    Diagnostic, Diagnostics, Host, Report, Request, Severity, Subject, Topology, reference, warning,
 };
 use quorum_service::facts::{ClientChain, PrivacyNode, known};
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::operation::report;
-use quorum_service::{CHAIN, CLIENT, Nodes, PRIVACY, funded_account};
+use quorum_service::{CHAIN, CLIENT, Nodes, PRIVACY, STACK_ROLE, funded_account};
 use serde_json::json;
 
 use crate::options::Options;
@@ -121,14 +121,11 @@ fn endpoint(
     })
 }
 
-/// An item that the client keeps for the chain.
+/// An item that the client keeps for the chain, or inherits from the stack.
 pub fn client_item(host: &dyn Host, name: &str) -> Option<String> {
-    let bytes = host.kept(&Ref {
-        role: CLIENT.to_owned(),
-        instance: CLIENT.to_owned(),
-        subject: CHAIN.to_owned(),
-        name: name.to_owned(),
-    });
+    let bytes = [STACK_ROLE, CLIENT]
+        .into_iter()
+        .find_map(|role| host.kept(&reference(role, CHAIN, name)));
     String::from_utf8(bytes?).ok()
 }
 

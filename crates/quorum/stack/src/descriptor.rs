@@ -31,7 +31,7 @@ pub struct StackProfile {
 impl StackProfile {
     /// The descriptor of the stack plugin. The consensus is QBFT when the user names none.
     pub fn descriptor(&self) -> Descriptor {
-        descriptor(self)
+        crate::inherited::declare(descriptor(self))
     }
 }
 

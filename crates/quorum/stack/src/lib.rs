@@ -15,6 +15,7 @@ mod exposure;
 mod gate;
 mod health;
 mod ingress;
+mod inherited;
 pub mod names;
 mod objects;
 mod observe;
@@ -31,8 +32,8 @@ use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{
-    CallContext, Diagnostics, Host, Operate, Outcome, Rendered, RenderedBuilder, Request, Subject,
-    Topology, Turn,
+    CallContext, Configured, Diagnostics, Host, Operate, Outcome, Provisioned, Rendered,
+    RenderedBuilder, Request, Subject, Topology, Turn,
 };
 use quorum_service::bootnodes::Peering;
 use quorum_service::nodes::is_initial_validator;
@@ -73,13 +74,24 @@ impl Network {
         expand::expand(root, spec, existing, next, now_ms)
     }
 
+    /// Generates the funded accounts for a client that needs the stack.
+    pub fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
+        inherited::provision(&self.nodes, at)
+    }
+
+    /// Generates the genesis file for a client that needs the stack.
+    pub fn configure(&self, at: &CallContext<'_>) -> Result<Configured, Diagnostics> {
+        inherited::genesis::configure(&self.nodes, at)
+    }
+
     /// The objects of a subject that belong to no single role.
     pub fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let subject = self.nodes.subject(&at.call.subject)?;
+        let builder = inherited::render(RenderedBuilder::new(), &self.nodes, subject, at)?;
         if subject.kind == CHAIN {
             support::check(&self.nodes, at)?;
             ingress::check(&self.nodes, &self.options)?;
-            return Ok(self.chain(at.host));
+            return Ok(self.chain(builder, at.host));
         }
         let name = names::workload_of(subject);
         let mut labels = BTreeMap::from([(objects::NODE, name)]);
@@ -87,7 +99,7 @@ impl Network {
         if !is_initial_validator(subject) {
             labels.insert(SPREAD_GROUP, "non-validator");
         }
-        let mut builder = RenderedBuilder::new().pod(&json!({"metadata": {"labels": labels}}));
+        let mut builder = builder.pod(&json!({"metadata": {"labels": labels}}));
         let discovery = subject.kind == "node" && Peering::of(at.host, subject).discovery;
         builder = objects::services(builder, &self.nodes, subject, &self.exposure, discovery);
         if subject.kind == "node"
@@ -98,8 +110,8 @@ impl Network {
         Ok(builder.build())
     }
 
-    fn chain(&self, host: &dyn Host) -> Rendered {
-        let mut builder = rpc_service::add(RenderedBuilder::new(), &self.nodes);
+    fn chain(&self, builder: RenderedBuilder, host: &dyn Host) -> Rendered {
+        let mut builder = rpc_service::add(builder, &self.nodes);
         if self.options.network_policy {
             let policy = policy::policy(&self.nodes, host);
             let mut clusters = self.nodes.clusters();
@@ -131,7 +143,8 @@ impl Operate for RunningOperation {
             gate::NAME => gate::start(topology, request, host)?,
             health::NAME => health::start(topology, &request, host)?,
             test_transaction::NAME => test_transaction::start(topology, &request, host)?,
-            _ => status::start(topology, request, host),
+            "status" => status::start(topology, request, host),
+            _ => inherited::operations::start(topology, request, host)?,
         }))
     }
 

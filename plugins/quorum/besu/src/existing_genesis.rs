@@ -11,15 +11,16 @@ use quorum_formats::genesis::block::{Block, File};
 use quorum_service::bootnodes::joins_network;
 use quorum_service::facts::ConsensusFacts;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::genesis_header::later_fields;
 use quorum_service::genesis_settings::{Settings, ignored};
 use quorum_service::member::MILLIS_PER_SECOND;
 use quorum_service::{Nodes, funded_account, gas_limit};
 use serde_json::Value;
 
+use crate::config_values;
 use crate::fork::Fork;
 use crate::options::Options;
 use crate::schedule::Schedule;
-use crate::{config_values, header};
 
 /// The path of the option.
 pub const PATH: &str = "/genesis";
@@ -65,7 +66,7 @@ pub fn read(
     }
     check_periods(config, consensus)?;
     let mut warnings = ignored_options(at, options, config, &block)?;
-    let later_fields = header::later_fields(&file, &block)?;
+    let later_fields = later_fields(&file, &block)?;
     // A chain that started with GoQuorum keeps its hash, and the validators that its votes have left.
     if options.from_goquorum || setting(config, "ibft").is_some() {
         return Ok((

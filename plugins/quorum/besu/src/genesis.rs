@@ -11,6 +11,7 @@ use quorum_service::facts::{
     self, ClientChain, ClientVotes, ConsensusFacts, ProposerPolicy, VoteMethods,
 };
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::genesis_header::later_fields;
 use quorum_service::{CHAIN, CONSENSUS, Nodes, alloc, funded_account, gas_limit};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -18,9 +19,7 @@ use serde_json::{Map, Value, json};
 use crate::fork::{Fork, GAS_CAP};
 use crate::options::{CONTAINER, Options};
 use crate::schedule::{GenesisFork, Schedule, config_of};
-use crate::{
-    config_values, contract_notes, existing_genesis, goquorum_genesis, header, transitions,
-};
+use crate::{config_values, contract_notes, existing_genesis, goquorum_genesis, transitions};
 
 /// The file.
 pub const FILE: &str = "genesis.json";
@@ -86,7 +85,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     let config = config_of(&text);
     remarks.extend(contract_notes::of(&config, &times));
     remarks.extend(config_values::short_timeout(&config));
-    let methods = methods(&consensus.kind);
+    let methods = VoteMethods::in_namespace(namespace(&consensus.kind));
     let facts = ChainFacts {
         client: ClientChain {
             chain_id,
@@ -115,17 +114,6 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
 /// The namespace of the consensus in JSON-RPC.
 pub fn namespace(kind: &str) -> &'static str {
     if kind == "ibft2" { "ibft" } else { "qbft" }
-}
-
-fn methods(kind: &str) -> VoteMethods {
-    let method = |name: &str| format!("{}_{name}", namespace(kind));
-    VoteMethods {
-        list: method("getValidatorsByBlockNumber"),
-        pending: method("getPendingVotes"),
-        propose: method("proposeValidatorVote"),
-        discard: method("discardValidatorVote"),
-        activity: Some(method("getSignerMetrics")),
-    }
 }
 
 /// The fork that a new chain starts with.
@@ -241,7 +229,7 @@ fn generate(
     }
     let text = format!("{genesis:#}\n");
     let block = Block::parse(&text).map_err(fault_at("genesis", ""))?;
-    let hash = block.hash_with(header::later_fields(&genesis, &block)?);
+    let hash = block.hash_with(later_fields(&genesis, &block)?);
     Ok((text, chain_id, hash.to_string()))
 }
 

@@ -11,7 +11,6 @@ mod fork;
 mod genesis;
 mod genesis_template;
 mod goquorum_genesis;
-mod header;
 mod keys;
 mod node;
 mod operations;

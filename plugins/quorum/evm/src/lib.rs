@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{
-    Blob, CallContext, Convert, Diagnostics, Plugin, Rendered, Stack, Subject, Topology,
-    export_plugin,
+    Blob, CallContext, Configured, Convert, Diagnostics, Plugin, Provisioned, Rendered, Stack,
+    Subject, Topology, export_plugin,
 };
 use quorum_service::{EVM, EVM_RELEASE, RELEASE, STACK};
 pub use quorum_stack::RunningOperation;
@@ -39,6 +39,14 @@ impl Plugin for Evm {
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
         Network::open(topology).map(Self)
+    }
+
+    fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
+        self.0.provision(at)
+    }
+
+    fn configure(&self, at: &CallContext<'_>) -> Result<Configured, Diagnostics> {
+        self.0.configure(at)
     }
 
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {

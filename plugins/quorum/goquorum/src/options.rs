@@ -189,13 +189,8 @@ impl Options {
     /// The number that transactions of the chain called `name` are signed for: the user's, or seven to ten digits that
     /// follow from the name.
     pub fn chain_id(&self, name: &str) -> u64 {
-        self.chain_id.unwrap_or_else(|| {
-            // FNV-1a: short, stable, and nothing here has to withstand an attack.
-            let hash = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-                (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-            });
-            1_000_000 + hash % 2_000_000_000
-        })
+        self.chain_id
+            .unwrap_or_else(|| quorum_service::genesis_settings::default_chain_id(name))
     }
 
     /// What a founder's account has.
