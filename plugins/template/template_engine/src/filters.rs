@@ -5,6 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use chain_plugin_sdk::bindings::chain::plugin::host;
 use minijinja::value::Rest;
 use minijinja::{Environment, Error, ErrorKind, State, Value};
+use plugin_ethereum::address::Address;
 use sha2::{Digest as _, Sha256};
 
 use crate::convert::{invalid, parse, to_json, to_text};
@@ -14,6 +15,7 @@ pub fn add_to(environment: &mut Environment<'_>) {
     environment.add_filter("shellquote", shellquote);
     environment.add_filter("b64encode", b64encode);
     environment.add_filter("sha256", sha256);
+    environment.add_filter("ethaddress", ethaddress);
     environment.add_function("facts", facts);
     environment.add_function("fail", fail);
 }
@@ -44,6 +46,17 @@ fn b64encode(value: Value) -> Result<String, Error> {
 
 fn sha256(value: Value) -> Result<String, Error> {
     Ok(hex::encode(Sha256::digest(bytes(&value)?)))
+}
+
+/// Returns the Ethereum address of an uncompressed secp256k1 public key, with or without its prefix `04`.
+fn ethaddress(key: String) -> Result<String, Error> {
+    let bytes = hex::decode(key.trim_start_matches("0x")).unwrap_or_default();
+    match bytes.split_last_chunk() {
+        Some(([] | [4], point)) => Ok(format!("0x{}", Address::of_public_key(point).digits())),
+        _ => Err(invalid(
+            "ethaddress: expected an uncompressed public key in hexadecimal, such as keys.NAME.publicKey",
+        )),
+    }
 }
 
 fn fail(message: String) -> Result<Value, Error> {
