@@ -4,6 +4,7 @@ mod cache;
 mod chain_page;
 mod contract_page;
 mod guide;
+mod inheritance;
 mod installed;
 mod javascript;
 mod mistakes;

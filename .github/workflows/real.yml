@@ -53,6 +53,8 @@ jobs:
             images: ''
           - network: join-quorum
             images: ''
+          - network: template-client
+            images: ''
           - network: third-party
             images: ''
           - network: fabric-2.5

@@ -9,6 +9,7 @@ mod crash;
 mod gitops;
 mod habits;
 mod history;
+mod inheritance;
 mod lifecycle;
 mod limits;
 mod logging;

@@ -1,0 +1,59 @@
+//! Third-party services inherit the safety checks of their stack.
+
+use chain_rehearsal::TextAssertions as _;
+
+use super::*;
+use crate::support::operator::Operator;
+
+const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/client_custom");
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_template_client_has_the_quorum_check_votes_and_funded_accounts() {
+    let user = Operator::new(plane(), "inherit-client").await;
+    user.run(&format!("plugin install {CLIENT} -y"));
+    user.run("create demo --stack evm --client client_custom --nodes 4 --wait");
+    user.fails("stop demo node0 node1")
+        .assert_contains("3 of 4 validators");
+    user.fails("scale demo --nodes 3")
+        .assert_contains("run remove-validator");
+    // Simulated pods do not respond, so the stack cannot plan the votes. The key must not change without them.
+    user.fails("rotate node1")
+        .assert_contains("no node reports the validators");
+    user.run("connect demo --secret app");
+    user.kubectl(&["get", "secret/app"], "-ojson")
+        .assert_contains("PRIVATE_KEYS");
+    user.run("doctor demo --no-probe -o json")
+        .assert_contains("with plugin client_custom, the chain lacks: a ban on");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_template_consensus_has_its_declared_rule_or_the_strictest_rule() {
+    for (namespace, fact, nodes, expected) in [
+        (
+            "inherit-declared",
+            ", quorum: majority",
+            "node0 node1",
+            "2 of 3 validators",
+        ),
+        ("inherit-unknown", "", "node0", "3 of 3 validators"),
+    ] {
+        let user = Operator::new(plane(), namespace).await;
+        let manifest = format!(
+            "name: mine\nstack: cita-cloud\nrole: consensus\nseries: [v4.0.0]\nimages: {{consensus: 'example/mine:1'}}\n\
+             facts: {{node: {{grpcPort: 50001{fact}}}}}"
+        );
+        let pod = "kind: Pod\nspec: {containers: [{name: consensus, image: 'example/mine:1'}]}";
+        for (name, text) in [
+            ("mine/plugin.yaml", manifest.as_str()),
+            ("mine/templates/pod.yaml", pod),
+        ] {
+            guests::put(&user.home.path().join(name), text.as_bytes());
+        }
+        user.run("plugin install ./mine -y");
+        user.run("create demo --consensus mine --expose-type ClusterIP --wait");
+        user.fails(&format!("stop demo {nodes}"))
+            .assert_contains(expected);
+        let findings = user.run("doctor demo --no-probe -o json");
+        assert_eq!(findings.contains("exact quorum rule"), fact.is_empty());
+    }
+}

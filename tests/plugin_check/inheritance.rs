@@ -1,0 +1,73 @@
+//! What the sample Ethereum client gets from its stack, and what a chain loses with it.
+
+use super::installed::User;
+use super::*;
+
+const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/client_custom");
+const CREATE: &str = "create demo --stack evm --nodes 2 --output-dir out";
+
+/// Returns a user with a copy of the sample in `./mine`, without the lines that contain one of the `omitted` words.
+fn author(omitted: &[&str]) -> User {
+    let user = User::new();
+    for name in ["plugin.yaml", "templates/pod.yaml", "files/start.sh"] {
+        let text = std::fs::read_to_string(Path::new(SAMPLE).join(name)).unwrap();
+        assert!(text.lines().count() <= 50, "{name}");
+        let lines = text
+            .split_inclusive('\n')
+            .filter(|line| !omitted.iter().any(|word| line.contains(word)));
+        guests::put(
+            &user.path("mine").join(name),
+            lines.collect::<String>().as_bytes(),
+        );
+    }
+    user
+}
+
+fn output(user: &User, name: &str) -> String {
+    std::fs::read_to_string(user.path("out").join(name)).unwrap()
+}
+
+#[test]
+fn plugin_check_lists_the_features_that_a_chain_loses() {
+    let complete = author(&[]).fails("plugin check ./mine", 0);
+    complete.assert_contains("lacks metrics");
+    let reduced =
+        author(&["dataFolders", "rpc-proxy", "rpcNamespace"]).fails("plugin check ./mine", 0);
+    for feature in ["repair of a forked node", "the RPC proxy", "health checks"] {
+        complete.assert_lacks(feature);
+        reduced.assert_contains(feature);
+    }
+}
+
+#[test]
+fn the_genesis_file_stays_and_the_peer_list_grows() {
+    let user = author(&[]);
+    user.run(&format!(
+        "{CREATE} --client ./mine --client-chain-id 77 --consensus-block-period 2"
+    ));
+    let text = output(&user, "evm/demo/node0/genesis.json");
+    let genesis: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!(genesis["config"]["chainId"], 77);
+    assert_eq!(genesis["config"]["qbft"]["blockperiodseconds"], 2);
+    assert!(genesis["alloc"][output(&user, "evm/demo/funded-address")].is_object());
+    user.run("apply demo --output-dir out --client ./mine --nodes 3");
+    assert_eq!(output(&user, "evm/demo/node2/genesis.json"), text);
+    output(&user, "evm/demo/static-nodes.json")
+        .assert_contains("@demo-node2:30303?discport=0&raftport=50401");
+}
+
+#[test]
+fn the_client_listens_behind_the_proxy_only_if_the_proxy_guards_its_port() {
+    for (omitted, flags, has_proxy, address) in [
+        (None, "", true, "127.0.0.1"),
+        (None, "--rpc-admin", true, "0.0.0.0"),
+        (None, "--rpc-proxy=false", false, "0.0.0.0"),
+        (Some("rpc-proxy"), "", false, "0.0.0.0"),
+    ] {
+        let user = author(omitted.as_slice());
+        user.run(&format!("{CREATE} --client ./mine {flags}"));
+        let objects = output(&user, "demo.yaml");
+        objects.assert_contains(&format!("--http.addr={address}"));
+        assert_eq!(objects.contains("image: nginx:"), has_proxy, "{flags}");
+    }
+}
