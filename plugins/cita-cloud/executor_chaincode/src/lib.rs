@@ -31,6 +31,9 @@ impl Plugin for Executor {
         Descriptor {
             ports: ports(),
             resources: container::requests("50m", "64Mi"),
+            notice: "the published executor_chaincode returns a state root of 33 bytes, which storage_sqlite rejects; \
+                pass a corrected build with --executor-image"
+                .to_owned(),
             ..container::descriptor(
                 SERVICE,
                 "executor_chaincode",
