@@ -2,10 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use chain_plugin_sdk::async_operation::{Retry, StepRunner, join_all};
 use serde_json::{Value, json};
 
-use crate::probe::{ChainProbe, NodeState};
+use crate::network::NetworkView;
+use crate::probe::{ChainProbe, NodeState, POLL_INTERVAL_MS};
+
+/// The time that a lagging node has to import a block. GoQuorum starts a sync every 10 s.
+pub const SYNC_TIMEOUT_MS: u64 = 20_000;
 
 /// At how many heights the hashes are compared, so that the number of requests grows linearly with the nodes.
 const MAX_COMPARED_HEIGHTS: usize = 4;
@@ -74,7 +78,7 @@ pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState])
     None
 }
 
-/// The fork that has the node `id` in its minority, if there is one.
+/// The fork that has the node `id` in its minority, or that separates the node from another party.
 pub async fn of_node(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -82,7 +86,28 @@ pub async fn of_node(
     id: &str,
 ) -> Option<Fork> {
     let fork = find(runner, probe, states).await;
-    fork.filter(|fork| fork.minority.iter().any(|forked| forked == id))
+    let fork = fork.filter(|fork| fork.minority.iter().any(|forked| forked == id));
+    if fork.is_some() || !probe.is_shared() {
+        return fork;
+    }
+    let state = states.iter().find(|state| state.id == id)?;
+    let view = NetworkView::observe(runner, probe, std::slice::from_ref(state)).await;
+    let forked = view.others().find(|member| member.has_forked);
+    let other = forked.or_else(|| view.ahead_of(state.height))?;
+    // The shorter branch has no block to compare with the peer's newest block. Its nodes only fail to import.
+    let mut retry = Retry::new(runner, POLL_INTERVAL_MS, SYNC_TIMEOUT_MS);
+    while forked.is_none() && retry.wait(id, "").await {
+        probe
+            .state(runner, id)
+            .await
+            .filter(|now| now.height == state.height)?;
+    }
+    Some(Fork {
+        height: other.height?.min(state.height),
+        majority: vec![other.id.clone()],
+        minority: vec![id.to_owned()],
+        is_decided: false,
+    })
 }
 
 fn sorted_ids(states: Vec<&NodeState>) -> Vec<String> {

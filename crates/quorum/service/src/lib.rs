@@ -25,6 +25,7 @@ pub mod genesis_settings;
 pub mod member;
 pub mod members_call;
 pub mod metrics;
+pub mod network;
 pub mod nodes;
 pub mod privacy;
 pub mod private_data;

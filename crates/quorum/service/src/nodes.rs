@@ -58,6 +58,14 @@ impl Nodes {
         names.join(", ")
     }
 
+    /// The name of a node, with its party if another party runs it.
+    pub fn describe(&self, id: &str) -> String {
+        match party_of(id) {
+            Some(party) => format!("{} (party {party})", self.name(id)),
+            None => self.name(id).to_owned(),
+        }
+    }
+
     /// A command for a hint, such as `kubectl chain repair node0 --chain demo -n prod`.
     pub fn command(&self, words: &str) -> String {
         self.chain_command(&format!("{words} --chain"))
@@ -71,6 +79,11 @@ impl Nodes {
             self.topology.chain
         )
     }
+}
+
+/// The party of a node from a bundle, whose ID is `node/PARTY/NAME`.
+pub fn party_of(id: &str) -> Option<&str> {
+    Some(id.strip_prefix("node/")?.split_once('/')?.0)
 }
 
 /// Host and port by which the other nodes of the chain reach a port of a node: those outside of the cluster where the stack is set

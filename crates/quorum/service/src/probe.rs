@@ -2,18 +2,18 @@
 //! restarts and the repairs use it.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use chain_plugin_sdk::async_operation::{Retry, StepRunner, join_all};
-use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, Topology, error};
+use chain_plugin_sdk::{Diagnostics, Host, Subject, Topology};
 use serde_json::{Value, json};
 
 use crate::block_timing::BlockTiming;
 use crate::bootnodes::joins_network;
-use crate::facts::{ClientFacts, ConsensusFacts, ProposerPolicy, known};
+use crate::facts::{ClientFacts, ConsensusFacts, Identity, ProposerPolicy, known};
 use crate::fault::refuse_with;
 use crate::members_call::MembersCall;
 use crate::operation::step;
-use crate::quorum::needed;
 use crate::raft_cluster::{self, Member};
 use crate::rpc::{self, RpcError};
 use crate::voting::methods;
@@ -49,6 +49,8 @@ pub struct NodeState {
     pub gas_limit: u64,
     /// The base fee of that block, in wei.
     pub base_fee: u64,
+    /// The total difficulty up to that block, if the node reports it.
+    pub total_difficulty: Option<u64>,
     /// The number of its peers, if it reports one.
     pub peers: Option<u64>,
     /// Whether its pool has transactions that can go into the next block.
@@ -61,21 +63,10 @@ pub struct NodeState {
     pub raft_members: Vec<Member>,
 }
 
-/// Which voters are up. Voters that are not nodes of this party count as up.
-#[derive(Debug)]
-pub struct Attendance {
-    /// The number of voters.
-    pub voters: usize,
-    /// The number of voters that a block needs.
-    pub needed: usize,
-    /// The ids of this party's voters that do not answer.
-    pub down: Vec<String>,
-}
-
-impl Attendance {
-    /// Whether enough voters are up.
-    pub fn has_quorum(&self) -> bool {
-        self.voters.saturating_sub(self.down.len()) >= self.needed
+impl NodeState {
+    /// Whether the node knows the voters. A node that is not a Raft member does not.
+    pub fn lists_voters(&self) -> bool {
+        !self.validators.is_empty() || !self.raft_members.is_empty()
     }
 }
 
@@ -101,8 +92,6 @@ pub struct ChainProbe {
     pub consensus: ConsensusFacts,
     /// When blocks are due.
     pub timing: BlockTiming,
-    /// The JSON-RPC method that counts the recent blocks of each validator.
-    pub activity_method: Option<String>,
     /// Whether the chain joins a running network, whose nodes it does not know.
     pub joins_network: bool,
     port: String,
@@ -127,9 +116,14 @@ impl ChainProbe {
             timing: BlockTiming::of(&consensus, pace.unwrap_or_default()),
             joins_network: joins_network(&nodes, host),
             identities: identities(&nodes, host),
-            members: MembersCall::of(host),
-            proposals_method: votes.as_ref().map(|methods| methods.pending.clone()),
-            activity_method: votes.and_then(|methods| methods.activity),
+            members: MembersCall::of(host).or_else(|| {
+                Some(MembersCall {
+                    method: votes.as_ref()?.list.clone(),
+                    params: json!(["latest"]),
+                    miner_is_author: false,
+                })
+            }),
+            proposals_method: votes.map(|methods| methods.pending),
             nodes,
             consensus,
             port,
@@ -230,6 +224,7 @@ impl ChainProbe {
                 .is_some(),
             gas_limit: number("eth_getBlockByNumber", "/gasLimit").unwrap_or_default(),
             base_fee: number("eth_getBlockByNumber", "/baseFeePerGas").unwrap_or_default(),
+            total_difficulty: number("eth_getBlockByNumber", "/totalDifficulty"),
             peers: number("net_peerCount", ""),
             has_pending: number("txpool_status", "/pending").is_some_and(|count| count > 0),
             validators: addresses
@@ -259,45 +254,6 @@ impl ChainProbe {
     /// The ids of this party's nodes.
     pub fn own_ids(&self) -> impl Iterator<Item = &str> {
         self.nodes.own().map(|node| node.id.as_str())
-    }
-
-    /// Compares the voters that the first of `states` lists with the nodes that answered.
-    pub fn attendance(&self, states: &[NodeState]) -> Attendance {
-        let voters = states.iter().map(|state| {
-            let members = state.raft_members.iter().filter(|member| member.votes());
-            let keys = members.map(|member| &member.node_id);
-            state.validators.iter().chain(keys).collect::<Vec<_>>()
-        });
-        let voters = voters.into_iter().find(|voters| !voters.is_empty());
-        let voters = voters.unwrap_or_default();
-        let mut down: Vec<String> = voters
-            .iter()
-            .filter_map(|voter| self.node_of(voter))
-            .filter(|node| !node.foreign && states.iter().all(|state| state.id != node.id))
-            .map(|node| node.id.clone())
-            .collect();
-        down.sort();
-        Attendance {
-            voters: voters.len(),
-            needed: needed(&self.consensus.kind).of(voters.len()),
-            down,
-        }
-    }
-
-    /// The error for a chain with too few running voters. `stopped` tells whether the voters that are down have no pods.
-    pub fn quorum_error(&self, attendance: &Attendance, stopped: bool) -> Diagnostic {
-        let down = self.nodes.names(&attendance.down);
-        let message = format!(
-            "the chain has no quorum: {} of {} voters must run, and these do not respond: {down}",
-            attendance.needed, attendance.voters
-        );
-        let hint = if stopped {
-            self.nodes
-                .command(&format!("start {}", down.replace(',', "")))
-        } else {
-            self.nodes.chain_command("status")
-        };
-        error("quorum", "", message).hint(hint)
     }
 
     /// Waits for a block if one is due. `states` are ordered as [`Self::states`] returns them, and `down` voters are missing.
@@ -350,23 +306,55 @@ impl ChainProbe {
         id: &str,
         height: u64,
     ) -> Result<String, RpcError> {
-        let number = format!("{height:#x}");
-        let is_miner = self
-            .members
-            .as_ref()
-            .is_some_and(|call| call.miner_is_author);
-        let (method, params, key) = if is_miner {
-            ("eth_getBlockByNumber", json!([number, false]), "miner")
-        } else {
-            ("istanbul_getSignersFromBlock", json!([number]), "author")
-        };
-        let block = self.call(runner, id, method, &params).await?;
-        // Releases of GoQuorum differ in the case of the key.
-        let mut fields = block.as_object().into_iter().flatten();
-        let address = fields.find(|(name, _)| name.eq_ignore_ascii_case(key));
-        let address = address.and_then(|(_, address)| address.as_str());
+        let signers = self.signers(runner, id, height..=height).await?;
         let missing = || RpcError::Refused(format!("block {height} has no proposer"));
-        address.map(str::to_owned).ok_or_else(missing)
+        signers.into_iter().flatten().next().ok_or_else(missing)
+    }
+
+    /// The addresses that signed each of these blocks, starting with the proposer. Only GoQuorum also reports commit seals.
+    pub async fn signers(
+        &self,
+        runner: &StepRunner,
+        id: &str,
+        heights: RangeInclusive<u64>,
+    ) -> Result<Vec<Vec<String>>, RpcError> {
+        const BLOCK: &str = "eth_getBlockByNumber";
+        let method = match &self.members {
+            _ if self.consensus.identity == Identity::Account => "clique_getSnapshot",
+            Some(call) if call.miner_is_author => BLOCK,
+            _ => "istanbul_getSignersFromBlock",
+        };
+        let numbers = heights.clone().map(|height| format!("{height:#x}"));
+        let params = numbers.map(|number| {
+            if method == BLOCK {
+                json!([number, false])
+            } else {
+                json!([number])
+            }
+        });
+        let blocks = self
+            .client(runner)
+            .call_each(id, method, params.collect())
+            .await?;
+        let signers = heights.zip(&blocks).map(|(height, block)| {
+            // Releases of GoQuorum differ in the case of the keys.
+            let proposer = [
+                "/miner",
+                "/author",
+                "/Author",
+                &format!("/recents/{height}"),
+            ]
+            .map(|path| block.pointer(path));
+            let seals = ["committers", "Committers"]
+                .into_iter()
+                .filter_map(|key| block.get(key)?.as_array());
+            let addresses = proposer.into_iter().flatten().chain(seals.flatten());
+            addresses
+                .filter_map(Value::as_str)
+                .map(str::to_owned)
+                .collect()
+        });
+        Ok(signers.collect())
     }
 }
 

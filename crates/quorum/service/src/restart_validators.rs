@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::CHAIN;
 use crate::fault::{refuse, refuse_with};
+use crate::network::{NetworkView, parties};
 use crate::operation::{report, step};
 use crate::probe::{ChainProbe, POLL_INTERVAL_MS, Progress};
 use chain_plugin_sdk::descriptor::Changes;
@@ -75,12 +76,12 @@ async fn restart(
         let hint = nodes.chain_command("status");
         return Err(refuse_with("nodes", "", "no node responds", hint));
     };
-    let attendance = probe.attendance(&states);
-    if !attendance.has_quorum() {
-        return Err(vec![probe.quorum_error(&attendance, false)]);
+    let view = NetworkView::observe(runner, probe, &states).await;
+    if view.has_lost_quorum() {
+        return Err(vec![view.quorum_error(probe, |_| false)]);
     }
     runner.sleep(CHAIN, "checking for new blocks", 0).await;
-    let progress = probe.progress(runner, &states, attendance.down.len()).await;
+    let progress = probe.progress(runner, &states, view.absent().count()).await;
     if progress == Progress::Advancing && !force {
         let text = "the chain is producing blocks; no validator was restarted";
         return Ok(report(text, &json!({"restarted": []}), Vec::new()));
@@ -110,18 +111,17 @@ async fn restart(
         let now = probe.states(runner, validators.iter().copied()).await;
         height = now.first().map_or(height, |state| state.height) + BLOCKS_DURING_SHUTDOWN;
     }
-    while retry.wait(CHAIN, "waiting for a new block").await {
+    let others = request_to_others(probe, &view);
+    while retry
+        .wait(CHAIN, &format!("waiting for a new block{others}"))
+        .await
+    {
         let state = probe.states(runner, validators.iter().copied().take(3));
         if let Some(state) = state.await.iter().find(|state| state.height > height) {
             let text = format!("{restarted}; the chain resumed with block {}", state.height);
             return Ok(report(text, &table, Vec::new()));
         }
     }
-    let others = if top.validators.len() > validators.len() + attendance.down.len() {
-        "; other parties must restart their validators at the same time"
-    } else {
-        ""
-    };
     let seconds = RESUME_TIMEOUT_MS / 1000;
     let message = format!("{restarted}, but no block was produced in {seconds} s{others}");
     let mut errors = refuse_with(
@@ -132,6 +132,21 @@ async fn restart(
     );
     errors.extend(failures);
     Err(errors)
+}
+
+/// The end of a message that names who else must restart validators. Empty if this party has all validators.
+pub fn request_to_others(probe: &ChainProbe, view: &NetworkView) -> String {
+    let voters = view.others().filter(|member| member.votes);
+    match parties(voters.map(|member| member.id.as_str())) {
+        Some(parties) => format!(
+            "; {parties} must run `kubectl chain run {NAME} --chain {}` at the same time",
+            probe.nodes.topology.chain
+        ),
+        None if probe.joins_network => {
+            "; other operators must restart their validators at the same time".to_owned()
+        }
+        None => String::new(),
+    }
 }
 
 /// Sends SIGTERM to the client, which then saves its pending transactions and exits. Returns the error if that fails.

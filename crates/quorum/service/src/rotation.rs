@@ -4,6 +4,7 @@
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner};
 use chain_plugin_sdk::descriptor::{Descriptor, Operation};
+use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::rotate::{self, Action, Arguments, Key, Plan};
 use chain_plugin_sdk::{
     Act, CallContext, Diagnostic, Diagnostics, Exec, Host, Report, Request, Topology, reference,
@@ -15,6 +16,8 @@ use serde_json::{Value, json};
 
 use crate::facts::{ClientFacts, Identity, known};
 use crate::fault::{refuse, refuse_with};
+use crate::network::{NetworkView, parties};
+use crate::nodes::party_of;
 use crate::operation::step;
 use crate::probe::ChainProbe;
 use crate::vote::{self, Vote};
@@ -183,7 +186,25 @@ pub fn start(
             };
             let vote = Vote::new(topology, &request, host, join)?;
             Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-                let report = vote.run(probe.client(&runner)).await?;
+                let bundle = if join {
+                    missing_bundle(&runner, &probe, &subject).await
+                } else {
+                    None
+                };
+                let mut report = vote.in_rotation(bundle.clone()).run(runner).await?;
+                if let Some(wait) = bundle {
+                    if vote::is_decided(&report) {
+                        let message = format!("{} must {}", wait.party, wait.action);
+                        report
+                            .notes
+                            .push(warning(NAME, "", message).hint(vote::instruction(&wait)));
+                    }
+                    let message = format!("send a bundle with the new key to {}", wait.party);
+                    report.notes.insert(
+                        0,
+                        warning(NAME, "", message).hint(export_command(&probe.nodes)),
+                    );
+                }
                 Ok(if vote::is_decided(&report) {
                     report
                 } else {
@@ -318,8 +339,33 @@ pub fn parties_warning(probe: &ChainProbe) -> Option<Diagnostic> {
     probe.is_shared().then(|| {
         let hint = format!(
             "after the node restarts, send them a new bundle from `{}`",
-            probe.nodes.chain_command("export")
+            export_command(&probe.nodes)
         );
         warning(NAME, "", "other parties must update their peer lists").hint(hint)
     })
+}
+
+/// Returns a wait for the parties that are not connected to the node `id`. They cannot connect before they have its new key.
+async fn missing_bundle(runner: &StepRunner, probe: &ChainProbe, id: &str) -> Option<Wait> {
+    probe.nodes.all().find(|node| node.foreign)?;
+    let view = NetworkView::observe(runner, probe, &probe.states(runner, [id]).await).await;
+    let ids = || view.others().map(|member| member.id.as_str());
+    let connected: Vec<_> = ids()
+        .filter(|id| view.is_connected(id))
+        .map(party_of)
+        .collect();
+    Some(Wait::new(
+        parties(ids().filter(|id| !connected.contains(&party_of(id))))?,
+        format!("accept the new key of {}", probe.nodes.name(id)),
+        format!("kubectl chain join -f {}", bundle_file(&probe.nodes)),
+    ))
+}
+
+fn bundle_file(nodes: &Nodes) -> String {
+    let namespace = nodes.chain().map_or("", |chain| &chain.namespace);
+    format!("{}-{namespace}-bundle.yaml", nodes.topology.chain)
+}
+
+fn export_command(nodes: &Nodes) -> String {
+    format!("{} > {}", nodes.chain_command("export"), bundle_file(nodes))
 }

@@ -8,23 +8,26 @@
 //! No vote is cast after which too few validators would run: neither to remove one while others are down, nor to add one
 //! that is down itself.
 
-use std::collections::BTreeMap;
+mod ballots;
 
-use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::quorum::Needed;
+use std::cmp::Reverse;
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
+use chain_plugin_sdk::quorum::{Liveness, Wait};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_formats::address::Address;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::bootnodes::joins_network;
-use crate::facts::{ConsensusFacts, VoteMethods, known};
+use crate::facts::VoteMethods;
 use crate::fault::{at as fault_at, refuse, refuse_with};
+use crate::network::{Member, NetworkView, member_id, parties};
+use crate::nodes::party_of;
 use crate::operation::report;
-use crate::quorum::needed;
-use crate::rpc::{Client, RpcResult};
-use crate::voting::{StoredChain, addresses, methods, voting_address};
-use crate::{CHAIN, CONSENSUS, Nodes, rpc, timeout, transitions};
+use crate::probe::{ChainProbe, MAX_WATCH_MS, NodeState};
+use crate::rpc::Client;
+use crate::voting::{OpenVote, StoredChain, methods, voting_address};
+use crate::{CHAIN, rpc, timeout, transitions};
 
 /// Milliseconds between two rounds.
 const POLL_INTERVAL_MS: u32 = 2000;
@@ -43,18 +46,19 @@ pub(crate) struct Vote {
     join: bool,
     /// The address that is voted on.
     target: Address,
-    /// The IDs of this party's nodes.
-    nodes: Vec<String>,
-    /// The address that each of these nodes votes with.
-    addresses: Vec<Address>,
-    /// How many of so many validators must run.
-    quorum: Needed,
+    probe: ChainProbe,
+    /// Whether the vote is a step of a key rotation, which waits for other parties even if this party has no vote.
+    is_rotation: bool,
+    /// What the other parties must do before they vote.
+    preparation: Option<Wait>,
     /// Whether to vote even if too few validators would run afterwards.
     allow_quorum_loss: bool,
     /// Rounds in which too few validators would have run.
     quorum_failures: u8,
-    /// Whether the other validators belong to a network that the chain joins.
-    joins_network: bool,
+    /// Until when the vote waits for another party's new validator to connect.
+    connect_by_ms: u64,
+    /// When the votes that other parties had cast before this run are in blocks.
+    counted_by_ms: Option<u64>,
     deadline_ms: u64,
     last_error: String,
     stored: StoredChain,
@@ -78,10 +82,9 @@ pub fn start(
     host: &dyn Host,
     join: bool,
 ) -> Result<AsyncOperation, Diagnostics> {
-    let port = rpc::port(&topology);
     let vote = Vote::new(topology, request, host, join)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| {
-        vote.run(Client::new(runner, port, rpc::REQUEST_TIMEOUT_MS))
+        vote.run(runner)
     }))
 }
 
@@ -94,17 +97,8 @@ impl Vote {
     ) -> Result<Self, Diagnostics> {
         let args: Args = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
         check_no_contract(request)?;
-        let nodes = Nodes::new(topology);
-        let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-        let consensus = consensus.ok_or_else(|| {
-            let hint = "run `kubectl chain apply` first";
-            refuse_with(
-                "consensus",
-                "",
-                "the consensus of the chain is unknown",
-                hint,
-            )
-        })?;
+        let probe = ChainProbe::new(topology, host)?;
+        let (nodes, consensus) = (&probe.nodes, &probe.consensus);
         let identity = consensus.identity;
         let Some(methods) = methods(host, identity) else {
             let message = format!("{} does not support validator voting", consensus.kind);
@@ -121,34 +115,70 @@ impl Vote {
                 refuse_with("validator", "/validator", fault.to_string(), hint)
             })?,
         };
-        let own = nodes
-            .own()
-            .filter_map(|node| Some((node.id.clone(), address(&node.id)?)));
-        let joins_network = joins_network(&nodes, host);
-        let (nodes, addresses) = own.unzip();
         Ok(Self {
             methods,
             join,
             target,
-            nodes,
-            addresses,
-            quorum: needed(&consensus.kind),
+            probe,
+            is_rotation: false,
+            preparation: None,
             allow_quorum_loss: args.allow_quorum_loss,
             quorum_failures: 0,
-            joins_network,
+            connect_by_ms: timeout::deadline_ms(request, args.timeout / 4 * 3),
+            counted_by_ms: None,
             deadline_ms: timeout::deadline_ms(request, args.timeout),
             last_error: "the chain has not counted the votes".to_owned(),
             stored: StoredChain::read(host),
         })
     }
 
-    pub(crate) async fn run(mut self, client: Client) -> Result<Report, Diagnostics> {
-        if self.nodes.is_empty() {
-            return Err(self.no_voters());
+    /// Makes the vote a step of a key rotation. The other parties must complete `preparation` before they vote.
+    pub(crate) fn in_rotation(self, preparation: Option<Wait>) -> Self {
+        Self {
+            is_rotation: true,
+            preparation,
+            ..self
         }
-        let mut retry = timeout::retry(&client.runner, POLL_INTERVAL_MS, self.deadline_ms);
+    }
+
+    pub(crate) async fn run(mut self, runner: StepRunner) -> Result<Report, Diagnostics> {
+        if self.probe.own_ids().next().is_none() {
+            return Err(self.no_voters(&[]));
+        }
+        let client = Client {
+            timeout_ms: rpc::REQUEST_TIMEOUT_MS,
+            ..self.probe.client(&runner)
+        };
+        let mut retry =
+            timeout::retry(&runner, POLL_INTERVAL_MS, self.deadline_ms).report_changes();
+        let target = self.target_id();
         while !retry.is_expired() {
-            if let Some(report) = self.round(&client).await? {
+            let mut states = self.probe.states(&runner, self.probe.own_ids()).await;
+            states.retain(NodeState::lists_voters);
+            let address = self.lowercase_target();
+            let is_decided = |state: &&NodeState| state.validators.contains(&address) == self.join;
+            if let Some(decided) = states.iter().find(is_decided)
+                && states.iter().filter(is_decided).count() > states.len() / 2
+            {
+                return self.finish(&client, &decided.validators).await;
+            }
+            let view = NetworkView::observe(&runner, &self.probe, &states).await;
+            // A validator that is not connected costs a round change in each of its turns.
+            if self.join
+                && party_of(&target).is_some()
+                && !(view.is_alive(&target) || self.allow_quorum_loss)
+                && runner.now_ms() < self.connect_by_ms
+            {
+                let says = format!(
+                    "waiting for {} to connect",
+                    self.probe.nodes.describe(&target)
+                );
+                retry.pause(CHAIN, &says).await;
+                continue;
+            }
+            if !states.first().is_some_and(|top| is_decided(&top))
+                && let Some(report) = self.round(&client, &states, &view).await?
+            {
                 return Ok(report);
             }
             retry
@@ -158,27 +188,24 @@ impl Vote {
         Err(self.timed_out())
     }
 
-    /// Lists the validators and casts the missing votes. Returns `None` if another round is needed.
-    async fn round(&mut self, client: &Client) -> Result<Option<Report>, Diagnostics> {
-        let (says, params) = ("listing the validators", json!(["latest"]));
-        let answers = client
-            .call_all(&self.nodes, says, &self.methods.list, &params)
-            .await;
-        self.record_errors(&answers);
-        let lists: Vec<Vec<Address>> = answers.iter().flatten().filter_map(addresses).collect();
-        let Some(members) = lists.first() else {
+    /// Casts the missing votes. Returns a report if other parties must vote too.
+    async fn round(
+        &mut self,
+        client: &Client,
+        states: &[NodeState],
+        view: &NetworkView,
+    ) -> Result<Option<Report>, Diagnostics> {
+        let Some(top) = states.first() else {
+            self.last_error = "no node lists the validators".to_owned();
             return Ok(None);
         };
-        let is_decided = |list: &&Vec<Address>| list.contains(&self.target) == self.join;
-        if let Some(decided) = lists.iter().find(is_decided)
-            && lists.iter().filter(is_decided).count() > lists.len() / 2
-        {
-            return self.finish(client, decided).await.map(Some);
-        }
-        if !self.join && members.len() == 1 {
+        if !self.join && top.validators.len() == 1 {
             return Err(refuse("validator", "", "cannot remove the last validator"));
         }
-        if let Some(message) = self.quorum_loss(members, &answers) {
+        if view.has_lost_quorum() {
+            self.last_error = view.quorum_error(&self.probe, |_| false).message;
+        }
+        if let Some(message) = self.quorum_loss(view) {
             self.quorum_failures = self.quorum_failures.saturating_add(1);
             if self.quorum_failures < MAX_QUORUM_FAILURES {
                 // Only an answer may have been lost.
@@ -187,45 +214,65 @@ impl Vote {
             let hint = "start these nodes and check their peers with `kubectl chain status --probe`, or add allowQuorumLoss=true, which halts the chain";
             return Err(refuse_with("quorum", "", message, hint));
         }
-        let voters = select(&self.nodes, &self.addresses, |address| {
-            members.contains(address)
-        });
-        if voters.is_empty() {
-            return Err(self.no_voters());
+        let (own, mut missing): (Vec<&Member>, Vec<&Member>) =
+            view.voters().partition(|member| member.is_own);
+        if own.is_empty() && !self.is_rotation {
+            return Err(self.no_voters(&missing));
         }
-        self.cast(client, &voters).await;
-        let needed = members.len() / 2 + 1;
-        Ok((voters.len() < needed).then(|| self.report_missing_votes(voters.len(), needed)))
+        self.cast(client, states, top).await;
+        let (runner, count) = (&client.runner, top.validators.len());
+        let needed = count / 2 + 1;
+        if own.len() >= needed {
+            return Ok(None);
+        }
+        let supporters =
+            ballots::supporters(runner, &self.probe, top, self.target, self.join).await;
+        missing.retain(|member| !supporters.contains(&member.id));
+        let cast = count - missing.len();
+        // A vote appears in the next block that its validator proposes.
+        let turn_ms = self.probe.timing.period_ms.saturating_mul(count as u64 + 1);
+        let remaining_ms = self.deadline_ms.saturating_sub(runner.now_ms());
+        let counted_by_ms = *self
+            .counted_by_ms
+            .get_or_insert(runner.now_ms() + turn_ms.min(MAX_WATCH_MS).min(remaining_ms / 2));
+        if cast >= needed || (runner.now_ms() < counted_by_ms && !view.has_lost_quorum()) {
+            return Ok(None);
+        }
+        self.await_others(runner, &missing, cast, needed)
+            .await
+            .map(Some)
     }
 
     /// Votes with the validators that have no such vote pending.
-    async fn cast(&mut self, client: &Client, voters: &[String]) {
-        let says = "checking pending votes";
-        let answers = client
-            .call_all(voters, says, &self.methods.pending, &json!([]))
-            .await;
-        self.record_errors(&answers);
-        let lacks_vote = |pending: &Value| votes(pending).get(&self.target) != Some(&self.join);
-        let missing = select(voters, &answers, |answer| {
-            answer.as_ref().is_ok_and(lacks_vote)
+    async fn cast(&mut self, client: &Client, states: &[NodeState], top: &NodeState) {
+        let proposal = (self.lowercase_target(), self.join);
+        let missing = states.iter().filter(|state| {
+            self.probe.is_validator(top, &state.id) && !state.proposals.contains(&proposal)
         });
+        let missing: Vec<String> = missing.map(|state| state.id.clone()).collect();
         let params = json!([self.target.to_string(), self.join]);
         let says = format!("voting to make {} {}", self.target, self.target_state());
         let answers = client
             .call_all(&missing, &says, &self.methods.propose, &params)
             .await;
-        self.record_errors(&answers);
+        if let Some(Err(error)) = answers.iter().rfind(|answer| answer.is_err()) {
+            error.message().clone_into(&mut self.last_error);
+        }
     }
 
     /// Discards the pending votes after the vote is decided, and stores the new validators.
-    async fn finish(&self, client: &Client, members: &[Address]) -> Result<Report, Diagnostics> {
+    async fn finish(&self, client: &Client, members: &[String]) -> Result<Report, Diagnostics> {
         let (says, params) = ("discarding pending votes", json!([self.target.to_string()]));
-        let mut pending = self.nodes.clone();
+        let mut pending: Vec<String> = self.probe.own_ids().map(str::to_owned).collect();
         for _ in 0..MAX_DISCARD_ATTEMPTS {
             let answers = client
                 .call_all(&pending, says, &self.methods.discard, &params)
                 .await;
-            pending = select(&pending, &answers, Result::is_err);
+            pending = pending
+                .into_iter()
+                .zip(answers)
+                .filter_map(|(id, answer)| answer.is_err().then_some(id))
+                .collect();
         }
         let mut notes = Vec::new();
         if !pending.is_empty() {
@@ -236,13 +283,16 @@ impl Vote {
             let hint = "run the same command again when these nodes are running";
             notes.push(warning("vote", "", message).hint(hint));
         }
-        let validators = members.iter().map(ToString::to_string).collect();
-        StoredChain {
-            validators,
-            ..self.stored.clone()
-        }
-        .store(&client.runner)
-        .await?;
+        let mut stored = self.stored.clone();
+        let addresses = members
+            .iter()
+            .filter_map(|address| address.parse::<Address>().ok());
+        stored.validators = addresses.map(|address| address.to_string()).collect();
+        stored.open_votes.remove(&self.lowercase_target());
+        stored
+            .open_votes
+            .retain(|target, vote| members.contains(target) != vote.join);
+        stored.store(&client.runner).await?;
         let text = format!("{} is {}", self.target, self.target_state());
         let table = json!({"validator": self.target.to_string(), "in": self.join});
         Ok(report(text, &table, notes))
@@ -256,37 +306,43 @@ impl Vote {
         }
     }
 
-    /// Returns an error message if the chain has a quorum now and would lose it by the vote. Validators of other parties
-    /// count as running.
-    fn quorum_loss(&self, members: &[Address], answers: &[RpcResult]) -> Option<String> {
-        let silent = select(&self.addresses, answers, Result::is_err);
-        let mut after: Vec<Address> = members.to_vec();
-        after.retain(|address| *address != self.target);
-        if self.join {
-            after.push(self.target);
-        }
-        let runs = |address: &&Address| !silent.contains(address);
-        let has_quorum =
-            |set: &[Address]| set.iter().filter(runs).count() >= self.quorum.of(set.len());
-        if self.allow_quorum_loss || !has_quorum(members) || has_quorum(&after) {
-            return None;
-        }
-        let count = after.len();
-        let silent_nodes = select(&self.nodes, answers, Result::is_err);
-        let down = select(&silent_nodes, &silent, |address| after.contains(address));
-        let names: Vec<&str> = down.iter().filter_map(|id| id.rsplit('/').next()).collect();
-        Some(format!(
-            "the change would break quorum: {} of {count} validators must run, with {} down: {}",
-            self.quorum.of(count),
-            names.len(),
-            names.join(", ")
-        ))
+    fn lowercase_target(&self) -> String {
+        self.target.to_string().to_ascii_lowercase()
     }
 
-    fn record_errors(&mut self, answers: &[RpcResult]) {
-        if let Some(Err(error)) = answers.iter().rfind(|answer| answer.is_err()) {
-            error.message().clone_into(&mut self.last_error);
+    fn target_id(&self) -> String {
+        member_id(&self.probe, &self.lowercase_target())
+    }
+
+    /// Returns an error message if the chain may have a quorum now, and too few validators would be known to run after the vote.
+    fn quorum_loss(&self, view: &NetworkView) -> Option<String> {
+        let target = self.target_id();
+        let staying = view
+            .voters()
+            .map(|member| &member.id)
+            .filter(|id| **id != target);
+        let after: Vec<&String> = staying.chain(self.join.then_some(&target)).collect();
+        let down = after.iter().filter(|id| !view.is_alive(id));
+        let down: Vec<String> = down.map(|id| self.probe.nodes.describe(id)).collect();
+        let (count, needed) = (after.len(), self.probe.consensus.needed(after.len()));
+        // Adding a running validator, or removing an absent one, never breaks a quorum.
+        let is_harmless = if self.join {
+            view.is_alive(&target)
+        } else {
+            view.absent().any(|member| member.id == target)
+        };
+        if self.allow_quorum_loss
+            || is_harmless
+            || view.has_lost_quorum()
+            || count - down.len() >= needed
+        {
+            return None;
         }
+        Some(format!(
+            "the change would break quorum: {needed} of {count} validators must run, with {} down: {}",
+            down.len(),
+            down.join(", ")
+        ))
     }
 
     fn timed_out(&self) -> Diagnostics {
@@ -303,52 +359,105 @@ impl Vote {
         )
     }
 
-    fn no_voters(&self) -> Diagnostics {
+    fn no_voters(&self, voters: &[&Member]) -> Diagnostics {
         let message = "cannot vote: none of your nodes is a validator";
-        let hint = format!(
-            "ask the operators of the validators to call {}, then run the same command again",
-            self.proposal()
-        );
-        refuse_with("vote", "", message, hint)
+        let wait = self.wait_for(voters, voters.len() / 2 + 1);
+        refuse_with("vote", "", message, instruction(&wait))
     }
 
-    /// The JSON-RPC call that casts this vote, for operators who use other tools.
-    fn proposal(&self) -> String {
-        let method = &self.methods.propose;
-        format!("{method}(\"{}\", {})", self.target, self.join)
-    }
-
-    /// The end when our own votes do not decide: other parties must vote too.
-    fn report_missing_votes(&self, cast: usize, needed: usize) -> Report {
-        let verb = if self.join { "add" } else { "remove" };
-        let message =
-            format!("{cast} of {needed} required votes are cast; other parties must cast the rest");
-        let hint = if self.joins_network {
-            let call = self.proposal();
-            format!("ask the operators of the other validators to call {call}")
-        } else {
-            format!(
-                "ask the other parties to run: kubectl chain run {verb}-validator validator={} -n NAMESPACE",
-                self.target
-            )
+    /// Says who must cast `lacking` more votes. It names as few parties as possible, and prefers validators that are alive.
+    fn wait_for(&self, missing: &[&Member], lacking: usize) -> Wait {
+        let size = |member: &Member| {
+            missing
+                .iter()
+                .filter(|other| party_of(&other.id) == party_of(&member.id))
+                .count()
         };
-        report(
-            message.clone(),
-            &json!({"validator": self.target.to_string(), "cast": cast, "needed": needed}),
-            vec![warning("vote", "", message).hint(hint)],
+        let mut voters = missing.to_vec();
+        voters.sort_by_cached_key(|member| {
+            (
+                member.state != Liveness::Alive,
+                party_of(&member.id).is_none(),
+                Reverse(size(member)),
+                member.id.clone(),
+            )
+        });
+        voters.truncate(lacking);
+        let are_known = voters.iter().all(|member| party_of(&member.id).is_some());
+        let who = parties(voters.iter().map(|member| member.id.as_str())).filter(|_| are_known);
+        let (verb, target) = (if self.join { "add" } else { "remove" }, self.target);
+        if who.is_none() && self.probe.joins_network {
+            let call = format!("call {}(\"{target}\", {})", self.methods.propose, self.join);
+            return Wait::new("the operators of the other validators", call, "");
+        }
+        // Another party may know the node by another name, or with an older key.
+        let command = format!(
+            "kubectl chain run {verb}-validator validator={target} --chain {}",
+            self.probe.nodes.topology.chain
+        );
+        let action = format!(
+            "vote to {verb} validator {}",
+            self.probe.nodes.name(&self.target_id())
+        );
+        Wait::new(
+            who.unwrap_or_else(|| "the other parties".to_owned()),
+            action,
+            command,
         )
+    }
+
+    /// Stores and reports what the other parties must do to decide the vote.
+    async fn await_others(
+        &self,
+        runner: &StepRunner,
+        missing: &[&Member],
+        cast: usize,
+        needed: usize,
+    ) -> Result<Report, Diagnostics> {
+        let waits: Vec<Wait> = self
+            .preparation
+            .clone()
+            .into_iter()
+            .chain([self.wait_for(missing, needed - cast)])
+            .collect();
+        let notes = waits.iter().map(|wait| {
+            warning(
+                "vote",
+                "",
+                format!("waiting for {} to {}", wait.party, wait.action),
+            )
+            .hint(instruction(wait))
+        });
+        let notes = notes.collect();
+        let mut stored = self.stored.clone();
+        stored.open_votes.insert(
+            self.lowercase_target(),
+            OpenVote {
+                join: self.join,
+                waits,
+            },
+        );
+        stored.store(runner).await?;
+        let text = format!(
+            "{cast} of {needed} required votes are cast; run this command again after the other parties have voted"
+        );
+        let table = json!({"validator": self.target.to_string(), "cast": cast, "needed": needed});
+        Ok(report(text, &table, notes))
+    }
+}
+
+/// Returns the hint for a wait.
+pub(crate) fn instruction(wait: &Wait) -> String {
+    if wait.command.is_empty() {
+        format!("ask {} to {}", wait.party, wait.action)
+    } else {
+        format!("ask {} to run: {}", wait.party, wait.command)
     }
 }
 
 /// Whether the report of a vote says that the chain has counted it.
 pub(crate) fn is_decided(report: &Report) -> bool {
     serde_json::from_str::<Value>(&report.table).is_ok_and(|table| table.get("in").is_some())
-}
-
-/// Returns the items for which the value at the same index passes `test`.
-fn select<T: Clone, V>(items: &[T], values: &[V], test: impl Fn(&V) -> bool) -> Vec<T> {
-    let selected = items.iter().zip(values).filter(|(_, value)| test(value));
-    selected.map(|(item, _)| item.clone()).collect()
 }
 
 /// Refuses votes where a transition gives the validators to a contract. GoQuorum would still write them into blocks, which Besu
@@ -366,17 +475,10 @@ pub(crate) fn check_no_contract(what: &Request) -> Result<(), Diagnostics> {
     Err(refuse_with("vote", "", message, hint))
 }
 
-/// Pending votes: whether each address is to become a validator.
-fn votes(pending: &Value) -> BTreeMap<Address, bool> {
-    let all = pending.as_object().into_iter().flatten();
-    all.filter_map(|(address, vote)| Some((address.parse().ok()?, vote.as_bool()?)))
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{CLIENT, fixture};
+    use crate::{CLIENT, CONSENSUS, fixture};
 
     #[test]
     fn no_vote_is_cast_where_a_contract_names_the_validators() {

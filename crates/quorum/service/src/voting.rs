@@ -1,9 +1,10 @@
 //! What operations about votes share: the methods of the client, who votes by which address, and the validators that are stored.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Act, Diagnostics, Host};
 use quorum_formats::address::Address;
 use serde::{Deserialize, Serialize};
@@ -122,6 +123,17 @@ pub(crate) struct StoredChain {
     /// The replaced node IDs, if the client has no list of permitted nodes.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub banned_nodes: BTreeSet<String>,
+    /// The votes that wait for other parties, by the lowercase address that is voted on.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub open_votes: BTreeMap<String, OpenVote>,
+}
+
+/// A vote that this party cannot decide alone.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct OpenVote {
+    /// Whether the address is to become a validator.
+    pub join: bool,
+    pub waits: Vec<Wait>,
 }
 
 impl StoredChain {
@@ -138,22 +150,6 @@ impl StoredChain {
             refuse_with("remember", "", message, "run the same command again")
         })
     }
-}
-
-/// The stored validators; none before the first vote.
-pub(crate) fn stored_validators(host: &dyn Host) -> Option<Vec<Address>> {
-    let all: Vec<Address> = StoredChain::read(host)
-        .validators
-        .iter()
-        .filter_map(|it| it.parse().ok())
-        .collect();
-    (!all.is_empty()).then_some(all)
-}
-
-/// The validators in an answer.
-pub(crate) fn addresses(value: &Value) -> Option<Vec<Address>> {
-    let list = value.as_array()?;
-    list.iter().map(|it| it.as_str()?.parse().ok()).collect()
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_service::fault::refuse_with;
+use quorum_service::network::NetworkView;
 use quorum_service::operation::report;
 use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS};
 use quorum_service::rpc::RpcError;
@@ -240,7 +241,10 @@ impl Gate<'_> {
         let Some(top) = states.first().filter(|top| top.height <= height) else {
             return Ok(None);
         };
-        if !probe.attendance(&states).has_quorum() {
+        if NetworkView::observe(self.runner, probe, &states)
+            .await
+            .has_lost_quorum()
+        {
             return Ok(Some("too few voters are running"));
         }
         let halted_ms = self.started_ms.saturating_sub(top.time_ms);

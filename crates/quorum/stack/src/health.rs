@@ -3,6 +3,7 @@
 //! On a healthy network it sends one request to each node, compares block hashes, and waits for one block if a block is due.
 
 mod joined;
+mod parties;
 mod pool;
 mod raft;
 mod validators;
@@ -15,7 +16,8 @@ use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Report, Request, Severity, Topology, error, warning,
 };
 use quorum_service::fault::at as fault_at;
-use quorum_service::fork::{self, Fork};
+use quorum_service::fork::{self, Fork, SYNC_TIMEOUT_MS};
+use quorum_service::network::{NetworkView, TOLERATED_LAG};
 use quorum_service::operation::report;
 use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS, Progress};
 use quorum_service::restart_validators;
@@ -26,15 +28,8 @@ use crate::rpc_service;
 /// The name of the operation.
 pub const NAME: &str = "health";
 
-/// How many blocks a node may lag. A node that missed a block announcement fetches the block with the next one. This does not
-/// apply to Raft, where the leader sends every block.
-const TOLERATED_LAG: u64 = 2;
-
 /// A node that imports blocks is not ready while it lags by more than this many blocks.
 const FAR_BEHIND: u64 = 10;
-
-/// The time that a lagging node has to import a block. GoQuorum starts a sync every 10 s.
-const SYNC_TIMEOUT_MS: u64 = 20_000;
 
 /// The entry for the descriptor.
 pub fn operation() -> Operation {
@@ -88,31 +83,37 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     let Some(top) = states.first().filter(|_| findings.is_empty()) else {
         return findings;
     };
-    let attendance = probe.attendance(&states);
-    if !attendance.has_quorum() {
-        let stopped = !attendance.down.iter().any(|id| args.is_running(id));
-        return vec![probe.quorum_error(&attendance, stopped)];
+    let view = &NetworkView::observe(runner, probe, &states).await;
+    if let Some(note) = parties::fork(probe, view, top) {
+        return vec![note];
     }
-    let mut absent = attendance.down.len();
+    let needs_network = joined::needs_network(probe, top);
+    if needs_network && let Some(note) = joined::disconnected(probe, view, &states) {
+        return vec![note];
+    }
+    // Nodes that lack blocks of another party have an old list of voters, and a stall is theirs alone.
+    if view.ahead_of(top.height).is_some() {
+        let notes = lagging_nodes(runner, probe, view, &states).await;
+        if notes.iter().any(|note| note.severity == Severity::Error) {
+            return notes;
+        }
+    }
+    if view.has_lost_quorum() {
+        return vec![view.quorum_error(probe, |id| !args.is_running(id))];
+    }
+    let mut absent = view.absent().count();
     if probe.is_raft() {
         findings.extend(raft::check(probe, &states, args));
     } else {
-        let orphans = validators::without_node(runner, probe, top).await;
-        absent += orphans.len();
-        findings.extend(orphans);
-        findings.extend(votes::check(probe, &states, &top.validators));
-    }
-    let needs_network = joined::needs_network(probe, top);
-    if needs_network && let Some(note) = joined::disconnected(runner, probe, &states).await {
-        findings.push(note);
-        return findings;
+        findings.extend(validators::without_node(probe, view, top));
+        findings.extend(votes::check(probe, view, &states, &top.validators));
     }
     let gas_warning = if needs_network {
         None
     } else {
         pool::high_gas_limit(runner, probe, top).await
     };
-    let is_alone = states.len() == 1 && attendance.voters <= 1;
+    let is_alone = states.len() == 1 && view.voters().count() <= 1;
     for state in states.extract_if(.., |state| state.peers == Some(0) && !is_alone) {
         let name = nodes.name(&state.id);
         let message = format!("{name} has no peers, so it cannot exchange transactions or blocks");
@@ -130,8 +131,8 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         absent += 1;
     }
     let (halted, lagging) = join(
-        commits(runner, probe, states.clone(), absent, needs_network),
-        lagging_nodes(runner, probe, &states),
+        commits(runner, probe, view, states.clone(), absent, needs_network),
+        lagging_nodes(runner, probe, view, &states),
     )
     .await;
     // The remedy for the gas limit requires a working chain.
@@ -148,6 +149,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
 async fn commits(
     runner: &StepRunner,
     probe: &ChainProbe,
+    view: &NetworkView,
     mut states: Vec<NodeState>,
     absent: usize,
     needs_network: bool,
@@ -175,7 +177,7 @@ async fn commits(
     notes.extend(if needs_network {
         joined::progress_note(started_ms, probe, &states, progress)
     } else {
-        stall(probe, &states, progress)
+        stall(probe, view, &states, progress)
     });
     notes
 }
@@ -211,7 +213,12 @@ fn fork_errors(probe: &ChainProbe, fork: &Fork) -> Diagnostics {
 }
 
 /// The note for a chain that does not produce the blocks that are due.
-fn stall(probe: &ChainProbe, states: &[NodeState], progress: Progress) -> Option<Diagnostic> {
+fn stall(
+    probe: &ChainProbe,
+    view: &NetworkView,
+    states: &[NodeState],
+    progress: Progress,
+) -> Option<Diagnostic> {
     let top = states.first()?;
     let mut note = match progress {
         Progress::Advancing | Progress::Idle => return None,
@@ -244,6 +251,8 @@ fn stall(probe: &ChainProbe, states: &[NodeState], progress: Progress) -> Option
         note.message.push_str(
             "; after an outage, validators wait in long rounds until you restart them together",
         );
+        note.message
+            .push_str(&restart_validators::request_to_others(probe, view));
     }
     Some(note.hint(stall_remedy(probe)))
 }
@@ -262,9 +271,13 @@ fn stall_remedy(probe: &ChainProbe) -> String {
 async fn lagging_nodes(
     runner: &StepRunner,
     probe: &ChainProbe,
+    view: &NetworkView,
     states: &[NodeState],
 ) -> Diagnostics {
-    let top = states.first().map_or(0, |top| top.height);
+    let own = states.first().map_or(0, |top| top.height);
+    let ahead = view.ahead_of(own);
+    let top = ahead.and_then(|member| member.height).unwrap_or(own);
+    // A Raft leader sends every block.
     let tolerated = if probe.is_raft() { 0 } else { TOLERATED_LAG };
     let is_behind = |state: &NodeState| top.saturating_sub(state.height) > tolerated;
     let describe = |state: &NodeState| {
@@ -294,12 +307,15 @@ async fn lagging_nodes(
     notes.extend(stuck.into_iter().map(|state| {
         let (name, position) = describe(state);
         let hint = probe.nodes.command(&format!("restart {name}"));
-        error(
-            "behind",
-            &state.id,
-            format!("{name} is stuck at {position}"),
-        )
-        .hint(hint)
+        let mut message = format!("{name} is stuck at {position}");
+        if let Some(other) = ahead {
+            message = format!(
+                "{message}, and rejects or misses the blocks of {}; if a restart does not help, the ledger has forked: {}",
+                probe.nodes.describe(&other.id),
+                parties::fork_remedy(probe, &other.id)
+            );
+        }
+        error("behind", &state.id, message).hint(hint)
     }));
     notes
 }

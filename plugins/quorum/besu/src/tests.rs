@@ -467,6 +467,12 @@ fn votes_ask_by_the_methods_of_besu() {
             panic!("over HTTP")
         };
         let asked: Value = serde_json::from_slice(&http.body).unwrap();
-        assert_eq!(asked["method"], method);
+        assert!(
+            asked
+                .as_array()
+                .unwrap()
+                .iter()
+                .any(|call| call["method"] == method)
+        );
     }
 }

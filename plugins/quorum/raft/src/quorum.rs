@@ -3,33 +3,18 @@
 //! A node becomes a member before it starts and stops being one before it is removed (`join`, `leave`). So a removed node is
 //! never counted as down, but many nodes that are added at once would be.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::quorum::{Answer, Arguments, Quorum};
-use chain_plugin_sdk::{
-    Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn, warning,
-};
-use quorum_service::Nodes;
-use quorum_service::fault::at as fault_at;
-use quorum_service::operation::report;
-use quorum_service::quorum::needed;
-use quorum_service::raft_cluster::{self, Member};
-use quorum_service::rpc::{self, Client};
-use serde_json::json;
+use chain_plugin_sdk::quorum::Group;
+use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
+use quorum_service::probe::ChainProbe;
+use quorum_service::validators;
 
 use crate::membership_change::MembershipChange;
 use crate::records::{StoredMembership, has_raft_id};
-use crate::{KIND, leader_last, node_id, rejoin};
+use crate::{leader_last, rejoin};
 
 /// The name of the hook.
 pub const NAME: &str = "raft-members";
-
-/// Milliseconds that a member may take to answer; short, since a user waits for the command.
-const REQUEST_TIMEOUT_MS: u32 = 5_000;
-
-/// How many members are asked before the stored ones are used.
-const MAX_ASKED_MEMBERS: usize = 3;
 
 /// A running operation.
 #[derive(Debug)]
@@ -38,7 +23,7 @@ pub struct RunningOperation(AsyncOperation);
 impl Operate for RunningOperation {
     fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
         Ok(Self(match request.operation.as_str() {
-            NAME => Members::start(topology, &request, host)?,
+            NAME => members(topology, &request, host)?,
             leader_last::NAME => leader_last::start(&topology, request),
             crate::rotation::NAME => crate::rotation::start(topology, &request, host)?,
             rejoin::NAME => rejoin::start(topology, request, host)?,
@@ -51,121 +36,54 @@ impl Operate for RunningOperation {
     }
 }
 
-/// What the hook needs to know about the chain.
-struct Members {
-    /// Ids of nodes by their public keys.
-    nodes: BTreeMap<String, String>,
-    /// Ids of the members, as far as they are stored.
-    recorded: Vec<String>,
-    /// Nodes that may be asked, in order.
-    ready: Vec<String>,
-    /// The command that ends the membership of `{name}`.
-    remove_command: String,
-}
-
-impl Members {
-    fn start(
-        all: Topology,
-        what: &Request,
-        host: &dyn Host,
-    ) -> Result<AsyncOperation, Diagnostics> {
-        let asked: Arguments =
-            serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
-        let port = rpc::port(&all);
-        let nodes = Nodes::new(all);
-        let without_vote = StoredMembership::of(host).without_vote;
-        // No Raft ID is stored for nodes of other parties; they are members since the parties joined.
-        let recorded: Vec<String> = nodes
-            .all()
-            .filter(|node| node.foreign || has_raft_id(&nodes, host, node))
-            .filter(|node| !without_vote.contains(&node.id))
-            .map(|node| node.id.clone())
-            .collect();
-        let members: BTreeSet<&String> = recorded.iter().collect();
-        let ready = asked.ready.unwrap_or_else(|| {
-            let own = nodes.own().map(|node| node.id.clone());
-            own.collect()
-        });
-        let query = Self {
-            nodes: nodes
-                .all()
-                .filter_map(|node| Some((node_id(host, &node.id)?.0, node.id.clone())))
-                .collect(),
-            // A node that is no member lists nobody.
-            ready: ready
-                .into_iter()
-                .filter(|id| members.contains(id))
-                .collect(),
-            recorded,
-            remove_command: nodes.command("run raft-remove member={name}"),
-        };
-        Ok(AsyncOperation::new(what.now_ms, |runner| {
-            query.run(Client::new(runner, port, REQUEST_TIMEOUT_MS))
-        }))
-    }
-
-    async fn run(self, client: Client) -> Result<Report, Diagnostics> {
-        let mut notes = Vec::new();
-        for node in self.ready.iter().take(MAX_ASKED_MEMBERS) {
-            let answer = client.call(node, "", "raft_cluster", &json!([])).await;
-            let reason = match answer.as_ref().map(raft_cluster::read) {
-                Ok(Some(members)) => return Ok(self.answer(&members)),
-                Ok(None) => "the response lists no members",
-                Err(error) => error.message(),
-            };
-            let message = format!("cannot get the members from {node}: {reason}");
-            notes = vec![warning("quorum", "", message)];
-        }
-        Ok(self.report(self.recorded.clone(), Vec::new(), notes))
-    }
-
-    fn answer(&self, members: &[Member]) -> Report {
-        let name = |member: &Member| {
-            let found = self.nodes.get(&member.node_id).cloned();
-            found.unwrap_or_else(|| format!("member {}", member.number))
-        };
-        let voters = || members.iter().filter(|member| member.votes());
-        let away = voters()
-            .filter(|member| !member.is_active())
-            .map(name)
-            .collect();
-        self.report(voters().map(name).collect(), away, Vec::new())
-    }
-
-    fn report(&self, voters: Vec<String>, away: Vec<String>, notes: Diagnostics) -> Report {
-        let needed = needed(KIND);
-        let text = format!(
-            "{} of {} members must run: {}",
-            needed.of(voters.len()),
-            voters.len(),
-            voters.join(", ")
-        );
-        let quorum = Quorum {
-            called: "members".to_owned(),
-            voters,
-            away,
-            needed,
-            follows: true,
-            hint: format!(
-                "remove it from the Raft cluster first: {}",
-                self.remove_command
-            ),
-        };
-        let answer = Answer {
-            quorums: vec![quorum],
-        };
-        report(text, &json!(answer), notes)
-    }
+fn members(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let probe = ChainProbe::new(topology, host)?;
+    let nodes = &probe.nodes;
+    let without_vote = StoredMembership::of(host).without_vote;
+    // No Raft ID is stored for nodes of other parties; they are members since the parties joined.
+    let voters = nodes
+        .all()
+        .filter(|node| node.foreign || has_raft_id(nodes, host, node))
+        .filter(|node| !without_vote.contains(&node.id));
+    let recorded = Group {
+        called: "members".to_owned(),
+        voters: voters.map(|node| node.id.clone()).collect(),
+        follows: true,
+        hint: format!(
+            "remove it from the Raft cluster first: {}",
+            nodes.command("run raft-remove member={name}")
+        ),
+        ..Group::default()
+    };
+    // A node that is not a member lists nobody.
+    let mut ready = validators::ready_nodes(&probe, request)?;
+    ready.retain(|id| recorded.voters.contains(id));
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        Ok(validators::answer(&runner, &probe, &ready, recorded, |_| Vec::new()).await)
+    }))
 }
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::quorum::Needed;
+    use chain_plugin_sdk::quorum::{Answer, Needed, Quorum};
     use chain_plugin_sdk::{Response, TestHost};
-    use quorum_service::{CONSENSUS, fixture};
-    use serde_json::Value;
+    use quorum_service::{CHAIN, CLIENT, CONSENSUS, fixture};
+    use serde_json::{Value, json};
 
     use super::*;
+
+    fn raft_host() -> TestHost {
+        let consensus = json!({"kind": "raft", "blockPeriodMs": 50, "identity": "number", "members": [],
+            "genesis": {"difficulty": "", "mixHash": "", "extraData": ""}});
+        let client = json!({"chainId": 1, "networkId": 1, "genesisHash": "", "membersMethod": "raft_cluster"});
+        fixture::host(4)
+            .fact(CHAIN, CONSENSUS, &consensus)
+            .fact(CHAIN, CLIENT, &client)
+    }
 
     fn member(index: u32, role: &str, active: bool) -> Value {
         let id = fixture::client(index).node_id;
@@ -182,7 +100,7 @@ mod tests {
                 panic!("{turn:?}")
             };
             assert_eq!(steps.len(), 1);
-            let body = json!({"id": 1, "result": answer}).to_string();
+            let body = json!([{"id": "eth_getBlockByNumber", "result": {"number": "0x1"}}, {"id": "raft_cluster", "result": answer}]).to_string();
             let outcome = Outcome {
                 at_ms: 0,
                 answer: Ok(Response {
@@ -202,7 +120,7 @@ mod tests {
 
     #[test]
     fn members_with_a_vote_are_those_that_the_members_list() {
-        let host = fixture::host(4);
+        let host = raft_host();
         let nodes = |all: &[u32]| -> Vec<String> {
             all.iter().map(|it| format!("node/node{it}")).collect()
         };
@@ -223,7 +141,7 @@ mod tests {
         // One that is no member any more lists nobody, and one that never was is not asked.
         let ready = ["node/node3", "node/node0", "node/node1"];
         let answers = [Some(json!([])), Some(list)];
-        let living = told(&fixture::host(4), &ready, &answers);
+        let living = told(&raft_host(), &ready, &answers);
         assert_eq!(living.voters, nodes(&[0, 1]));
         assert_eq!(living.away, nodes(&[1]));
     }

@@ -1,34 +1,25 @@
 //! Health checks for a chain that joins a running network, and depends on that network's validators for its blocks.
 
-use chain_plugin_sdk::async_operation::{StepRunner, join_all};
 use chain_plugin_sdk::{Diagnostic, error};
+use quorum_service::network::NetworkView;
 use quorum_service::probe::{CLOCK_SKEW_MS, ChainProbe, NodeState, Progress};
-use quorum_service::quorum::needed;
-
-use super::validators::has_only_known_peers;
 
 /// Whether the chain joins a network, and its own validators are too few for a quorum.
 pub fn needs_network(probe: &ChainProbe, top: &NodeState) -> bool {
     let validators = top.validators.iter();
     let own = validators.filter(|address| probe.node_of(address).is_some());
-    let quorum = needed(&probe.consensus.kind).of(top.validators.len());
+    let quorum = probe.consensus.needed(top.validators.len());
     probe.joins_network && own.count() < quorum.max(1)
 }
 
 /// An error if no node has a peer outside the chain.
-pub async fn disconnected(
-    runner: &StepRunner,
+pub fn disconnected(
     probe: &ChainProbe,
+    view: &NetworkView,
     states: &[NodeState],
 ) -> Option<Diagnostic> {
     // The connection can be on a node that does not respond, or on a node of another party.
-    if states.len() < probe.nodes.all().count() {
-        return None;
-    }
-    let checks = states
-        .iter()
-        .map(|state| has_only_known_peers(runner, probe, &state.id));
-    if join_all(checks).await.contains(&false) {
+    if states.len() < probe.nodes.all().count() || !view.has_only_known_peers() {
         return None;
     }
     let message = "no node is connected to the network; the bootnodes must be reachable, admit these nodes, and have the \

@@ -4,12 +4,17 @@ use std::collections::BTreeSet;
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
 use plugin_pods::non_voters;
+use quorum_service::network::{NetworkView, TOLERATED_LAG, member_id};
 use quorum_service::nodes::is_initial_validator;
 use quorum_service::probe::{ChainProbe, NodeState};
-use quorum_service::quorum::needed;
 
 /// Returns the warnings. `validators` are the addresses that the highest of `states` lists.
-pub fn check(probe: &ChainProbe, states: &[NodeState], validators: &[String]) -> Diagnostics {
+pub fn check(
+    probe: &ChainProbe,
+    view: &NetworkView,
+    states: &[NodeState],
+    validators: &[String],
+) -> Diagnostics {
     let votes = |id: &str| {
         let mut addresses = validators.iter();
         addresses.any(|address| probe.is_identity_of(address, id))
@@ -19,8 +24,9 @@ pub fn check(probe: &ChainProbe, states: &[NodeState], validators: &[String]) ->
     }
     let proposals: BTreeSet<_> = states.iter().flat_map(|state| &state.proposals).collect();
     if !proposals.is_empty() {
-        let note =
-            |(target, join): &(String, bool)| unfinished(probe, states, validators, target, *join);
+        let note = |(target, join): &(String, bool)| {
+            unfinished(probe, view, states, validators, target, *join)
+        };
         return proposals.into_iter().map(note).collect();
     }
     let is_candidate = |node: &&Subject| {
@@ -30,7 +36,7 @@ pub fn check(probe: &ChainProbe, states: &[NodeState], validators: &[String]) ->
     non_voters::warnings(
         validators.len(),
         &candidates,
-        |count| needed(&probe.consensus.kind).of(count),
+        |count| probe.consensus.needed(count),
         |words| probe.nodes.command(words),
     )
 }
@@ -40,26 +46,27 @@ fn is_in_sync(states: &[NodeState], node: &Subject) -> bool {
     let top = states.first().map_or(0, |top| top.height);
     let mut current = states
         .iter()
-        .filter(|state| top.saturating_sub(state.height) <= super::TOLERATED_LAG);
+        .filter(|state| top.saturating_sub(state.height) <= TOLERATED_LAG);
     current.any(|state| state.id == node.id && (state.peers != Some(0) || states.len() == 1))
 }
 
 /// The remedy completes a harmless vote. For a harmful vote it is the opposite operation, which only discards the proposals.
 fn unfinished(
     probe: &ChainProbe,
+    view: &NetworkView,
     states: &[NodeState],
     validators: &[String],
     target: &String,
     join: bool,
 ) -> Diagnostic {
     let runs = |address: &String| match probe.node_of(address) {
-        Some(node) => node.foreign || is_in_sync(states, node),
-        None => probe.is_shared(),
+        Some(node) if !node.foreign => is_in_sync(states, node),
+        _ => view.is_alive(&member_id(probe, address)),
     };
     // `None` means that the set has no quorum.
     let tolerance = |set: &[String]| {
         let running = set.iter().filter(|address| runs(address)).count();
-        running.checked_sub(needed(&probe.consensus.kind).of(set.len()).max(1))
+        running.checked_sub(probe.consensus.needed(set.len()).max(1))
     };
     let mut after = validators.to_vec();
     after.retain(|address| address != target);

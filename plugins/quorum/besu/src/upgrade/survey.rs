@@ -78,8 +78,8 @@ impl Survey {
     /// Asks all nodes of this party, including those that are not ready.
     pub async fn take(runner: &StepRunner, probe: &ChainProbe) -> Self {
         let states = probe.states(runner, probe.own_ids()).await;
-        let attendance = probe.attendance(&states);
         let validators = states.first().map(|top| top.validators.as_slice());
+        let count = validators.unwrap_or_default().len();
         let nodes = join_all(states.iter().map(|state| async move {
             let params = json!([format!("{:#x}", state.height), false]);
             let block = probe.call(runner, &state.id, "eth_getBlockByNumber", &params);
@@ -100,8 +100,8 @@ impl Survey {
             now: nodes.iter().map(|node| node.time).fold(local, u64::max),
             own: probe.own_ids().count(),
             nodes,
-            validators: attendance.voters,
-            quorum: attendance.needed,
+            validators: count,
+            quorum: probe.consensus.needed(count),
             has_other_parties: probe.is_shared(),
         }
     }

@@ -25,8 +25,6 @@ struct Chain {
     stored: u64,
     now_ms: u64,
     silent: BTreeSet<String>,
-    /// Validators that made no block for long.
-    idle: BTreeSet<String>,
     lose: Vec<&'static str>,
     drop: Vec<&'static str>,
     fork: bool,
@@ -51,7 +49,6 @@ impl Chain {
             stored: 0,
             now_ms: 0,
             silent: BTreeSet::new(),
-            idle: BTreeSet::new(),
             lose: Vec::new(),
             drop: Vec::new(),
             fork: false,
@@ -75,19 +72,32 @@ impl Chain {
             Act::Http(_) if self.silent.contains(on) => lost(),
             Act::Http(http) => {
                 let body: Value = serde_json::from_slice(&http.body).unwrap();
-                let method = body["method"].as_str().unwrap().to_owned();
+                let calls = body
+                    .as_array()
+                    .map_or(std::slice::from_ref(&body), Vec::as_slice);
                 let take = |list: &mut Vec<&'static str>| {
-                    let place = list.iter().position(|it| *it == method);
+                    let place = list
+                        .iter()
+                        .position(|it| calls.iter().any(|call| call["method"] == *it));
                     place.map(|place| list.remove(place)).is_some()
                 };
                 if take(&mut self.drop) {
                     lost()
                 } else {
-                    let result = self.carry_out(on, &method, &body["params"]);
+                    let reply = |call: &Value| {
+                        let result =
+                            self.carry_out(on, call["method"].as_str().unwrap(), &call["params"]);
+                        json!({"jsonrpc": "2.0", "id": call["id"], "result": result})
+                    };
+                    let replies: Value = calls.iter().map(reply).collect();
                     if take(&mut self.lose) {
                         lost()
                     } else {
-                        let body = json!({"jsonrpc": "2.0", "id": 1, "result": result});
+                        let body = if body.is_array() {
+                            &replies
+                        } else {
+                            &replies[0]
+                        };
                         Ok(response(200, &body.to_string()))
                     }
                 }
@@ -143,11 +153,7 @@ impl Chain {
         let address = || params[0].as_str().unwrap().to_lowercase();
         match method {
             "istanbul_getValidators" => json!(self.validators),
-            "istanbul_status" => {
-                let made = |it: &String| (it.clone(), u32::from(!self.idle.contains(it)) * 9);
-                let activity: BTreeMap<String, u32> = self.validators.iter().map(made).collect();
-                json!({"numBlocks": 64, "sealerActivity": activity})
-            }
+            "txpool_status" | "admin_peers" | "istanbul_getSignersFromBlock" => Value::Null,
             "istanbul_candidates" => json!(self.pending.get(on).cloned().unwrap_or_default()),
             "istanbul_propose" => {
                 *self.cast.entry(on.to_owned()).or_default() += 1;
@@ -189,7 +195,7 @@ impl Chain {
             "eth_blockNumber" => json!("0x5"),
             "eth_getBlockByNumber" if params[0] == "0x0" => json!({"hash": GENESIS}),
             "eth_getBlockByNumber" => {
-                json!({"hash": if self.fork && on == "node/node1" { "0xb" } else { "0xa" }})
+                json!({"number": "0x5", "hash": if self.fork && on == "node/node1" { "0xb" } else { "0xa" }})
             }
             other => panic!("{other}"),
         }
@@ -307,25 +313,8 @@ fn a_minority_that_is_silent_does_not_stop_the_vote_and_a_majority_does() {
     chain.silent = [node(1), node(2), node(3)].into();
     let why = failed(drive(&mut chain, &host, add(), 2000));
     assert!(
-        why.contains("is not yet a validator: connection lost"),
+        why.contains("is not yet a validator: the chain has no quorum"),
         "{why}"
-    );
-}
-
-#[test]
-fn where_others_have_the_votes_they_are_told_what_to_type() {
-    let mut chain = Chain::new(2, 2);
-    chain.validators.extend((5..8).map(validator));
-    let stranger = fixture::client(4).node_address;
-    let add = request("add-validator", CHAIN, &json!({"validator": stranger}));
-    let Some(Turn::Done(report)) = drive(&mut chain, &host(2, "qbft", false), add, 300) else {
-        panic!("it ends")
-    };
-    assert_eq!(chain.cast.len(), 2);
-    let hint = report.notes[0].hint.clone().unwrap();
-    assert!(
-        hint.contains(&format!("add-validator validator={stranger}")),
-        "{hint}"
     );
 }
 
@@ -462,31 +451,6 @@ fn a_validator_whose_node_was_removed_is_missed_and_raft_is_for_another() {
         panic!("it ends")
     };
     assert_eq!(report.table, r#"{"quorums":[]}"#);
-}
-
-#[test]
-fn validators_of_others_are_away_when_they_make_no_blocks() {
-    let host = host(3, "qbft", false);
-    let mut topology = fixture::topology(3, 0);
-    topology.subjects[3].foreign = true;
-    let mut chain = Chain::new(3, 3);
-    let mut away = |idle: &[u32]| {
-        chain.idle = idle.iter().copied().map(validator).collect();
-        let what = request("validators", CHAIN, &json!({"ready": [node(0)]}));
-        let mut run = RunningOperation::start(topology.clone(), what, &host).unwrap();
-        let mut turn = run.next(Vec::new(), &host);
-        while let Turn::Steps(steps) = &turn {
-            let outcomes = steps.iter().map(|it| chain.answer(&it.on, &it.act));
-            turn = run.next(outcomes.collect(), &host);
-        }
-        let Turn::Done(report) = turn else {
-            panic!("{turn:?}")
-        };
-        let mut answer: Answer = from_str(&report.table).unwrap();
-        answer.quorums.remove(0).away
-    };
-    assert_eq!(away(&[]), [""; 0]);
-    assert_eq!(away(&[1, 2]), [node(2)], "of one's own the host knows");
 }
 
 #[test]

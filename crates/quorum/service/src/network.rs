@@ -1,0 +1,305 @@
+//! One view of the whole network: who votes, who is alive, and at which height. Quorum checks, health checks and votes use it.
+//!
+//! Nodes of other operators cannot be asked, so the view combines two kinds of evidence from this party's nodes. A connection
+//! ends as soon as a node stops, even on a halted chain. A signature proves that a validator takes part, even without a direct
+//! connection.
+
+mod peers;
+mod signatures;
+
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::async_operation::{StepRunner, join};
+use chain_plugin_sdk::quorum::Liveness;
+use chain_plugin_sdk::{Diagnostic, error};
+use quorum_formats::address::Address;
+
+use self::peers::Peers;
+use self::signatures::Signatures;
+use crate::nodes::party_of;
+use crate::probe::{ChainProbe, NodeState};
+
+/// How many blocks a working node may lag. A node that missed a block announcement fetches the block with the next one.
+pub const TOLERATED_LAG: u64 = 2;
+
+const NOT_CONNECTED: &str = "not connected to your nodes";
+
+/// A node of any party, or a voter without a known node.
+#[derive(Debug, Clone, Default)]
+pub struct Member {
+    /// The subject ID. A voter without a node has its checksummed address, or `member RAFT_ID`.
+    pub id: String,
+    /// Whether this party runs the node.
+    pub is_own: bool,
+    /// Whether the member counts toward the quorum.
+    pub votes: bool,
+    /// Whether the member takes part. An own node is alive if it answered.
+    pub state: Liveness,
+    /// Why another operator's member is not alive.
+    pub reason: &'static str,
+    /// The newest block that another operator's member is known to have.
+    pub height: Option<u64>,
+    /// Whether that block differs from this party's block at the same height.
+    pub has_forked: bool,
+}
+
+/// The members of a network, as this party's nodes see them.
+#[derive(Debug, Default)]
+pub struct NetworkView {
+    /// The voters in the order of the chain's list, and then the other nodes.
+    pub members: Vec<Member>,
+    /// The number of voters that a block needs.
+    pub needed: usize,
+    peers: Peers,
+}
+
+impl NetworkView {
+    /// Observes the network through the nodes that have answered. `states` are ordered as [`ChainProbe::states`] returns them.
+    /// Sends no request if all members belong to this party.
+    pub async fn observe(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState]) -> Self {
+        let top = states.iter().find(|state| state.lists_voters());
+        let voters = top.map(|top| voter_ids(probe, top)).unwrap_or_default();
+        let mut view = Self::unobserved(probe, &voters);
+        for member in view.members.iter_mut().filter(|member| member.is_own) {
+            let answered = states.iter().any(|state| state.id == member.id);
+            member.state = if answered {
+                Liveness::Alive
+            } else {
+                Liveness::Down
+            };
+        }
+        let Some(top) = top.filter(|_| probe.joins_network || view.others().next().is_some())
+        else {
+            return view;
+        };
+        let (peers, mut signatures) = join(
+            Peers::read(runner, probe, states, top),
+            Signatures::read(runner, probe, top),
+        )
+        .await;
+        let doubtful = view
+            .others()
+            .filter(|member| member.votes && is_doubtful(probe, &member.id, &peers, &signatures));
+        let doubtful: Vec<&str> = doubtful.map(|member| member.id.as_str()).collect();
+        signatures.watch(runner, probe, top, &doubtful).await;
+        for member in view.members.iter_mut().filter(|member| !member.is_own) {
+            let peer = peers.get(&member.id);
+            member.has_forked = peer.is_some_and(|peer| peer.has_forked);
+            member.height = peer.and_then(|peer| peer.height);
+            (member.state, member.reason) = if probe.is_raft() {
+                raft_liveness(probe, states, &member.id)
+            } else {
+                liveness(probe, member, &peers, &signatures)
+            };
+            // Validators rarely announce blocks. An old signature alone says nothing about how far ahead a node is.
+            if member.state == Liveness::Alive
+                && (member.height.is_some() || signatures.is_fresh(&member.id))
+            {
+                member.height = member.height.max(signatures.newest(&member.id));
+            }
+        }
+        Self { peers, ..view }
+    }
+
+    /// Returns a view with these voter IDs, in which every member is unknown.
+    pub fn unobserved(probe: &ChainProbe, voters: &[String]) -> Self {
+        let voting: BTreeSet<&String> = voters.iter().collect();
+        let nodes = probe.nodes.all().map(|node| &node.id);
+        let member = |id: &String| Member {
+            id: id.clone(),
+            is_own: probe.nodes.subject(id).is_ok_and(|node| !node.foreign),
+            votes: voting.contains(id),
+            reason: "none of your nodes responds",
+            ..Member::default()
+        };
+        Self {
+            members: voters
+                .iter()
+                .chain(nodes.filter(|id| !voting.contains(id)))
+                .map(member)
+                .collect(),
+            needed: probe.consensus.needed(voters.len()),
+            peers: Peers::default(),
+        }
+    }
+
+    /// The members that count toward the quorum.
+    pub fn voters(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.votes)
+    }
+
+    /// The members that this party does not run.
+    pub fn others(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| !member.is_own)
+    }
+
+    /// The voters that are known to be down.
+    pub fn absent(&self) -> impl Iterator<Item = &Member> {
+        self.voters()
+            .filter(|member| member.state == Liveness::Down)
+    }
+
+    /// Whether so many voters are down that no block can be produced. With unknown voters, only a new block can tell.
+    pub fn has_lost_quorum(&self) -> bool {
+        self.voters().count() - self.absent().count() < self.needed
+    }
+
+    /// Whether a member is alive. The ID may also be the address of a peer that is not a member yet.
+    pub fn is_alive(&self, id: &str) -> bool {
+        match self.members.iter().find(|member| member.id == id) {
+            Some(member) => member.state == Liveness::Alive,
+            None => self.is_connected(id),
+        }
+    }
+
+    /// Whether another operator's node is a direct peer.
+    pub fn is_connected(&self, id: &str) -> bool {
+        self.peers.get(id).is_some()
+    }
+
+    /// Whether the nodes have listed their peers, and every peer is a node of a known party.
+    pub fn has_only_known_peers(&self) -> bool {
+        self.peers.are_all_known
+    }
+
+    /// The highest node of another party, if that node is well ahead of `height`.
+    pub fn ahead_of(&self, height: u64) -> Option<&Member> {
+        let known = self
+            .others()
+            .filter(|member| party_of(&member.id).is_some());
+        known
+            .max_by_key(|member| member.height)
+            .filter(|member| member.height > Some(height.saturating_add(TOLERATED_LAG)))
+    }
+
+    /// The error for a network that [has lost its quorum](Self::has_lost_quorum). `is_stopped` tells whether an own node has no pod.
+    pub fn quorum_error(
+        &self,
+        probe: &ChainProbe,
+        is_stopped: impl Fn(&str) -> bool,
+    ) -> Diagnostic {
+        let nodes = &probe.nodes;
+        let mut absent: Vec<&Member> = self.absent().collect();
+        absent.sort_by(|a, b| a.id.cmp(&b.id));
+        let names: Vec<String> = absent
+            .iter()
+            .map(|member| nodes.describe(&member.id))
+            .collect();
+        let message = format!(
+            "the chain has no quorum: {} of {} voters must run, and these do not respond: {}",
+            self.needed,
+            self.voters().count(),
+            names.join(", ")
+        );
+        let own: Vec<&str> = absent
+            .iter()
+            .filter(|member| member.is_own)
+            .map(|member| member.id.as_str())
+            .collect();
+        let hint = if own.is_empty() {
+            let parties = parties(absent.iter().map(|member| member.id.as_str()));
+            let who = parties.unwrap_or_else(|| "the operators of these voters".to_owned());
+            format!(
+                "ask {who} to start their nodes; if the nodes are running, exchange new bundles, and check the firewalls"
+            )
+        } else if own.iter().all(|id| is_stopped(id)) {
+            nodes.command(&format!("start {}", nodes.names(&own).replace(',', "")))
+        } else {
+            nodes.chain_command("status")
+        };
+        error("quorum", "", message).hint(hint)
+    }
+}
+
+/// Names the other parties that run these members, such as `alpha and beta`. `None` if there is no such party.
+pub fn parties<'a>(ids: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let parties: BTreeSet<&str> = ids.into_iter().filter_map(party_of).collect();
+    (!parties.is_empty()).then(|| Vec::from_iter(parties).join(" and "))
+}
+
+/// Returns the [`Member::id`] of an address.
+pub fn member_id(probe: &ChainProbe, address: &str) -> String {
+    match (probe.node_of(address), address.parse::<Address>()) {
+        (Some(node), _) => node.id.clone(),
+        (None, Ok(address)) => address.to_string(),
+        (None, Err(_)) => address.to_owned(),
+    }
+}
+
+fn raft_member_id(probe: &ChainProbe, member: &crate::raft_cluster::Member) -> String {
+    let node = probe.node_of(&member.node_id);
+    node.map_or_else(
+        || format!("member {}", member.number),
+        |node| node.id.clone(),
+    )
+}
+
+fn voter_ids(probe: &ChainProbe, state: &NodeState) -> Vec<String> {
+    let validators = state
+        .validators
+        .iter()
+        .map(|address| member_id(probe, address));
+    let members = state.raft_members.iter().filter(|member| member.votes());
+    validators
+        .chain(members.map(|member| raft_member_id(probe, member)))
+        .collect()
+}
+
+/// Whether connections and signatures contradict each other, as they do just after a validator has stopped or started.
+fn is_doubtful(probe: &ChainProbe, id: &str, peers: &Peers, signatures: &Signatures) -> bool {
+    match peers.get(id) {
+        Some(peer) => !peer.has_forked && signatures.is_idle(id),
+        None => signatures.newest(id).is_some() && !signs_indirectly(probe, id, signatures),
+    }
+}
+
+/// Whether a validator takes its turns, and is in no bundle, so that this party's nodes do not try to connect to it.
+fn signs_indirectly(probe: &ChainProbe, id: &str, signatures: &Signatures) -> bool {
+    probe.is_shared() && probe.nodes.subject(id).is_err() && signatures.took_last_turn(id)
+}
+
+fn liveness(
+    probe: &ChainProbe,
+    member: &Member,
+    peers: &Peers,
+    signatures: &Signatures,
+) -> (Liveness, &'static str) {
+    const IDLE: &str = "has signed no recent block";
+    let id = member.id.as_str();
+    let is_idle = member.votes && signatures.is_idle(id);
+    if member.has_forked {
+        return (Liveness::Down, "its ledger differs from yours");
+    }
+    if signatures.is_fresh(id) || signs_indirectly(probe, id, signatures) {
+        return (Liveness::Alive, "");
+    }
+    match peers.get(id) {
+        Some(_) if is_idle && signatures.has_advanced() => (Liveness::Down, IDLE),
+        Some(peer) if is_idle && peer.is_behind => {
+            (Liveness::Unknown, "connected, but may be catching up")
+        }
+        Some(_) => (Liveness::Alive, ""),
+        None if peers.are_listed && probe.nodes.subject(id).is_ok() => {
+            (Liveness::Down, NOT_CONNECTED)
+        }
+        None if peers.are_all_known && !probe.is_shared() => (Liveness::Down, "has no node"),
+        None if is_idle => (Liveness::Down, IDLE),
+        None if peers.are_listed => (Liveness::Unknown, NOT_CONNECTED),
+        None => (Liveness::Unknown, "your nodes do not list their peers"),
+    }
+}
+
+/// Raft has its own connections, which each member reports.
+fn raft_liveness(probe: &ChainProbe, states: &[NodeState], id: &str) -> (Liveness, &'static str) {
+    let entries = states.iter().flat_map(|state| &state.raft_members);
+    let entries = entries.filter(|member| raft_member_id(probe, member) == id);
+    match entries.map(|member| member.active).max() {
+        Some(Some(true)) => (Liveness::Alive, ""),
+        Some(Some(false)) => (Liveness::Down, NOT_CONNECTED),
+        Some(None) => (
+            Liveness::Unknown,
+            "this GoQuorum version does not report its Raft connections",
+        ),
+        None => (Liveness::Unknown, "not a Raft member"),
+    }
+}

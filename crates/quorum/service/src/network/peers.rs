@@ -1,0 +1,144 @@
+//! The connections of this party's nodes to other operators, and the newest block that each of these peers has announced.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use quorum_formats::enode::NodeId;
+use serde_json::{Value, json};
+
+use super::{TOLERATED_LAG, member_id};
+use crate::probe::{ChainProbe, NodeState};
+use crate::rpc;
+
+/// A connected node of another operator.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Peer {
+    /// Exact on a new connection, and a lower bound later.
+    pub height: Option<u64>,
+    pub is_behind: bool,
+    pub has_forked: bool,
+}
+
+/// The results of `admin_peers`.
+#[derive(Debug, Default)]
+pub(super) struct Peers {
+    by_id: BTreeMap<String, Peer>,
+    /// Whether any node listed its peers.
+    pub are_listed: bool,
+    /// Whether every node listed its peers, and all of them are nodes of known parties.
+    pub are_all_known: bool,
+}
+
+/// The block that a peer has announced.
+struct Head<'a> {
+    hash: &'a str,
+    /// The height that follows from the peer's own statement.
+    height: Option<u64>,
+}
+
+impl Peers {
+    /// Asks the nodes of `states`, and compares the announced blocks with the ledger of `top`.
+    pub async fn read(
+        runner: &StepRunner,
+        probe: &ChainProbe,
+        states: &[NodeState],
+        top: &NodeState,
+    ) -> Self {
+        let none = json!([]);
+        let answers = join_all(
+            states
+                .iter()
+                .map(|state| probe.call(runner, &state.id, "admin_peers", &none)),
+        )
+        .await;
+        let lists: Vec<&Vec<Value>> = answers
+            .iter()
+            .flatten()
+            .filter_map(Value::as_array)
+            .collect();
+        let mut peers = Self {
+            by_id: BTreeMap::new(),
+            are_listed: !lists.is_empty(),
+            are_all_known: lists.len() == states.len(),
+        };
+        let mut heads: BTreeMap<String, Head<'_>> = BTreeMap::new();
+        for entry in lists.into_iter().flatten() {
+            let id = peer_id(probe, entry).unwrap_or_default();
+            match probe.nodes.subject(&id) {
+                Ok(node) if !node.foreign => continue,
+                Ok(_) => {}
+                Err(_) => peers.are_all_known = false,
+            }
+            if let Some(head) = head(entry, top, probe.has_rounds())
+                && heads
+                    .get(&id)
+                    .is_none_or(|other| other.height < head.height)
+            {
+                heads.insert(id.clone(), head);
+            }
+            peers.by_id.insert(id, Peer::default());
+        }
+        let hashes = heads.values().map(|head| json!([head.hash, false]));
+        let blocks = probe
+            .client(runner)
+            .call_each(&top.id, "eth_getBlockByHash", hashes.collect())
+            .await;
+        for ((id, head), block) in heads.into_iter().zip(blocks.unwrap_or_default()) {
+            let known = block.get("number").and_then(rpc::quantity);
+            let height = known.or(head.height);
+            let peer = Peer {
+                height,
+                is_behind: height
+                    .is_some_and(|height| top.height.saturating_sub(height) > TOLERATED_LAG),
+                // Only BFT blocks are final.
+                has_forked: probe.has_rounds()
+                    && known.is_none()
+                    && height.is_some_and(|height| height <= top.height),
+            };
+            peers.by_id.insert(id, peer);
+        }
+        peers
+    }
+
+    /// Returns the peer with this member ID, if it is connected.
+    pub fn get(&self, id: &str) -> Option<Peer> {
+        self.by_id.get(id).copied()
+    }
+}
+
+fn peer_id(probe: &ChainProbe, entry: &Value) -> Option<String> {
+    let url = entry.get("enode")?.as_str()?;
+    let key = url.strip_prefix("enode://")?.split('@').next()?;
+    match probe.node_of(key) {
+        Some(node) => Some(node.id.clone()),
+        None => Some(member_id(
+            probe,
+            &key.parse::<NodeId>().ok()?.address().to_string(),
+        )),
+    }
+}
+
+/// Besu reports a peer's block number, or 0 until it knows the number. GoQuorum reports only the total difficulty, to which each
+/// BFT block adds 1. With another consensus, a greater difficulty only proves that the peer is ahead.
+fn head<'a>(entry: &'a Value, top: &NodeState, is_bft: bool) -> Option<Head<'a>> {
+    let mut protocols = entry.get("protocols")?.as_object()?.values();
+    let (status, hash) =
+        protocols.find_map(|status| Some((status, status.get("head")?.as_str()?)))?;
+    let number = |key: &str| {
+        status
+            .get(key)
+            .and_then(|value| value.as_u64().or_else(|| rpc::quantity(value)))
+    };
+    let from_difficulty = || {
+        let (theirs, ours) = (number("difficulty")?, top.total_difficulty?);
+        if is_bft {
+            top.height.checked_add(theirs)?.checked_sub(ours)
+        } else {
+            (theirs > ours).then(|| top.height.saturating_add(1))
+        }
+    };
+    let height = number("latestBlock")
+        .or_else(from_difficulty)
+        .filter(|height| *height > 0);
+    Some(Head { hash, height })
+}
