@@ -2,6 +2,7 @@
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join, join_all};
 use chain_plugin_sdk::health::{Arguments, PERMANENT};
+use chain_plugin_sdk::quorum::{Liveness, Member};
 use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Report, Request, Severity, Topology, error, warning,
 };
@@ -12,10 +13,12 @@ pub use plugin_pods::descriptor::health as operation;
 
 use crate::chain_info::hex;
 use crate::query::{self, Heights};
-use crate::{ChainInfo, RELEASE, forks, progress};
+use crate::{ChainInfo, RELEASE, forks, network, progress};
 
 /// A node that lags by more blocks is not ready, even if it advances: clients derive a transaction's expiry from its height.
 const FAR_BEHIND: u64 = 20;
+
+const ASK_OTHERS: &str = "ask the other parties to start their nodes; if the nodes are running, exchange new bundles, and check the firewalls";
 
 /// Starts the hook.
 ///
@@ -41,6 +44,7 @@ pub fn start(
             running: &running,
             heights: &heights,
             config: config.unwrap_or_default(),
+            others: network::observe(&runner, &chain, &running).await,
         };
         let healthy = "the chain produces blocks, and its nodes agree";
         Ok(report(healthy, check.run().await))
@@ -83,6 +87,8 @@ struct Check<'a> {
     running: &'a [String],
     heights: &'a Heights,
     config: SystemConfig,
+    /// The nodes of other parties.
+    others: Vec<Member>,
 }
 
 impl Check<'_> {
@@ -205,10 +211,16 @@ impl Check<'_> {
     fn lost_quorum(&self) -> Option<Diagnostic> {
         let validators = &self.config.validators;
         let nodes = validators.iter().filter_map(|it| self.chain.node_at(it));
-        let stopped: Vec<String> = nodes
+        let mut stopped: Vec<String> = nodes
             .filter(|node| !node.foreign && !self.running.contains(&node.id))
             .map(|node| node.id.clone())
             .collect();
+        let hint = if stopped.is_empty() {
+            ASK_OTHERS.to_owned()
+        } else {
+            self.chain.command("start --all")
+        };
+        stopped.extend(self.other_validators(&[Liveness::Down]));
         let needed = self.chain.quorum(validators.len());
         (validators.len() - stopped.len() < needed).then(|| {
             let message = format!(
@@ -216,8 +228,19 @@ impl Check<'_> {
                 validators.len(),
                 self.chain.names(&stopped)
             );
-            error("no-quorum", "", message).hint(self.chain.command("start --all"))
+            error("no-quorum", "", message).hint(hint)
         })
+    }
+
+    /// The IDs of the other parties' validators that are in one of these states.
+    fn other_validators(&self, states: &[Liveness]) -> Vec<String> {
+        let members = self
+            .others
+            .iter()
+            .filter(|member| states.contains(&member.state));
+        let ids = members.map(|member| member.id.clone());
+        ids.filter(|id| self.chain.is_validator(id, &self.config.validators))
+            .collect()
     }
 
     /// The ids of the nodes that have no peer although another node runs.
@@ -274,6 +297,15 @@ impl Check<'_> {
             .map(|node| node.id.clone())
             .collect();
         let Some(first) = silent.first() else {
+            let unseen = self.other_validators(&[Liveness::Down, Liveness::Unknown]);
+            let count = self.config.validators.len();
+            if count.saturating_sub(unseen.len()) < self.chain.quorum(count) {
+                let message = format!(
+                    "{state}; validators that may be down: {}",
+                    self.chain.names(&unseen)
+                );
+                return error("halted", "", message).hint(ASK_OTHERS);
+            }
             // A node of the oldest release is ready only after a block, so a rolling restart would stall at its first node.
             let hint = if self.chain.nodes.topology.release == RELEASE {
                 let commands = ["stop --all --wait", "start --all"];

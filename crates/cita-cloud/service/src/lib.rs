@@ -16,6 +16,7 @@ pub mod grpc_call;
 pub mod health;
 pub mod kms;
 pub mod log;
+pub mod network;
 pub mod new_account;
 mod paths;
 pub mod peers;

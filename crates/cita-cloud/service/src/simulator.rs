@@ -64,6 +64,8 @@ pub struct Network {
     /// The stack's options.
     pub options: Value,
     pub nodes: Vec<Node>,
+    /// The number of nodes that belong to this party. The later nodes belong to another party.
+    pub own: usize,
     /// Node indices. An index without a node is a validator without a node.
     pub validators: Vec<usize>,
     pub interval: u64,
@@ -98,6 +100,7 @@ impl Network {
             transaction: None,
             options: json!({}),
             nodes: vec![node; nodes],
+            own: usize::MAX,
             validators: (0..nodes).collect(),
             interval: 3,
             emergency_brake: false,
@@ -184,6 +187,9 @@ impl Network {
         let mut subjects = vec![("chain", "chain")];
         subjects.extend(ids.iter().map(|id| ("node", id.as_str())));
         let mut topology = TestHost::topology(&subjects);
+        for node in topology.subjects.iter_mut().skip(1).skip(self.own) {
+            node.foreign = true;
+        }
         self.release.clone_into(&mut topology.release);
         let services = json!([{"role": "consensus", "plugin": self.consensus}, {"role": "executor", "plugin": self.executor}]);
         topology.extra = json!({"services": services, "options": self.options}).to_string();

@@ -4,13 +4,12 @@
 //! answers, the genesis is used. This raft never removes a voter, so a removed node counts as down for ever.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::quorum::{Answer, Needed, Quorum};
-use chain_plugin_sdk::serde_json::{self, json};
-use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
+use chain_plugin_sdk::quorum::{Needed, Quorum};
+use chain_plugin_sdk::serde_json;
+use chain_plugin_sdk::{Diagnostics, Host, Request, Topology};
 use cita_cloud_service::facts::ChainFacts;
 use cita_cloud_service::v6::voters::{ask_validators, ready_nodes};
-use cita_cloud_service::{CHAIN, Nodes};
-use plugin_pods::operation::report;
+use cita_cloud_service::{CHAIN, ChainInfo, network};
 
 use crate::numbers::nodes_by_number;
 
@@ -23,8 +22,9 @@ pub fn start(
     request: &Request,
     host: &dyn Host,
 ) -> Result<AsyncOperation, Diagnostics> {
-    let nodes = Nodes::new(topology);
-    let ready = ready_nodes(&nodes, request)?;
+    let info = ChainInfo::new(topology, host);
+    let nodes = &info.nodes;
+    let ready = ready_nodes(nodes, request)?;
     let born_ms = nodes.chain()?.born_ms;
     let founders = nodes.all().filter(|it| it.foreign || it.born_ms == born_ms);
     let (chain, founders) = (host.facts(CHAIN, "controller"), founders.count());
@@ -33,20 +33,21 @@ pub fn start(
         facts.validators
     });
     let founders = genesis.unwrap_or(founders);
-    let nodes = nodes_by_number(&nodes, host)?;
+    let nodes = nodes_by_number(nodes, host)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
         let validators = ask_validators(&runner, &ready).await.unwrap_or_default();
-        Ok(answer(&nodes, validators.len().max(founders)))
+        let quorum = quorum(&nodes, validators.len().max(founders));
+        Ok(network::quorum_report(&runner, &info, &ready, quorum).await)
     }))
 }
 
 /// Reports that the first `count` of the nodes vote. The IDs in `nodes` are ordered by number.
-fn answer(nodes: &[String], count: usize) -> Report {
+fn quorum(nodes: &[String], count: usize) -> Quorum {
     let name = |number: usize| {
         let node = nodes.get(number).cloned();
         node.unwrap_or_else(|| format!("validator {number} (node removed)"))
     };
-    let quorum = Quorum {
+    Quorum {
         called: "validators".to_owned(),
         voters: (0..count).map(name).collect(),
         away: (nodes.len()..count).map(name).collect(),
@@ -54,20 +55,13 @@ fn answer(nodes: &[String], count: usize) -> Report {
         follows: false,
         // No command removes a vote in this release.
         hint: String::new(),
-    };
-    let text = format!(
-        "{} of {count} validators must run: {}",
-        quorum.needed.of(count),
-        quorum.voters.join(", ")
-    );
-    let answer = Answer {
-        quorums: vec![quorum],
-    };
-    report(text, &json!(answer), Vec::new())
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use chain_plugin_sdk::quorum::Answer;
+    use chain_plugin_sdk::serde_json::json;
     use chain_plugin_sdk::{Outcome, Response, Subject, TestHost, Turn};
     use cita_cloud_service::fixture;
 

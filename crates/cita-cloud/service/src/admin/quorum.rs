@@ -4,10 +4,11 @@
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use chain_plugin_sdk::quorum::{Liveness, Member};
 use plugin_pods::fault::refuse_with;
 
 use super::hex;
-use crate::{ChainInfo, query};
+use crate::{ChainInfo, network, query};
 
 /// Refuses a list of validators if too few of them run.
 pub async fn check(
@@ -15,7 +16,14 @@ pub async fn check(
     chain: &ChainInfo,
     validators: &[Vec<u8>],
 ) -> Result<(), Diagnostics> {
-    let down = join_all(validators.iter().map(|it| why_down(runner, chain, it))).await;
+    let own: Vec<String> = chain.nodes.own().map(|node| node.id.clone()).collect();
+    let others = network::observe(runner, chain, &own).await;
+    let down = join_all(
+        validators
+            .iter()
+            .map(|it| why_down(runner, chain, &others, it)),
+    )
+    .await;
     let down: Vec<String> = down.into_iter().flatten().collect();
     let all = validators.len();
     let needed = chain.quorum(all);
@@ -33,13 +41,19 @@ pub async fn check(
     Err(refuse_with("quorum", "/validator", message, hint))
 }
 
-/// `None` for a validator that runs, and for another party's validator, which cannot be asked.
-async fn why_down(runner: &StepRunner, chain: &ChainInfo, address: &[u8]) -> Option<String> {
+/// `None` for a validator that is known to run.
+async fn why_down(
+    runner: &StepRunner,
+    chain: &ChainInfo,
+    others: &[Member],
+    address: &[u8],
+) -> Option<String> {
     let Some(node) = chain.node_at(address) else {
         return Some(format!("{} is not a node of this chain", hex(address)));
     };
-    if node.foreign {
-        return None;
+    if let Some(member) = others.iter().find(|member| member.id == node.id) {
+        return (member.state != Liveness::Alive)
+            .then(|| format!("{}: {}", node.name, member.reason));
     }
     let height = query::height(runner, &node.id).await;
     height

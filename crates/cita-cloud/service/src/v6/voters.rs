@@ -4,15 +4,14 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
-use chain_plugin_sdk::quorum::{Answer, Arguments, Needed, Quorum};
-use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
+use chain_plugin_sdk::quorum::{Arguments, Needed, Quorum};
+use chain_plugin_sdk::{Diagnostics, Host, Request, Topology};
 use plugin_pods::fault::at as fault_at;
-use plugin_pods::operation::{report, step};
-use serde_json::json;
+use plugin_pods::operation::step;
 
 use super::{RELEASE, crypto};
 use crate::chain_info::{command, hex, validator_address};
-use crate::{Nodes, recorded_validators, rpc};
+use crate::{ChainInfo, Nodes, network, recorded_validators, rpc};
 
 /// Milliseconds that a node may take to answer; short, since a user waits for the command.
 const REQUEST_TIMEOUT_MS: u32 = 5_000;
@@ -72,8 +71,9 @@ pub fn start(
     host: &dyn Host,
     needs: Needs,
 ) -> Result<AsyncOperation, Diagnostics> {
-    let nodes = Nodes::new(topology);
-    let ready = ready_nodes(&nodes, request)?;
+    let chain = ChainInfo::new(topology, host);
+    let nodes = &chain.nodes;
+    let ready = ready_nodes(nodes, request)?;
     let born_ms = nodes.chain()?.born_ms;
     let founders = nodes.all().filter(|it| it.foreign || it.born_ms == born_ms);
     let address = |id: &str| validator_address(&nodes.topology, host, id);
@@ -90,20 +90,21 @@ pub fn start(
         recorded: recorded_validators::read(host, signer),
         hint: format!(
             "first remove the node from the validator set: {}",
-            command(&nodes, "run remove-validator validator={name}")
+            command(nodes, "run remove-validator validator={name}")
         ),
     };
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
         let addresses = ask_validators(&runner, &ready).await;
-        Ok(match addresses.as_ref().or(voters.recorded.as_ref()) {
-            Some(addresses) => voters.report_addresses(addresses),
-            None => voters.report(voters.founders.clone(), Vec::new()),
-        })
+        let quorum = match addresses.as_ref().or(voters.recorded.as_ref()) {
+            Some(addresses) => voters.quorum_of_addresses(addresses),
+            None => voters.quorum(voters.founders.clone(), Vec::new()),
+        };
+        Ok(network::quorum_report(&runner, &chain, &ready, quorum).await)
     }))
 }
 
 impl Voters {
-    fn report_addresses(&self, addresses: &[String]) -> Report {
+    fn quorum_of_addresses(&self, addresses: &[String]) -> Quorum {
         let node = |address: &String| self.nodes.get(address).cloned();
         let away: Vec<String> = addresses
             .iter()
@@ -111,29 +112,18 @@ impl Voters {
             .map(|address| format!("{address} (not a node of this chain)"))
             .collect();
         let voters = addresses.iter().filter_map(node).chain(away.clone());
-        self.report(voters.collect(), away)
+        self.quorum(voters.collect(), away)
     }
 
-    fn report(&self, voters: Vec<String>, away: Vec<String>) -> Report {
-        let needed = (self.needs)(voters.len());
-        let text = format!(
-            "{} of {} validators must run: {}",
-            needed.of(voters.len()),
-            voters.len(),
-            voters.join(", ")
-        );
-        let quorum = Quorum {
+    fn quorum(&self, voters: Vec<String>, away: Vec<String>) -> Quorum {
+        Quorum {
             called: "validators".to_owned(),
+            needed: (self.needs)(voters.len()),
             voters,
             away,
-            needed,
             follows: false,
             hint: self.hint.clone(),
-        };
-        let answer = Answer {
-            quorums: vec![quorum],
-        };
-        report(text, &json!(answer), Vec::new())
+        }
     }
 }
 
@@ -168,7 +158,9 @@ pub async fn ask_validators(runner: &StepRunner, ready: &[String]) -> Option<Vec
 #[cfg(test)]
 mod tests {
     use crate::fixture;
+    use chain_plugin_sdk::quorum::Answer;
     use chain_plugin_sdk::{Outcome, Response, TestHost, Turn};
+    use serde_json::json;
 
     use super::*;
 
