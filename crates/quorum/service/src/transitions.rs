@@ -133,6 +133,7 @@ pub fn schema() -> Value {
     let number = |least: u64, most: u64, description: &str| json!({"type": "integer", "minimum": least, "maximum": most, "description": description});
     json!({
         "type": "array",
+        "x-chain-shared": true,
         "items": {
             "type": "object", "additionalProperties": false, "minProperties": 2,
             "properties": {

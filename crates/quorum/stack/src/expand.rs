@@ -37,14 +37,14 @@ pub fn expand(
     next: &BTreeMap<String, u32>,
     now_ms: u64,
 ) -> Result<Vec<Subject>, Diagnostics> {
-    Options::of(&spec.options)?;
+    let options = Options::of(&spec.options)?;
     let new_subjects = NewSubjects {
         root,
         spec,
         existing,
         next,
         now_ms,
-        exposure: Exposure::of(&spec.expose)?,
+        exposure: Exposure::of(&spec.expose)?.with(&options),
     };
     for (index, entry) in spec.nodes.iter().enumerate() {
         options::check_node(&entry.options, index)?;
@@ -157,6 +157,7 @@ impl<'a> NewSubjects<'a> {
         let endpoints = ports.map(|port| {
             let assigned = self.exposure.node_port(place.ordinal, &port.name);
             let outside = match (self.exposure.kind, assigned) {
+                _ if self.exposure.hides(port) => None,
                 (ServiceType::NodePort, assigned) => assigned,
                 _ => Some(port.number),
             };

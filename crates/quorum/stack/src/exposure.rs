@@ -5,9 +5,12 @@
 //! ports of another. Whether a number lies in the cluster's range of `NodePorts` is checked by its API server.
 
 use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::descriptor::Port;
 use quorum_service::fault::{refuse, refuse_with};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+use crate::options::Options;
 
 /// How many `NodePorts` are reserved for one node.
 const PORTS_PER_NODE: u32 = 8;
@@ -37,6 +40,9 @@ pub struct Exposure {
     pub kind: ServiceType,
     /// First port of the blocks of `NodePorts`.
     pub port: Option<u16>,
+    /// The option `exposePeersOnly`.
+    #[serde(skip)]
+    peers_only: bool,
 }
 
 fn or_default<'de, D: serde::Deserializer<'de>>(from: D) -> Result<ServiceType, D::Error> {
@@ -64,6 +70,19 @@ impl Exposure {
             )),
             _ => Ok(exposure),
         }
+    }
+
+    /// Applies the options of the stack.
+    pub fn with(self, options: &Options) -> Self {
+        Self {
+            peers_only: options.expose_peers_only,
+            ..self
+        }
+    }
+
+    /// Whether `exposePeersOnly` keeps a port inside the cluster.
+    pub fn hides(&self, port: &Port) -> bool {
+        self.peers_only && port.reach != "peers"
     }
 
     /// The `NodePort` of a port of the node with this ordinal; nothing when the cluster assigns it.

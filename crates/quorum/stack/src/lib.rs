@@ -56,9 +56,10 @@ impl Network {
     /// Opens a session.
     pub fn open(topology: Topology) -> Result<Self, Diagnostics> {
         let nodes = Nodes::new(topology);
+        let options = Options::of(&nodes.extra.options)?;
         Ok(Self {
-            options: Options::of(&nodes.extra.options)?,
-            exposure: Exposure::of(&nodes.extra.expose)?,
+            exposure: Exposure::of(&nodes.extra.expose)?.with(&options),
+            options,
             nodes,
         })
     }

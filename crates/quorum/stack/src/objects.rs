@@ -82,7 +82,9 @@ pub fn services(
         return builder;
     }
     let mut facing = Vec::new();
-    for port in ports(nodes, subject).filter(|port| port.purpose != "metrics") {
+    for port in
+        ports(nodes, subject).filter(|port| port.purpose != "metrics" && !exposure.hides(port))
+    {
         let assigned = (subject.kind == "node")
             .then(|| exposure.node_port(subject.ordinal, &port.name))
             .flatten();

@@ -59,6 +59,9 @@ pub struct Options {
     /// allow only traffic between nodes, to DNS, and to the client-facing ports; external peers and bootnodes stay reachable
     #[default = true]
     pub network_policy: bool,
+    /// publish only the peer ports through the Services of `expose`, and keep JSON-RPC inside the cluster
+    #[schemars(extend("default" = null))]
+    pub expose_peers_only: bool,
     /// connect nodes by their external addresses; for Raft across parties, where new members read the initial members' addresses
     /// from the chain
     #[schemars(extend("x-chain-fixed" = true))]

@@ -78,10 +78,10 @@ pub fn unfiltered_warning(nodes: &Nodes) -> Option<Diagnostic> {
     let options = Options::of(&nodes.extra.options).ok()?;
     let publisher = match Exposure::of(&nodes.extra.expose).ok()?.kind {
         _ if rpc_proxy::is_enabled(&nodes.extra) => return None,
-        ServiceType::NodePort => "NodePorts",
-        ServiceType::LoadBalancer => "load balancers",
-        ServiceType::ClusterIp if options.ingress == Ingress::None => return None,
-        ServiceType::ClusterIp => "an Ingress",
+        ServiceType::NodePort if !options.expose_peers_only => "NodePorts",
+        ServiceType::LoadBalancer if !options.expose_peers_only => "load balancers",
+        _ if options.ingress == Ingress::None => return None,
+        _ => "an Ingress",
     };
     let message = format!(
         "the admin, debug and consensus APIs are published through {publisher} without authentication, because `rpcProxy` is off"

@@ -56,7 +56,16 @@ pub fn expand(
     let mut exposure = exposure::decide(&spec.expose, &options, count)?;
     let clusters: BTreeSet<_> = places.iter().map(|it| &it.entry.cluster).collect();
     let blocks = port_block::all(spec, options.port_blocks.as_deref(), exposure.range(count))?;
-    exposure.peers = clusters.len() > 1 && exposure.kind != ServiceType::ClusterIp;
+    if is_current && options.expose_peers_only {
+        let message =
+            "release 6.7 does not publish its peer ports, so it does not support `exposePeersOnly`";
+        let hint = "to keep the RPC inside the cluster, use `--expose-type ClusterIP`";
+        return Err(vec![
+            error("expose", "/options/exposePeersOnly", message).hint(hint),
+        ]);
+    }
+    exposure.peers = exposure.peer_type.is_some()
+        || (clusters.len() > 1 && exposure.kind != ServiceType::ClusterIp);
     if is_current && exposure.peers {
         let message = "release 6.7 cannot use addresses that clusters assign later, because each node's certificate must include its hostname";
         let hint = "set `host` on each node or cluster to an address that reaches the node's UDP port 40000, and use `--expose-type ClusterIP`";
@@ -309,7 +318,9 @@ fn node(
         };
         for port in service.ports.iter().filter(|port| port.reach == "clients") {
             // In the block they are reached as peers are; else their Services know how.
-            let address = block.and_then(|_| outside(&port.name, port.number));
+            let address = block
+                .filter(|_| !options.expose_peers_only)
+                .and_then(|_| outside(&port.name, port.number));
             endpoints.push(endpoint(&port.name, &name, port.number, address));
         }
     }

@@ -45,6 +45,9 @@ pub struct Exposure {
     /// Last port that the block would need, if it does not fit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overflow: Option<u32>,
+    /// With `exposePeersOnly`, the type of the Services for peers. `kind` is then ClusterIP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer_type: Option<ServiceType>,
 }
 
 /// Decides how a chain with this number of nodes is exposed. `expose` is `{type, port}` of the user's file.
@@ -66,7 +69,14 @@ pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure,
         base,
         peers: false,
         overflow: None,
+        peer_type: None,
     };
+    if options.expose_peers_only && exposure.kind != ServiceType::ClusterIp {
+        exposure.peer_type = Some(std::mem::replace(
+            &mut exposure.kind,
+            ServiceType::ClusterIp,
+        ));
+    }
     if exposure.kind != ServiceType::NodePort {
         return Ok(exposure);
     }
@@ -152,6 +162,14 @@ pub fn slot(nodes: &Nodes, node: &Subject) -> Result<u32, Diagnostics> {
 }
 
 impl Exposure {
+    /// The exposure of the Services that other nodes dial.
+    pub fn for_peers(&self) -> Self {
+        Self {
+            kind: self.peer_type.unwrap_or(self.kind),
+            ..self.clone()
+        }
+    }
+
     /// The `NodePort` of the RPC, which is one for the chain.
     pub fn rpc(&self) -> Option<u16> {
         (self.kind == ServiceType::NodePort).then_some(self.base)
@@ -192,7 +210,7 @@ impl Exposure {
             let hint = "set `exposeExecutor: false` to use a single NodePort, for the RPC";
             return Some(warning("expose", "/expose", message).hint(hint));
         }
-        (self.kind == ServiceType::ClusterIp).then(|| Diagnostic {
+        (self.for_peers().kind == ServiceType::ClusterIp).then(|| Diagnostic {
             severity: Severity::Info,
             ..warning(
                 "expose",

@@ -141,7 +141,14 @@ pub fn of_node(
     }));
     let block = port_block::of(node);
     let builder = if let Some(first) = block {
-        with_all_ports(builder, node, first, extra, exposure, &selector)
+        with_all_ports(
+            builder,
+            node,
+            first,
+            extra,
+            &exposure.for_peers(),
+            &selector,
+        )
     } else {
         builder
     };
@@ -152,7 +159,12 @@ pub fn of_node(
             .map(|port| service_port(port, None))
             .chain([sync_port()]);
         let ports: Vec<Value> = own.collect();
-        let mut service = facing_outside(&names::peers(workload), exposure, &selector, &ports);
+        let mut service = facing_outside(
+            &names::peers(workload),
+            &exposure.for_peers(),
+            &selector,
+            &ports,
+        );
         if let Some(spec) = service.get_mut("spec").and_then(Value::as_object_mut) {
             spec.insert("publishNotReadyAddresses".to_owned(), json!(true));
         }
@@ -202,12 +214,14 @@ fn with_all_ports(
     let options = &extra.options;
     let mut ports: Vec<Port> = extra.peer_ports().cloned().collect();
     ports.push(container::port(sync::PORT, SYNC_PORT, "peers", "p2p"));
-    ports.extend(extra.client_ports("controller").cloned());
-    if options.expose_executor {
-        ports.extend(extra.client_ports("executor").cloned());
+    if !options.expose_peers_only {
+        ports.extend(extra.client_ports("controller").cloned());
+        if options.expose_executor {
+            ports.extend(extra.client_ports("executor").cloned());
+        }
+        ports.extend(tools::monitor_ports(options));
+        ports.extend(tools::debug_port(options));
     }
-    ports.extend(tools::monitor_ports(options));
-    ports.extend(tools::debug_port(options));
     let (ports, node_ports) = port_block::service_ports(first, &ports, exposure);
     let name = names::all_ports(names::workload_of(node));
     let mut service = facing_outside(&name, exposure, selector, &ports);

@@ -35,6 +35,9 @@ pub struct Options {
     /// create a Service for each node's executor (port `call`) and allow clients to reach it
     #[default = true]
     pub expose_executor: bool,
+    /// before 6.7: publish only the peer ports through the Services of `expose`, and keep the RPC inside the cluster
+    #[schemars(extend("default" = null))]
+    pub expose_peers_only: bool,
     /// which clients the NetworkPolicy allows to reach the RPC and executors: any client, pods in the namespace, or the chain's own
     /// pods; `kubectl port-forward` always works
     pub clients_from: ClientsFrom,

@@ -47,7 +47,7 @@ pub struct Options {
     #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true, "x-chain-previous-default" = gas_limit::PREVIOUS))]
     pub gas_limit: Option<u64>,
     /// block gas limit that the validators approach, by 1/1024 per block (default: keep the current limit)
-    #[schemars(range(min = 1_000_000, max = MAX_SAFE_INTEGER))]
+    #[schemars(range(min = 1_000_000, max = MAX_SAFE_INTEGER), extend("x-chain-shared" = true))]
     pub target_gas_limit: Option<u64>,
     /// maximum size of a deployed contract, in bytes (default: 24576)
     #[schemars(range(min = 1, max = i32::MAX), extend("x-chain-fixed" = true))]
@@ -70,7 +70,7 @@ pub struct Options {
     #[schemars(extend("enum" = ["forest", "bonsai"], "x-chain-fixed" = true))]
     pub storage_format: String,
     /// minimum gas price for a transaction, in wei; 0 makes gas free
-    #[schemars(range(max = MAX_SAFE_INTEGER))]
+    #[schemars(range(max = MAX_SAFE_INTEGER), extend("x-chain-shared" = true))]
     pub min_gas_price: u64,
     /// addresses that may send transactions; an empty list allows all
     #[schemars(inner(pattern(ADDRESS)))]

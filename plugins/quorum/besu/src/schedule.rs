@@ -31,16 +31,16 @@ pub struct Schedule {
     #[schemars(extend("x-chain-previous-default" = "berlin"))]
     pub fork: Option<Fork>,
     /// Unix time at which a running chain moves to Shanghai (default: chosen by `apply`)
-    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER))]
+    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER), extend("x-chain-shared" = true))]
     shanghai_time: Option<u64>,
     /// Unix time at which a running chain moves to Cancun (default: chosen by `apply`)
-    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER))]
+    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER), extend("x-chain-shared" = true))]
     cancun_time: Option<u64>,
     /// Unix time at which a running chain moves to Prague (default: chosen by `apply`)
-    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER))]
+    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER), extend("x-chain-shared" = true))]
     prague_time: Option<u64>,
     /// Unix time at which a running chain moves to Osaka (default: chosen by `apply`)
-    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER))]
+    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER), extend("x-chain-shared" = true))]
     osaka_time: Option<u64>,
 }
 

@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 /// Two rules share this reason, so that `doctor` prints one finding.
 const UNLOCKED: &str = "any client can send transactions from a node's account";
 
+const PUBLISHED: &str = "JSON-RPC is published without authentication";
+
 /// Returns a schema with the option `profile`.
 pub(super) fn schema() -> Value {
     let production = [
@@ -50,9 +52,16 @@ pub(super) fn schema() -> Value {
             "when": {"/services/client/plugin": ["goquorum"]},
             "reason": "a node needs spare capacity under load",
         }),
+        // Applications may already use the published JSON-RPC of an existing chain.
+        json!({"path": "/options/exposePeersOnly", "value": true, "createOnly": true, "reason": PUBLISHED}),
+        json!({
+            "path": "/options/exposePeersOnly", "value": true, "checkOnly": true,
+            "when": {"/expose/type": ["NodePort", "LoadBalancer"]},
+            "reason": PUBLISHED,
+        }),
         json!({
             "path": "/expose/type", "value": "ClusterIP",
-            "when": {"/expose/type": ["NodePort"]},
+            "when": {"/expose/type": ["NodePort"], "/options/exposePeersOnly": [null, false]},
             "conflicts": ["/expose/port"],
             "reason": "a NodePort is open on every Kubernetes node",
         }),

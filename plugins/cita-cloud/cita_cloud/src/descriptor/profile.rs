@@ -31,8 +31,13 @@ pub(super) fn schema() -> Value {
             "reason": "a node stops when its volume is full",
         }),
         json!({
+            "path": "/options/exposePeersOnly", "value": true, "createOnly": true,
+            "when": {"/release": ["v4.0.0", "v5.0.0"], "/expose/type": ["NodePort", "LoadBalancer"]},
+            "reason": "the RPC is published without authentication",
+        }),
+        json!({
             "path": "/expose/type", "value": "ClusterIP",
-            "when": {"/expose/type": [null, "NodePort"]},
+            "when": {"/expose/type": [null, "NodePort"], "/options/exposePeersOnly": [null, false]},
             "conflicts": ["/expose/port", "/options/nodePort", "/options/portBlocks", "/clusters", "/nodes/*/host"],
             "reason": "a NodePort is open on every Kubernetes node",
         }),
