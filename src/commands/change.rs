@@ -17,6 +17,7 @@ use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
 use chain_process::suggestion::{Scope, suggest};
 use chain_render::chain_update::{Prepared, Verb};
 use chain_render::manifest::{Finished, yaml};
+use chain_render::parties::{PartyChange, rules};
 use chain_render::{Inputs, Resolved, connect, resolve_pinned};
 
 use super::{Context, leave_to_exit};
@@ -145,6 +146,11 @@ pub async fn resolve(
         if let Some(uid) = target.uid.filter(|_| loaded.flags.is_empty()) {
             for path in local_folders::restore_paths(&uid, &mut loaded)? {
                 printer.note(&format!("reading {path} again"));
+            }
+        }
+        if let Some(PartyChange::Joins(bundle)) = &options.party {
+            for rule in rules::adopt(&mut loaded.file.spec, &bundle.spec, &mut engine.catalog)? {
+                printer.note(&format!("shared rule from the bundle: {rule}"));
             }
         }
         chain_render::profile::fill(&mut loaded, &mut engine.catalog, last.as_ref())?;

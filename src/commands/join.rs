@@ -103,6 +103,7 @@ impl Join {
             );
         }
         let mut bundle = read(&self.filename, context)?;
+        super::export::print_digest(&bundle, context);
         if let Some(party) = self.party {
             bundle.metadata.party = party;
         }

@@ -82,6 +82,7 @@ impl ChangeDisplay {
                 let text = format!("{name} is set to {value}, because {conflict}");
                 printer.message(&Message::new(Level::Info, text));
             }
+            ChangeEvent::PreflightWarning(found) if !printer.is_first(&found.message) => {}
             ChangeEvent::PreflightWarning(found) => warn(&found.message, found.hint.as_deref()),
             ChangeEvent::LostVolume(problem) => warn(&problem.message, problem.hint.as_deref()),
             ChangeEvent::Upgrading(diff) => plan::print_upgrade(diff, printer),

@@ -8,6 +8,7 @@
 
 pub mod addresses;
 pub mod apply;
+pub mod assigned_ports;
 pub mod attach;
 pub mod capacity;
 pub mod changes;

@@ -12,6 +12,7 @@ mod downtime;
 mod error;
 mod event;
 mod examine;
+mod exported;
 mod failure;
 mod free_values;
 mod health_checks;

@@ -22,6 +22,7 @@ use chain_model::finding::{Code, Finding, Remedy};
 use chain_model::reasons::{Reason, groups};
 use chain_model::state::Head;
 use chain_process::suggestion::{self, suggest};
+use chain_render::parties::rules;
 use chain_transaction::CommitError;
 
 const FIX: &str = "doctor --fix";
@@ -86,6 +87,9 @@ impl Engine {
                     findings.extend(resilience.unwrap_or_else(|error| vec![of_error(&error)]));
                     findings.extend(certificates::check(&stored));
                     findings.extend(images::check(&stored));
+                    findings.extend(rules::differences(&stored.resolved, &stored.public.parties));
+                    let outdated = Box::pin(crate::export::record::check(&stored)).await;
+                    findings.extend(outdated.unwrap_or_else(|error| Some(of_error(&error))));
                     findings.extend(features::check(&stored));
                     if let Some(name) = profile {
                         let checked = profile::check(&stored, name);

@@ -14,6 +14,7 @@ pub mod delete;
 pub mod doctor;
 mod engine;
 mod error;
+pub mod export;
 pub mod grants;
 pub mod images;
 mod interrupt;

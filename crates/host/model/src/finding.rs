@@ -71,6 +71,8 @@ pub enum Code {
     VolumeResizePending,
     VolumeUnreachable,
     VulnerableImage,
+    BundleOutdated,
+    RulesDiffer,
     /// `plugin/` and the plugin's own code.
     #[serde(untagged)]
     Plugin(String),

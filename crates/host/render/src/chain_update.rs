@@ -192,6 +192,7 @@ pub async fn prepare_from<S: Store>(
     }
     head.release.clone_from(&resolved.release);
     let leaving = quorum::leaving(&public, settings.party);
+    let known_foreign = parties::subjects(&public.parties);
     match settings.party {
         Some(PartyChange::Joins(bundle)) => join(&mut public, &mut head, resolved, bundle)?,
         Some(PartyChange::Leaves(party)) => {
@@ -219,6 +220,19 @@ pub async fn prepare_from<S: Store>(
         creation_time(before.as_ref(), now_ms),
         settings.runtime,
     )?;
+    if let Some(PartyChange::Joins(bundle)) = settings.party {
+        let without_bundle = match last {
+            Some(_) => expand(
+                resolved,
+                Some(&head),
+                known_foreign,
+                now_ms,
+                settings.runtime,
+            )?,
+            None => subjects.clone(),
+        };
+        parties::guard::check(bundle, &without_bundle, &subjects)?;
+    }
     if settings.placeholder_addresses {
         cluster_addresses::add_placeholders(&mut subjects, resolved.all());
     }

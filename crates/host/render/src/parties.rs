@@ -1,5 +1,8 @@
 //! Other parties of a chain: adds their subjects to our own, and checks that a bundle belongs to the same chain.
 
+pub(crate) mod guard;
+pub mod rules;
+
 use std::collections::BTreeMap;
 
 use super::resolve::Resolved;

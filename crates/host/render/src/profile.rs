@@ -4,7 +4,7 @@
 //! reading, restoring and rolling back a chain do not depend on the rules. [`check`] compares a stored spec with the same rules.
 
 mod deviations;
-mod spec_tree;
+pub(crate) mod spec_tree;
 #[cfg(test)]
 mod tests;
 
@@ -15,7 +15,7 @@ use chain_model::spec::names::quantity;
 use chain_model::spec::{ChainSpec, LoadedSpec};
 use chain_model::state::Revision;
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_runtime::{Catalog, is_file_name};
+use chain_runtime::{Catalog, SharedPlugin, is_file_name};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -48,12 +48,22 @@ pub struct Rule {
     conflicts: Vec<String>,
     #[serde(default)]
     check_only: bool,
+    /// Only a new chain gets the value, and the value is not checked.
+    #[serde(default)]
+    create_only: bool,
     /// The check counts the subjects of this kind instead of reading `path`.
     count: Option<String>,
     #[serde(default)]
     per_parent: bool,
     /// The remedy, if `apply` cannot change the value.
     hint: Option<String>,
+}
+
+impl Rule {
+    /// Returns whether the rule sets the type of the external Services, which determines their addresses.
+    pub fn changes_addresses(&self) -> bool {
+        self.path == "/expose/type"
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
@@ -127,12 +137,9 @@ pub fn fill(
     let Some(profile) = selected(&loaded.file.spec).map(str::to_owned) else {
         return Ok(());
     };
-    let stack = match &loaded.file.spec.stack {
-        Some(name) if is_file_name(name) => catalog.find(name).ok(),
-        Some(name) => catalog.stack(name).ok(),
-        None => catalog.stacks().next().cloned(),
+    let Some(stack) = stack_of(&loaded.file.spec, catalog) else {
+        return Ok(());
     };
-    let Some(stack) = stack else { return Ok(()) };
     let descriptor = &stack.descriptor;
     let invalid = |error: serde_json::Error| {
         let message = format!(
@@ -175,6 +182,20 @@ pub fn fill(
     Ok(())
 }
 
+/// Returns the stack plugin that a spec selects.
+pub(crate) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> Option<SharedPlugin> {
+    match &spec.stack {
+        Some(name) if is_file_name(name) => catalog.find(name).ok(),
+        Some(name) => catalog.stack(name).ok(),
+        None => catalog.stacks().next().cloned(),
+    }
+}
+
+/// Returns the key in a chain file for a JSON pointer below `spec`.
+pub(crate) fn key(path: &str) -> String {
+    format!("spec{}", path.replace('/', "."))
+}
+
 fn is_stored_default(tree: &SpecTree, path: &str, last: &Revision) -> bool {
     tree.option(path).is_some_and(|option| {
         let setting = format!("options/{}", option.name);
@@ -196,6 +217,7 @@ fn value_for(rule: &Rule, path: &str, tree: &SpecTree, last: Option<&Revision>) 
         rule.compare == Comparison::AtLeast && rule.compare.accepts(value, &rule.value)
     };
     match tree.option(path) {
+        _ if last.is_some() && rule.create_only => previous.cloned(),
         Some(option) if last.is_some() && is_fixed(option.schema) => previous.cloned(),
         None if last.is_some() && path == "/nodes" => previous.map(counted),
         None if previous.is_some_and(is_enough) => previous.cloned(),

@@ -28,6 +28,7 @@ const KEYS: [&str; 20] = [
     NAME_TAKEN,
     PREVIOUS_DEFAULT,
     chain_render::profile::KEYWORD,
+    chain_render::parties::rules::KEYWORD,
     chain_render::resolve::SELECTS,
     "x-chain-compared",
     "x-chain-read",

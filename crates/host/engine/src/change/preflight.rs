@@ -8,6 +8,7 @@ use chain_cluster::apply;
 use chain_cluster::preflight::NamespaceState;
 use chain_model::state::StoreError;
 use chain_process::log_target::STEP;
+use chain_render::parties::rules;
 use futures::future::{join, join3};
 
 use super::checks::{ClusterChecks, NamespaceTask};
@@ -82,6 +83,12 @@ impl Plan {
         self.status = Status::Checked;
         // The notes may name a port, so they wait until the ports are final.
         self.report_notes(progress);
+        for difference in rules::differences(
+            &self.request.resolved,
+            &self.prepared.outcome.public.parties,
+        ) {
+            progress.emit(ChangeEvent::PreflightWarning(&difference));
+        }
         if let Some(summary) = self.summary() {
             progress.emit(ChangeEvent::Planned(&summary));
             let updates = summary.updates.as_ref();

@@ -135,7 +135,9 @@ impl<'a> Rollout<'a> {
         let is_new = self.plan.prepared.changed;
         Box::pin(self.call_hooks_before_apply(has_new_state)).await?;
         tracing::info!(target: STEP, "applying {} objects", self.plan.prepared.objects.len());
+        Box::pin(self.plan.keep_exported_ports()).await?;
         self.apply_and_prune(false).await?;
+        Box::pin(self.plan.report_outdated_bundle(engine, self.progress)).await;
         if !self
             .plan
             .prepared

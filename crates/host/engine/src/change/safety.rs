@@ -20,6 +20,7 @@ impl Plan {
     pub async fn check_safety(&self, progress: &Progress) -> Result<()> {
         tracing::info!(target: STEP, "checking quorum and changed options");
         self.check_predecessors().await?;
+        Box::pin(self.check_exported_ports()).await?;
         Box::pin(self.check_quorum(progress)).await?;
         Box::pin(self.check_ledger(progress)).await?;
         Box::pin(self.check_changed_options(progress)).await
@@ -29,6 +30,7 @@ impl Plan {
     pub async fn refusals(&self, progress: &Progress) -> Vec<Error> {
         let results = [
             self.prepared.check_not_from_git().map_err(Error::from),
+            Box::pin(self.check_exported_ports()).await,
             Box::pin(self.check_quorum(progress)).await,
             Box::pin(self.check_ledger(progress)).await,
             Box::pin(self.check_changed_options(progress)).await,

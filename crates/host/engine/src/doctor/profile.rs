@@ -41,7 +41,10 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
             )
         });
     }
-    let rules = profiles.remove(name).unwrap_or_default();
+    let mut rules = profiles.remove(name).unwrap_or_default();
+    if crate::export::record::is_published(&chain.head, &chain.public) {
+        rules.retain(|rule| !rule.changes_addresses());
+    }
     for deviation in profile::check(
         &rules,
         &chain.revision.spec,

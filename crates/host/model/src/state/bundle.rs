@@ -3,7 +3,7 @@
 //! All of it is public.
 //!
 //! The file has a checksum of each value, so that an error names the field that was changed on the way. The checksums
-//! are no signature: the receiver must know the sender by other means, and compare the fingerprint.
+//! are no signature: the receiver must know the sender by other means, and compare the digest.
 
 use std::collections::BTreeMap;
 

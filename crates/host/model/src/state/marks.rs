@@ -161,7 +161,8 @@ impl Head {
         self.subjects.get(subject)?.state.get(key)
     }
 
-    pub(super) fn parsed_mark<T: DeserializeOwned>(&self, subject: &str, key: &str) -> Option<T> {
+    /// Returns one entry in the state of a subject, unless it is missing or has another type.
+    pub fn parsed_mark<T: DeserializeOwned>(&self, subject: &str, key: &str) -> Option<T> {
         T::deserialize(self.mark(subject, key)?).ok()
     }
 

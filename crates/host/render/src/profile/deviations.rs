@@ -8,7 +8,7 @@ use chain_runtime::flags::kebab;
 use serde_json::Value;
 
 use super::spec_tree::SpecTree;
-use super::{Comparison, Rule, unquoted};
+use super::{Comparison, Rule, key, unquoted};
 use crate::options::is_fixed;
 use crate::resolve::{Resolved, STACK_ROLE};
 
@@ -44,7 +44,7 @@ pub fn check(
 ) -> Vec<Deviation> {
     let tree = SpecTree::of_stored(stored, resolved);
     let mut deviations = Vec::new();
-    for rule in rules {
+    for rule in rules.iter().filter(|rule| !rule.create_only) {
         let mut paths = tree.paths(rule);
         if !paths.is_empty() && rule.hint.is_none() {
             let of_nodes = tree.expand(&format!("/nodes/*{}", rule.path));
@@ -106,10 +106,6 @@ fn count(subjects: &[Subject], kind: &str, per_parent: bool) -> Option<(u32, u32
             .or_default() += 1;
     }
     Some((*groups.values().min()?, *groups.values().max()?))
-}
-
-fn key(path: &str) -> String {
-    format!("spec{}", path.replace('/', "."))
 }
 
 fn fix(rule: &Rule, path: &str, target: &str, tree: &SpecTree, resolved: &Resolved) -> Fix {

@@ -15,7 +15,7 @@ use crate::resolve::{HOST_KEYS, Resolved, STACK_ROLE};
 /// The longest path whose parents are created.
 const MAX_DEPTH: usize = 16;
 
-pub(super) struct SpecTree {
+pub(crate) struct SpecTree {
     spec: Value,
     /// The stack, and the plugin of each role that has one instance.
     plugins: BTreeMap<String, SharedPlugin>,
@@ -23,7 +23,7 @@ pub(super) struct SpecTree {
     is_stored: bool,
 }
 
-pub(super) struct PluginOption<'a> {
+pub(crate) struct PluginOption<'a> {
     pub role: &'a str,
     pub plugin: &'a Plugin,
     pub name: &'a str,

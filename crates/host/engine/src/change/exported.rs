@@ -1,0 +1,152 @@
+//! Keeps the addresses that other parties know, and reports when those parties need a new bundle.
+
+use chain_cluster::assigned_ports::{self, external_ports};
+use chain_model::object::get;
+use serde_json::Value;
+
+use super::{ChangeError, ChangeEvent, Plan};
+use crate::export::ports::{self, NodePorts, Services};
+use crate::export::record::{self, Record};
+use crate::stored::ChainContext;
+use crate::{Engine, Progress, Result, transaction};
+
+impl Plan {
+    /// Returns the live and the planned Services, if the plan applies Services that other parties may use.
+    async fn published_services(&self) -> Result<Option<(Services, Services)>> {
+        let prepared = &self.prepared;
+        if self.request.is_scheduled
+            || self.request.scaled.is_some()
+            || !record::is_published(&prepared.head, &prepared.outcome.public)
+        {
+            return Ok(None);
+        }
+        let Some(stored) = &prepared.stored else {
+            return Ok(None);
+        };
+        let live = ports::live_services(&self.chain.clusters, &stored.head).await?;
+        let planned = prepared
+            .objects
+            .iter()
+            .filter_map(|object| object.of_kind("Service"));
+        Ok(Some((
+            live,
+            planned
+                .map(|service| (service.id(), service.into_owned().value))
+                .collect(),
+        )))
+    }
+
+    /// Refuses to close or move a port that other parties dial. Open connections hide the damage until the next restart.
+    pub(super) async fn check_exported_ports(&self) -> Result<()> {
+        let (prepared, options) = (&self.prepared, &self.request.options);
+        let parties: Vec<&str> = prepared
+            .outcome
+            .public
+            .parties
+            .keys()
+            .map(String::as_str)
+            .collect();
+        if parties.is_empty()
+            || !prepared.changed
+            || options.allow_quorum_loss
+            || options.only_stops
+        {
+            return Ok(());
+        }
+        let Some((live, planned)) = self.published_services().await? else {
+            return Ok(());
+        };
+        let dialed = ports::dialed(&self.request.resolved, &prepared.outcome.subjects);
+        let selector = |service: &Value| get(service, &["spec", "selector"]).cloned();
+        let mut affected = Vec::new();
+        for (id, service) in live
+            .iter()
+            .filter(|(id, _)| prepared.previous.contains(id) || planned.contains_key(id))
+        {
+            let after = planned.get(id).map(external_ports).unwrap_or_default();
+            let loses_port = external_ports(service).iter().any(|(name, number)| {
+                dialed.contains(name.as_str())
+                    && after
+                        .get(name)
+                        .is_none_or(|fixed| fixed.is_some() && fixed != number)
+            });
+            // A removed node has no Service left.
+            if loses_port
+                && planned
+                    .values()
+                    .any(|other| selector(other) == selector(service))
+            {
+                affected.push(id.to_string());
+            }
+        }
+        if affected.is_empty() {
+            return Ok(());
+        }
+        let problem = format!(
+            "this change closes or moves the peer port of {}, so the other parties ({}) could not connect, and the network may halt",
+            affected.join(", "),
+            parties.join(", ")
+        );
+        let hint = "keep the current `expose` settings; to change the addresses anyway, add --allow-quorum-loss, and then send each party a new bundle";
+        Err(ChangeError::Preflight {
+            problems: vec![problem],
+            hints: vec![hint.to_owned()],
+        }
+        .into())
+    }
+
+    /// Gives each Service its exported node ports again, if they are free and the spec sets no others.
+    pub(super) async fn keep_exported_ports(&mut self) -> Result<()> {
+        let Some((live, planned)) = self.published_services().await? else {
+            return Ok(());
+        };
+        let home = &self.request.resolved.namespace;
+        let (exported, assigned) = (
+            NodePorts::of(&self.prepared.head),
+            NodePorts::of_services(&live, home),
+        );
+        if exported.is_empty() && !assigned.is_empty() {
+            // An earlier release or a read-only user has exported the chain.
+            return Ok(
+                transaction::edit_head(&self.chain.store, |head| assigned.store(head)).await?,
+            );
+        }
+        let dialed = ports::dialed(&self.request.resolved, &self.prepared.outcome.subjects);
+        for (id, service) in &planned {
+            let (specified, current) = (external_ports(service), assigned.get(id, home));
+            let mut all = exported.get(id, home);
+            all.retain(|name, number| {
+                number.is_some()
+                    && specified.get(name) == Some(&None)
+                    && current.get(name) != Some(&*number)
+            });
+            // A port for clients that is taken must not move the peer ports.
+            let mut for_peers = all.clone();
+            for_peers.retain(|name, _| dialed.contains(name.as_str()));
+            let connection = self.chain.clusters.of(&id.cluster)?;
+            for wanted in [all, for_peers].iter().filter(|ports| !ports.is_empty()) {
+                if assigned_ports::request(connection, id, service, wanted, live.contains_key(id))
+                    .await?
+                {
+                    for part in &mut self.parts {
+                        part.listed = None;
+                    }
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns if the applied revision differs from the last export. A failed check does not fail the change; `doctor` repeats it.
+    pub(super) async fn report_outdated_bundle(&self, engine: &Engine, progress: &Progress) {
+        let head = &self.prepared.head;
+        if Record::of(head).is_some()
+            && self.request.scaled.is_none()
+            && let Ok(chain) = ChainContext::current(engine, &self.chain.primary, &head.chain).await
+            && let Ok(Some(warning)) = record::check(&chain).await
+        {
+            progress.emit(ChangeEvent::PreflightWarning(&warning));
+        }
+    }
+}

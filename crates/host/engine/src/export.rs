@@ -1,0 +1,167 @@
+//! Describes this party's nodes for other parties, and records what those parties know.
+
+pub(crate) mod ports;
+pub(crate) mod record;
+
+use std::collections::BTreeMap;
+
+use chain_cluster::addresses::Reach;
+use chain_model::state::bundle::{ForeignEndpoint, ForeignSubject, Party};
+use chain_render::options::private_fields::remove_from_configured;
+use chain_render::parties::rules;
+use chain_runtime::contract::Subject;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use self::record::Record;
+use crate::Result;
+use crate::stored::ChainContext;
+use crate::stored::address_finder::AddressFinder;
+
+/// How other parties name and reach this party.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Settings {
+    /// The name of this party.
+    pub party: String,
+    /// The host for node ports.
+    pub host: Option<String>,
+    /// Whether the other parties run in the same cluster.
+    pub same_cluster: bool,
+}
+
+impl Settings {
+    /// Returns the settings of the chain's last export, or the defaults.
+    pub fn of(chain: &ChainContext) -> Self {
+        let defaults = || Self {
+            party: chain.resolved.namespace.clone(),
+            host: None,
+            same_cluster: false,
+        };
+        Record::of(&chain.head).map_or_else(defaults, |record| record.settings)
+    }
+
+    fn reach(&self) -> Reach {
+        if self.same_cluster {
+            Reach::Cluster
+        } else {
+            Reach::Outside
+        }
+    }
+}
+
+/// This party as other parties see it.
+#[non_exhaustive]
+pub struct Export {
+    /// The content of the bundle.
+    pub party: Party,
+    /// The peer ports that have no address.
+    pub unreachable: Vec<String>,
+    record: Record,
+}
+
+impl Export {
+    /// Reads the addresses of a chain. Fails if the user cannot list its Services.
+    pub async fn read(chain: &ChainContext, settings: &Settings) -> Result<Self> {
+        let addresses = AddressFinder::of(chain).await?;
+        let (mut subjects, mut unreachable) = (Vec::new(), Vec::new());
+        for subject in own_subjects(&chain.topology.subjects) {
+            let mut endpoints = Vec::new();
+            for endpoint in &subject.endpoints {
+                let port = endpoint.port.clone();
+                match addresses.for_parties(
+                    subject,
+                    endpoint,
+                    settings.reach(),
+                    settings.host.as_deref(),
+                ) {
+                    Some(address) => endpoints.push(ForeignEndpoint { port, address }),
+                    None if addresses.is_for_peers(&port) => {
+                        unreachable.push(format!("port {port} of {}", subject.id))
+                    }
+                    None => {}
+                }
+            }
+            subjects.push(ForeignSubject {
+                id: subject.id.clone(),
+                kind: subject.kind.clone(),
+                name: subject.name.clone(),
+                parent: subject.parent.clone(),
+                ordinal: subject.ordinal,
+                born_ms: subject.born_ms,
+                extra: public_extra(subject),
+                endpoints,
+                facts: stack_facts(chain, subject),
+            });
+        }
+        let mut party = Party {
+            uid: chain.head.uid.clone(),
+            stack: chain.resolved.stack.plugin.descriptor.stack.clone(),
+            release: chain.resolved.release.clone(),
+            fingerprint: chain.head.fingerprint.clone(),
+            born_ms: born_ms(&chain.topology.subjects),
+            configured: remove_from_configured(&chain.resolved, chain.public.configured.clone()),
+            subjects,
+            plugins: chain.resolved.spec.plugins.clone(),
+        };
+        rules::attach(&mut party, &chain.resolved);
+        let record = Record::current(chain, &addresses, settings, None);
+        Ok(Self {
+            party,
+            unreachable,
+            record,
+        })
+    }
+
+    /// Stores what was exported, so that later commands keep the node ports and report changes. Fails if there is something new
+    /// to store, and the chain is locked or the user cannot change it.
+    pub async fn record(&self, chain: &ChainContext) -> Result<()> {
+        let services = ports::live_services(&chain.clusters, &chain.head).await?;
+        let node_ports = ports::NodePorts::of_services(&services, &chain.resolved.namespace);
+        if Record::of(&chain.head).as_ref() == Some(&self.record)
+            && ports::NodePorts::of(&chain.head) == node_ports
+        {
+            return Ok(());
+        }
+        let writing = crate::transaction::edit_separately(&chain.store, "export", |head| {
+            self.record.store(head);
+            node_ports.store(head);
+        });
+        Ok(writing.await?)
+    }
+}
+
+/// Returns the subjects that a bundle describes.
+fn own_subjects(subjects: &[Subject]) -> impl Iterator<Item = &Subject> {
+    subjects.iter().filter(|subject| {
+        !subject.foreign
+            && subject.kind != "chain"
+            && chain_runtime::addon::addon_of(subject).is_none()
+    })
+}
+
+/// The facts about a subject, without those of add-ons, which other parties do not run.
+fn stack_facts(chain: &ChainContext, subject: &Subject) -> BTreeMap<String, Value> {
+    let facts = chain.public.facts.get(&subject.id);
+    let mut facts = facts.cloned().unwrap_or_default();
+    for addon in chain.services.iter().filter(|service| service.is_addon()) {
+        facts.remove(&addon.key());
+    }
+    facts
+}
+
+/// When the chain was created.
+fn born_ms(subjects: &[Subject]) -> u64 {
+    let chain = subjects.iter().find(|subject| subject.kind == "chain");
+    chain.map_or(0, |chain| chain.born_ms)
+}
+
+/// What the stack says about a subject, without its key `private`: that is for this party's plugins alone.
+fn public_extra(subject: &Subject) -> Value {
+    let mut extra: Value = serde_json::from_str(&subject.extra).unwrap_or_default();
+    if let Some(all) = extra.as_object_mut() {
+        all.remove("private");
+    }
+    extra
+}

@@ -1,0 +1,147 @@
+//! The record of the last export, and the check whether other parties need a new bundle.
+
+use std::collections::BTreeMap;
+
+use chain_model::finding::{Code, Finding};
+use chain_model::state::store::digest_of;
+use chain_model::state::{Head, PublicData};
+use chain_process::suggestion::suggest;
+use chain_render::parties::rules;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::{Settings, own_subjects, ports, stack_facts};
+use crate::Result;
+use crate::stored::ChainContext;
+use crate::stored::address_finder::AddressFinder;
+
+/// The key of the [`Record`] in the chain's state. A backup includes the state, and a rollback does not change it.
+const MARK: &str = "chain.dev/export";
+
+/// The parts of a bundle on which other parties depend.
+#[derive(PartialEq, Serialize, Deserialize)]
+pub struct Record {
+    pub settings: Settings,
+    /// The nodes that other parties dial, by name.
+    nodes: BTreeMap<String, Node>,
+    /// The digest of the shared rules that have a value.
+    rules: String,
+}
+
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Node {
+    /// The addresses by port name.
+    addresses: BTreeMap<String, String>,
+    /// The digest of the node's facts, which include its public keys.
+    facts: String,
+}
+
+impl Record {
+    pub fn of(head: &Head) -> Option<Self> {
+        head.parsed_mark("chain", MARK)
+    }
+
+    pub(super) fn store(&self, head: &mut Head) {
+        head.set_mark("chain", MARK, Some(json!(self)));
+    }
+
+    /// Returns what an export would record now. The hosts in `last` are for a user who cannot list Kubernetes nodes.
+    pub(super) fn current(
+        chain: &ChainContext,
+        finder: &AddressFinder<'_>,
+        settings: &Settings,
+        last: Option<&Self>,
+    ) -> Self {
+        let dialed = ports::dialed(&chain.resolved, &chain.topology.subjects);
+        let mut nodes = BTreeMap::new();
+        for subject in own_subjects(&chain.topology.subjects) {
+            let mut endpoints = subject
+                .endpoints
+                .iter()
+                .filter(|endpoint| dialed.contains(endpoint.port.as_str()))
+                .peekable();
+            if endpoints.peek().is_none() {
+                continue;
+            }
+            let addresses = endpoints.filter_map(|endpoint| {
+                let find = |host: Option<&str>| {
+                    finder.for_parties(subject, endpoint, settings.reach(), host)
+                };
+                let address = find(settings.host.as_deref()).or_else(|| {
+                    let known = last?
+                        .nodes
+                        .get(&subject.name)?
+                        .addresses
+                        .get(&endpoint.port)?;
+                    find(Some(known.rsplit_once(':')?.0.trim_matches(['[', ']'])))
+                });
+                Some((endpoint.port.clone(), address?))
+            });
+            let node = Node {
+                addresses: addresses.collect(),
+                facts: digest(&stack_facts(chain, subject)),
+            };
+            nodes.insert(subject.name.clone(), node);
+        }
+        let mut rules = rules::of(&chain.resolved);
+        rules.retain(|_, value| !value.is_null());
+        Self {
+            settings: settings.clone(),
+            nodes,
+            rules: digest(&rules),
+        }
+    }
+
+    /// Describes each kind of change since `last`.
+    fn changes_since(&self, last: &Self) -> Vec<String> {
+        let mut names = BTreeMap::<&str, Vec<&str>>::new();
+        for (name, node) in &self.nodes {
+            let change = match last.nodes.get(name) {
+                None => "added",
+                Some(old) if old.addresses != node.addresses => "changed the address of",
+                Some(old) if old.facts != node.facts => "changed the keys or public settings of",
+                Some(_) => continue,
+            };
+            names.entry(change).or_default().push(name);
+        }
+        for name in last
+            .nodes
+            .keys()
+            .filter(|name| !self.nodes.contains_key(*name))
+        {
+            names.entry("removed").or_default().push(name);
+        }
+        let of_nodes = names
+            .iter()
+            .map(|(change, names)| format!("{change} {}", names.join(", ")));
+        of_nodes
+            .chain((self.rules != last.rules).then(|| "changed the shared rules".to_owned()))
+            .collect()
+    }
+}
+
+fn digest(value: &impl Serialize) -> String {
+    digest_of(json!(value).to_string().as_bytes())
+}
+
+/// Returns whether other parties may use the chain's external addresses. Earlier releases did not record their exports.
+pub fn is_published(head: &Head, public: &PublicData) -> bool {
+    Record::of(head).map_or(!public.parties.is_empty(), |record| {
+        !record.settings.same_cluster
+    })
+}
+
+/// Returns a warning if the chain differs from its last export.
+pub async fn check(chain: &ChainContext) -> Result<Option<Finding>> {
+    let Some(last) = Record::of(&chain.head) else {
+        return Ok(None);
+    };
+    let finder = AddressFinder::of(chain).await?;
+    let changes = Record::current(chain, &finder, &last.settings, Some(&last)).changes_since(&last);
+    Ok((!changes.is_empty()).then(|| {
+        let message = format!("the other parties need a new bundle: since the last export, this party has {}", changes.join(", and "));
+        let export = suggest!("export", chain.head.chain).in_namespace(&chain.resolved.namespace);
+        let hint = format!("each party passes the bundle to `join -f`; to write the bundle, run: {export} > bundle.yaml");
+        Code::BundleOutdated.warning(message, hint)
+    }))
+}

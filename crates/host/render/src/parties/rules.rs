@@ -1,0 +1,155 @@
+//! Shared rules: the options that need the same value for all parties, and that the fingerprint does not cover.
+
+use std::collections::BTreeMap;
+
+use chain_model::finding::{Code, Finding};
+use chain_model::spec::ChainSpec;
+use chain_model::state::bundle::Party;
+use chain_process::suggestion::suggest;
+use chain_runtime::Catalog;
+use serde_json::{Map, Value};
+
+use crate::exclusive::place_of;
+use crate::options::{is_secret, properties};
+use crate::profile::{self, spec_tree::SpecTree};
+use crate::resolve::Resolved;
+
+/// The keyword in an option's schema that makes the option a shared rule.
+pub const KEYWORD: &str = "x-chain-shared";
+
+/// The key of the rules among the facts of a bundle's first subject. Earlier releases refuse new fields, but accept any fact.
+const FACT: &str = "chain.dev/rules";
+
+/// Returns the chain's rules by their JSON pointers below `spec`. A rule without a value is null.
+pub fn of(resolved: &Resolved) -> Map<String, Value> {
+    let mut rules = Map::new();
+    for service in resolved.all().filter(|service| !service.is_addon()) {
+        for (name, _) in
+            properties(&service.plugin.descriptor.options).filter(|(_, schema)| is_shared(schema))
+        {
+            let value = service
+                .options
+                .public
+                .get(name)
+                .filter(|value| !value.as_array().is_some_and(Vec::is_empty));
+            rules.insert(place_of(service, name), value.cloned().unwrap_or_default());
+        }
+    }
+    rules
+}
+
+fn is_shared(schema: &Value) -> bool {
+    schema.get(KEYWORD) == Some(&Value::Bool(true)) && is_plain(schema)
+}
+
+/// Returns false if a value can contain a secret, or name a file or a Kubernetes object. Only the user sets such values.
+fn is_plain(schema: &Value) -> bool {
+    match schema {
+        Value::Object(keywords) => {
+            !is_secret(schema)
+                && !keywords.contains_key("format")
+                && keywords.values().all(is_plain)
+        }
+        Value::Array(schemas) => schemas.iter().all(is_plain),
+        _ => true,
+    }
+}
+
+/// Adds the chain's rules to the content of its bundle.
+pub fn attach(party: &mut Party, resolved: &Resolved) {
+    let rules = of(resolved);
+    if let Some(first) = party.subjects.first_mut().filter(|_| !rules.is_empty()) {
+        first.facts.insert(FACT.to_owned(), rules.into());
+    }
+}
+
+/// Returns the rules in a bundle. Bundles of earlier releases have none.
+fn attached(party: &Party) -> impl Iterator<Item = (&String, &Value)> {
+    let first = party.subjects.first();
+    first
+        .and_then(|first| first.facts.get(FACT)?.as_object())
+        .into_iter()
+        .flatten()
+}
+
+/// Copies the rules of `party` into the spec of a new chain, unless the user has set them. Returns a description of each copied rule.
+pub fn adopt(
+    spec: &mut ChainSpec,
+    party: &Party,
+    catalog: &mut Catalog,
+) -> Result<Vec<String>, serde_json::Error> {
+    let mut adopted = Vec::new();
+    let Some(stack) = profile::stack_of(spec, catalog) else {
+        return Ok(adopted);
+    };
+    let mut tree = SpecTree::of_request(spec, &stack, catalog);
+    for (path, value) in attached(party) {
+        if tree
+            .option(path)
+            .is_some_and(|option| is_shared(option.schema))
+            && tree.given(path).is_none()
+            && !value.is_null()
+            && tree.value(path) != *value
+        {
+            tree.set(path, value.clone());
+            adopted.push(format!("{} is {value}", profile::key(path)));
+        }
+    }
+    if !adopted.is_empty() {
+        *spec = tree.into_spec()?;
+    }
+    Ok(adopted)
+}
+
+/// Returns a warning for each rule that has another value in the last bundle of a party.
+pub fn differences(resolved: &Resolved, parties: &BTreeMap<String, Party>) -> Vec<Finding> {
+    let shown = |value: &Value| {
+        if value.is_null() {
+            "not set".to_owned()
+        } else {
+            value.to_string()
+        }
+    };
+    let mut findings = Vec::new();
+    for (name, party) in parties {
+        let rules = of(resolved);
+        for (path, theirs) in attached(party) {
+            let Some(ours) = rules.get(path).filter(|ours| *ours != theirs) else {
+                continue;
+            };
+            let message = format!(
+                "{} is {}, but {} in the bundle of party `{name}`",
+                profile::key(path),
+                shown(ours),
+                shown(theirs)
+            );
+            let join = suggest!("join", "-f", "FILE", "--chain", resolved.chain)
+                .in_namespace(&resolved.namespace);
+            let hint = format!(
+                "all parties need the same value; change yours, or ask `{name}` to change theirs and send a new bundle, and then run: {join}"
+            );
+            findings.push(Code::RulesDiffer.warning(message, hint));
+        }
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn secrets_and_references_are_never_shared() {
+        assert!(is_shared(&json!({KEYWORD: true, "type": "integer"})));
+        for schema in [
+            json!({"type": "integer"}),
+            json!({KEYWORD: true, "x-chain-secret": true}),
+            json!({KEYWORD: true, "format": "secret-ref"}),
+            json!({KEYWORD: true, "items": {"anyOf": [{"format": "file"}]}}),
+        ] {
+            assert!(!is_shared(&schema), "{schema}");
+        }
+    }
+}
