@@ -139,6 +139,10 @@ fn declarations(service: &ResolvedService, public: &PublicData) -> BTreeSet<Stri
         .facts
         .values()
         .filter_map(|facts| facts.get(&key)?.as_object());
+    let values = facts
+        .clone()
+        .flatten()
+        .filter_map(|(name, value)| Some(format!("fact:{name}={}", value.as_str()?)));
     [("plugin", &plugin.name), ("container", &plugin.container)]
         .into_iter()
         .chain(
@@ -154,6 +158,7 @@ fn declarations(service: &ResolvedService, public: &PublicData) -> BTreeSet<Stri
         .chain(keys.keys().map(|name| ("key", name)))
         .chain(facts.flatten().map(|(name, _)| ("fact", name)))
         .map(|(kind, name)| format!("{kind}:{name}"))
+        .chain(values)
         .collect()
 }
 

@@ -55,7 +55,10 @@ pub fn declare(mut stack: Descriptor) -> Descriptor {
     let inheritance = json!({
         "operations": defaults,
         "onDemand": {"role": CLIENT, "phases": phases, "images": [rpc_proxy::NAME]},
-        "features": {CLIENT: features()},
+        "features": {CLIENT: features(), CONSENSUS: [{
+            "name": "quorum checks with the current members (hook `quorum`)",
+            "requires": ["fact:identity=node", "fact:identity=account", "hook:quorum"],
+        }]},
     });
     if let Some(schema) = stack.options.as_object_mut() {
         schema.insert("x-chain-inheritance".to_owned(), inheritance);
