@@ -21,6 +21,8 @@ pub struct Ledger {
     pub time_ms: u64,
     /// The address that proposed each block.
     pub proposers: BTreeMap<u64, String>,
+    /// The extra data of the blocks that contain a vote.
+    pub extra_data: BTreeMap<u64, String>,
     /// Whether only transactions trigger a block.
     pub on_demand: bool,
     /// Whether transactions other than those of `pool` are waiting.
@@ -76,8 +78,7 @@ impl Ledger {
 
     /// The answer of the node `on`, which has `peers` running peers. `None` if the method is not about blocks or peers.
     pub fn answer(&self, on: &str, peers: usize, method: &str, params: &Value) -> Option<Value> {
-        let newest = self.height - self.lagging.get(on).unwrap_or(&0);
-        let head = self.stuck.get(on).copied().unwrap_or(newest);
+        let head = self.head(on);
         let digits = params
             .get(0)
             .and_then(|tag| tag.as_str()?.strip_prefix("0x"));
@@ -93,11 +94,7 @@ impl Ledger {
             }
             "eth_getBlockByNumber" if number > head => Value::Null,
             "eth_getBlockByNumber" => {
-                let hash = match self.forked.get(on) {
-                    _ if number == 0 => self.genesis_hash.clone(),
-                    Some(first) if number >= *first => format!("{number}-of-{on}"),
-                    _ => format!("{number}-of-all"),
-                };
+                let hash = self.hash(on, number);
                 let included = self
                     .pool
                     .transactions
@@ -108,18 +105,43 @@ impl Ledger {
                     "number": quantity(number), "hash": hash, "miner": self.proposers.get(&number),
                     "timestamp": quantity(self.time_ms / 1000), "transactions": hashes,
                     "gasLimit": quantity(self.gas_limit - number * self.gas_limit_step),
+                    "totalDifficulty": quantity(number + 1), "extraData": self.extra_data.get(&number),
                 })
+            }
+            "eth_getBlockByHash" => {
+                let hash = params.get(0)?;
+                let found = (0..=head).rfind(|number| *hash == self.hash(on, *number));
+                json!(found.map(|number| json!({"number": quantity(number)})))
+            }
+            "clique_getSnapshot" => {
+                json!({"recents": {number.to_string(): self.proposers.get(&number)}})
             }
             "istanbul_getSignersFromBlock" => json!({"author": self.proposers.get(&number)}),
             _ => return None,
         })
     }
 
-    /// The answer to `istanbul_status`: how many blocks each of `validators` has proposed.
-    pub fn activity(&self, validators: &BTreeSet<String>) -> Value {
-        let count = |address| self.proposers.values().filter(|by| *by == address).count();
-        let counts = validators.iter().map(|address| (address, count(address)));
-        let counts: BTreeMap<&String, usize> = counts.collect();
-        json!({"sealerActivity": counts, "numBlocks": self.proposers.len()})
+    /// The entry of the node `id` in the answer to `admin_peers`.
+    pub fn peer(&self, id: &str, enode: &str) -> Value {
+        let head = self.head(id);
+        let status = if self.pool.is_besu {
+            json!({"head": self.hash(id, head), "difficulty": "0x0", "latestBlock": head})
+        } else {
+            json!({"head": self.hash(id, head), "difficulty": head + 1})
+        };
+        json!({"enode": enode, "protocols": {"eth": status}})
+    }
+
+    fn head(&self, id: &str) -> u64 {
+        let newest = self.height - self.lagging.get(id).unwrap_or(&0);
+        self.stuck.get(id).copied().unwrap_or(newest)
+    }
+
+    fn hash(&self, id: &str, number: u64) -> String {
+        match self.forked.get(id) {
+            _ if number == 0 => self.genesis_hash.clone(),
+            Some(first) if number >= *first => format!("{number}-of-{id}"),
+            _ => format!("{number}-of-all"),
+        }
     }
 }

@@ -11,7 +11,7 @@ use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
 use chain_rehearsal::driver::Responder;
 use chain_rehearsal::{Chain, Definition, Endpoint, Exec, Failure, Http, Response, done, failure};
-use quorum_formats::extra_data::bft::{Bft, Dialect};
+use quorum_formats::extra_data::bft::{Bft, Dialect, Vote};
 use quorum_formats::genesis::ISTANBUL_MIX_HASH;
 use quorum_formats::transaction::Signed;
 use quorum_service::facts::ClientFacts;
@@ -49,6 +49,8 @@ pub struct Network {
     pub rendered: BTreeMap<String, Value>,
     /// Nodes that do not answer.
     pub silent: BTreeSet<String>,
+    /// Nodes of other parties that take part without a direct connection to this party.
+    pub indirect: BTreeSet<String>,
     /// The blocks.
     pub ledger: Ledger,
     /// The nodes whose processes were terminated, in order.
@@ -153,6 +155,7 @@ impl Network {
             remembered: BTreeMap::new(),
             rendered: BTreeMap::new(),
             silent: BTreeSet::new(),
+            indirect: BTreeSet::new(),
             ledger,
             restarts: Vec::new(),
             drop_files: BTreeMap::new(),
@@ -249,6 +252,26 @@ impl Network {
         self
     }
 
+    /// Adds a party with running BFT validators, which have the published keys of these numbers.
+    #[must_use]
+    pub fn with_party(mut self, party: &str, keys: &[u32]) -> Self {
+        let subjects = keys.iter().enumerate().map(|(index, key)| {
+            let (id, client) = (format!("node/{party}/node{index}"), fixture::client(*key));
+            self.voters.members.insert(client.node_address.to_lowercase());
+            self.voting.insert(id.clone(), client.node_address.to_lowercase());
+            self.clients.insert(id, client.clone());
+            json!({
+                "id": format!("node/node{index}"), "kind": "node", "name": format!("node{index}"), "parent": CHAIN, "ordinal": index,
+                "endpoints": [{"port": "p2p", "address": format!("192.0.2.{key}:30303")}], "facts": {CLIENT: client},
+            })
+        });
+        let subjects: Value = subjects.collect();
+        self.chain
+            .join(party, &subjects)
+            .expect("the bundle is valid");
+        self
+    }
+
     /// Lets time pass: at most once per second, a block is made if enough voters take part, and proposals take effect.
     pub fn sleep(&mut self, ms: u32) {
         self.dropped.clear();
@@ -267,10 +290,41 @@ impl Network {
             .collect();
         let needed = self.needed.of(self.voters.members.len());
         if self.ledger.try_block(self.now_ms, &running, needed) {
+            self.record_vote();
             self.voters.block(&self.voting);
         }
         self.cluster.apply_proposals();
         self.store.block();
+    }
+
+    /// The current proposals: who votes, on which address, and whether to add it.
+    fn ballots(&self) -> impl Iterator<Item = (&String, &String, bool)> {
+        self.voting.iter().flat_map(|(id, voter)| {
+            let proposals = self.voters.pending.get(id).into_iter().flatten();
+            proposals.map(move |(address, add)| (voter, address, *add))
+        })
+    }
+
+    /// Writes a vote of its proposer into the newest block.
+    fn record_vote(&mut self) {
+        let proposer = self.ledger.proposers.get(&self.ledger.height);
+        let ballot = self.ballots().find(|(voter, ..)| Some(*voter) == proposer);
+        let vote = ballot.and_then(|(_, address, add)| {
+            Some(Vote {
+                validator: address.parse().ok()?,
+                add,
+            })
+        });
+        if vote.is_some() {
+            let extra = Bft {
+                vote,
+                ..Bft::genesis(Dialect::Qbft, Vec::new())
+            };
+            self.ledger.extra_data.insert(
+                self.ledger.height,
+                format!("0x{}", hex::encode(extra.encode())),
+            );
+        }
     }
 
     /// Restarts the client of a node.
@@ -328,11 +382,14 @@ impl Network {
         }
         match method {
             "admin_peers" => Ok(peers
-                .map(|(_, peer)| &peer.enode)
-                .chain(&self.external)
-                .map(|enode| json!({"enode": enode}))
+                .filter(|(id, _)| !self.indirect.contains(*id))
+                .map(|(id, peer)| self.ledger.peer(id, &peer.enode))
+                .chain(self.external.iter().map(|enode| json!({"enode": enode})))
                 .collect()),
-            "istanbul_status" | "clique_status" => Ok(self.ledger.activity(&self.voters.members)),
+            "istanbul_getSnapshot" if !self.ledger.pool.is_besu => {
+                let votes = self.ballots().map(|(validator, address, add)| json!({"validator": validator, "address": address, "authorize": add}));
+                Ok(json!({"votes": votes.collect::<Vec<_>>()}))
+            }
             other => Err(format!("the method {other} does not exist")),
         }
     }

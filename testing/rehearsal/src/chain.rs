@@ -8,11 +8,13 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_model::object::Object;
 use chain_model::spec::chain_spec::API_VERSION;
 use chain_model::spec::{LoadedSpec, RawFile};
+use chain_model::state::bundle::Bundle;
 use chain_model::state::lock::LockRequest;
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{Head, ItemAddress, Store as _, Vault};
 use chain_render::chain_update::{Prepared, RunSettings, Verb, prepare};
 use chain_render::expand::topology;
+use chain_render::parties::PartyChange;
 use chain_render::resolve::HOST_KEYS;
 use chain_render::run::{CallOrder, Renewal};
 use chain_render::secrets::Consents;
@@ -77,7 +79,7 @@ pub struct Chain {
 impl Chain {
     /// Creates a chain.
     pub fn new(definition: impl Into<Definition>) -> Result<Self, Error> {
-        let applied = Applied::cached(definition.into(), None, Renewal::new())?;
+        let applied = Applied::cached(definition.into(), None, Renewal::new(), None)?;
         Ok(Self {
             topology: applied.topology(),
             now_ms: applied.definition.now_ms,
@@ -144,13 +146,37 @@ impl Chain {
         self.apply(self.applied.definition.spec.clone(), renewal)
     }
 
+    /// Adds another party. `subjects` is the list in its bundle.
+    pub fn join(&mut self, party: &str, subjects: &Value) -> Result<(), Error> {
+        let spec = json!({"stack": self.topology.stack, "release": self.topology.release, "subjects": subjects});
+        let change = PartyChange::Joins(Box::new(Bundle::new(
+            NAME,
+            party,
+            serde_json::from_value(spec)?,
+        )));
+        self.apply_with(
+            self.applied.definition.spec.clone(),
+            Renewal::new(),
+            Some(&change),
+        )
+    }
+
     fn apply(&mut self, spec: Value, renewal: Renewal) -> Result<(), Error> {
+        self.apply_with(spec, renewal, None)
+    }
+
+    fn apply_with(
+        &mut self,
+        spec: Value,
+        renewal: Renewal,
+        party: Option<&PartyChange>,
+    ) -> Result<(), Error> {
         let definition = Definition {
             spec,
             now_ms: self.now_ms,
             ..self.applied.definition
         };
-        self.applied = Applied::cached(definition, Some(self), renewal)?;
+        self.applied = Applied::cached(definition, Some(self), renewal, party)?;
         self.topology = self.applied.topology();
         self.head = Arc::clone(&self.applied.head);
         self.warnings.extend(self.applied.warnings());
@@ -245,15 +271,16 @@ impl Applied {
         definition: Definition,
         previous: Option<&Chain>,
         renewal: Renewal,
+        party: Option<&PartyChange>,
     ) -> Result<Arc<Self>, Error> {
         // The cache keeps each result alive, so an address identifies it.
         let base = previous.map(|chain| (Arc::as_ptr(&chain.applied), &chain.head));
-        let key = format!("{definition:?} {base:?} {renewal:?}");
+        let key = format!("{definition:?} {base:?} {renewal:?} {party:?}");
         let cache = || CACHE.lock().expect("no thread panics with the lock");
         if let Some(applied) = cache().get(&key) {
             return Ok(Arc::clone(applied));
         }
-        let applied = Self::new(definition, previous, renewal).now_or_never();
+        let applied = Self::new(definition, previous, renewal, party).now_or_never();
         let applied = Arc::new(applied.expect("a store in memory never waits")?);
         Ok(Arc::clone(cache().entry(key).or_insert(applied)))
     }
@@ -262,6 +289,7 @@ impl Applied {
         definition: Definition,
         previous: Option<&Chain>,
         renew: Renewal,
+        party: Option<&PartyChange>,
     ) -> Result<Self, Error> {
         let file = json!({
             "apiVersion": API_VERSION, "kind": "Chain", "metadata": {"name": NAME}, "spec": definition.spec,
@@ -305,7 +333,7 @@ impl Applied {
             fresh_uid: "00000000-0000-4000-8000-000000000000".to_owned(),
             by: lock.by.clone(),
             keep_files: false,
-            party: None,
+            party,
             clusters: &BTreeMap::new(),
             placeholder_addresses: false,
         };

@@ -9,5 +9,6 @@
 mod contracts;
 mod looking;
 mod membership;
+mod parties;
 mod transactions;
 mod votes;

@@ -156,9 +156,14 @@ fn a_validator_without_a_node_is_an_error_unless_it_takes_part() {
     assert_error(&mut closed, "has no node", &remove);
 
     (0..10).for_each(|_| open.sleep(1000));
-    assert_error(&mut open, "has no node", &remove);
-    open.ledger.proposers.insert(1, STRANGER.to_owned());
-    assert_eq!(errors(&mut open), [""; 0]);
+    assert!(
+        notes(&mut open).0[0]
+            .message
+            .ends_with("is in no bundle that you have joined")
+    );
+    open.external.insert(STRANGER.to_owned());
+    (0..5).for_each(|_| open.sleep(1000));
+    assert!(notes(&mut open).0.is_empty());
 }
 
 #[test]
@@ -202,24 +207,6 @@ fn an_observer_of_another_network_needs_a_connection_to_it_and_new_blocks() {
         network.external.clear();
         assert_error(&mut network, "no node is connected to the network", logs);
     }
-}
-
-#[test]
-fn validators_of_another_network_count_toward_quorum_unless_they_are_idle() {
-    const OTHER: &str = "0x00000000000000000000000000000000000000bb";
-    let away = |network: &mut Network| {
-        let call = OperationCall::new("validators", "chain", json!({}));
-        let Turn::Done(report) = run(network, &call, &BTreeMap::new()).turn else {
-            panic!("the operation failed")
-        };
-        let table: serde_json::Value = serde_json::from_str(&report.table).unwrap();
-        table["quorums"][0]["away"].to_string().to_lowercase()
-    };
-    let mut network = Network::joining(1, &[STRANGER, OTHER]);
-    assert_eq!(away(&mut network), "null");
-    network.ledger.proposers = (1..=5).map(|block| (block, OTHER.to_owned())).collect();
-    assert_eq!(away(&mut network), json!([STRANGER]).to_string());
-    assert_eq!(errors(&mut network), [""; 0]);
 }
 
 /// Runs the vote that each note names, and returns the messages. Afterwards the chain must be healthy, and the hook `quorum` must
