@@ -53,13 +53,14 @@ pub fn split_key(key: &str) -> (&str, &str) {
     key.split_once('/').unwrap_or((key, key))
 }
 
-/// Describes a service to plugins.
+/// Describes a service to plugins. They see a derived plugin as its base, whose behavior they know.
 pub fn service_spec(service: &ResolvedService) -> ServiceSpec {
+    let known = service.plugin.base().unwrap_or(&service.plugin);
     ServiceSpec {
         role: service.role.clone(),
         instance: service.instance.clone(),
-        plugin: service.plugin.name().to_owned(),
-        version: service.plugin.descriptor.version.clone(),
+        plugin: known.name().to_owned(),
+        version: known.descriptor.version.clone(),
         ports: service.plugin.descriptor.ports.clone(),
     }
 }

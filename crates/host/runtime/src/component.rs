@@ -13,6 +13,7 @@ use chain_plugin_toolchain::template::SECTION;
 use sha2::{Digest, Sha256};
 use wasmtime::component::{Component, InstancePre};
 
+use super::base::Derivation;
 use super::builtin::{self, Code};
 use super::cache;
 use super::contract_version::{self, ContractVersion};
@@ -87,6 +88,7 @@ pub struct Plugin {
     budget: SandboxBudget,
     /// The bundle of a template plugin that runs in this binary's precompiled engine. Set when the plugin is loaded.
     bundle: OnceLock<Arc<str>>,
+    pub(crate) derivation: Option<Arc<Derivation>>,
 }
 
 impl std::fmt::Debug for Plugin {
@@ -131,7 +133,7 @@ impl Plugin {
         Ok(Self {
             address,
             signed_by,
-            ..Self::new(descriptor, digest, INSTALLED, contract, source)
+            ..Self::new(descriptor, digest, INSTALLED, contract, source).with_base()?
         })
     }
 
@@ -155,7 +157,35 @@ impl Plugin {
             prepared: OnceLock::new(),
             preparing: Mutex::default(),
             bundle: OnceLock::new(),
+            derivation: None,
         }
+    }
+
+    /// Completes the descriptor with the base that it names, if any.
+    fn with_base(mut self) -> Result<Self, PluginError> {
+        let derivation =
+            Derivation::of(&self.descriptor).map_err(|cause| PluginError::Foreign {
+                plugin: self.name().to_owned(),
+                cause,
+            })?;
+        if let Some(derivation) = derivation {
+            self.descriptor = derivation.descriptor();
+            self.budget = sandbox_budget(&self.descriptor);
+            self.derivation = Some(Arc::new(derivation));
+        }
+        Ok(self)
+    }
+
+    /// The built-in plugin that this plugin is derived from.
+    pub fn base(&self) -> Option<&Self> {
+        Some(&self.derivation.as_ref()?.base)
+    }
+
+    /// The descriptor without the entries that the plugin inherits from its base.
+    pub fn declared(&self) -> &Descriptor {
+        self.derivation
+            .as_ref()
+            .map_or(&self.descriptor, |derivation| &derivation.declared)
     }
 
     /// Loads a `.wasm` file, or builds the folder of a template plugin.
@@ -207,7 +237,7 @@ impl Plugin {
         refuse_reserved(&descriptor, what)?;
         let digest = digest_of(&bytes);
         let source = Source::Component(bytes);
-        Ok(Self::new(descriptor, digest, what, contract, source))
+        Self::new(descriptor, digest, what, contract, source).with_base()
     }
 
     pub(crate) fn placeholder(descriptor: Descriptor, digest: String) -> Self {

@@ -2,6 +2,7 @@
 
 pub mod addon;
 pub mod address_space;
+mod base;
 pub mod builtin;
 pub mod cache;
 pub mod catalog;

@@ -10,10 +10,12 @@ mod failure;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use chain_plugin_sdk::descriptor::Phase;
 use chain_plugin_toolchain::guest_panic::panic_text;
 use wasmtime::Store;
 use wasmtime::component::{Instance, ResourceAny};
 
+use super::base::{BaseSession, Output, options_for};
 use super::component::Plugin;
 use super::contract::{
     Call, Configured, Diagnostic, Provisioned, Ref, Rendered, Subject, Topology, convert, host,
@@ -128,6 +130,8 @@ pub struct Sandbox {
     store: Store<StoreData>,
     instance: Instance,
     time: Duration,
+    /// An instance of the plugin's base.
+    base: Option<Box<Self>>,
 }
 
 type Answer<T> = wasmtime::Result<Result<T, Vec<Diagnostic>>>;
@@ -141,6 +145,14 @@ impl Sandbox {
     ) -> Result<Self, PluginError> {
         // Load first: the time to compile a plugin does not count for its call.
         let prepared = plugin.prepared(runtime)?;
+        let base = match &plugin.derivation {
+            Some(derivation) => Some(Box::new(Self::new(
+                runtime,
+                &derivation.base,
+                Arc::clone(&view),
+            )?)),
+            None => None,
+        };
         let budget = plugin.budget();
         let time = budget.time.min(runtime.max_call_time);
         let limits = Limits {
@@ -171,6 +183,7 @@ impl Sandbox {
             store,
             instance,
             time,
+            base,
         })
     }
 
@@ -183,7 +196,7 @@ impl Sandbox {
     pub fn describe(&mut self) -> Result<String, PluginError> {
         // The precompiled template engine has no descriptor, and `describe` must not call the host to get one.
         if self.store.data().bundle.is_some() {
-            return Ok(serde_json::to_string(&self.plugin.descriptor).unwrap_or_default());
+            return Ok(serde_json::to_string(self.plugin.declared()).unwrap_or_default());
         }
         let guest = self.service()?;
         self.call("describe", |store| guest.call_describe(store))
@@ -194,7 +207,15 @@ impl Sandbox {
         let guest = self.service()?;
         let opened = self.call("open", |store| guest.session().call_open(store, topology))?;
         let session = self.check_answer("open", opened)?;
+        // `plugin build` opens a session without subjects, which the base may refuse.
+        let base = match self.base.take().zip(self.plugin.derivation.clone()) {
+            Some((base, derivation)) if !topology.subjects.is_empty() => Some(Box::new(
+                BaseSession::new(base.open(topology)?, derivation, topology),
+            )),
+            _ => None,
+        };
         Ok(Session {
+            base,
             sandbox: self,
             guest,
             session,
@@ -257,6 +278,23 @@ impl Sandbox {
         topology: &Topology,
         request: &operate::Request,
     ) -> Result<Run, PluginError> {
+        if let Some(base) = self.base.take() {
+            let is_own = self
+                .plugin
+                .declared()
+                .operations
+                .iter()
+                .any(|own| own.name == request.operation);
+            let part = if is_own { self } else { *base };
+            let options = options_for(part.plugin.declared(), &request.options);
+            return part.start(
+                topology,
+                &operate::Request {
+                    options,
+                    ..request.clone()
+                },
+            );
+        }
         let indices = self.exported_interface(operate::GuestIndices::new, "operate")?;
         let guest = indices
             .load(&mut self.store, &self.instance)
@@ -346,18 +384,34 @@ pub struct Session {
     sandbox: Sandbox,
     guest: service::Guest,
     session: ResourceAny,
+    base: Option<Box<BaseSession>>,
 }
 
 impl Session {
     /// Changes what the plugin may read from now on, so that a session can be used for several phases.
     pub fn set_view(&mut self, view: Arc<dyn GuestView>) {
+        if let Some(base) = &mut self.base {
+            base.session.set_view(Arc::clone(&view));
+        }
         self.sandbox.store.data_mut().view = view;
     }
 
     /// Makes secrets and facts for one subject. `entropy` is the stream of this plugin for this subject.
     pub fn provision(&mut self, call: &Call, entropy: Entropy) -> Result<Provisioned, PluginError> {
+        let mut entropy = Some(entropy);
+        self.call_parts(Phase::Provision, call, |part, call| {
+            part.provision_part(call, &mut entropy)
+        })
+    }
+
+    /// Leaves the rest of the stream in `entropy`, so that a derived plugin and its base get different bytes.
+    fn provision_part(
+        &mut self,
+        call: &Call,
+        entropy: &mut Option<Entropy>,
+    ) -> Result<Provisioned, PluginError> {
         let data = self.sandbox.store.data_mut();
-        data.entropy = Some(entropy);
+        data.entropy = entropy.take();
         data.call_log
             .add_secret_options(&self.sandbox.plugin.descriptor.options, &call.options);
         let (guest, session) = (self.guest.clone(), self.session);
@@ -369,24 +423,43 @@ impl Session {
             }
             Ok(answer)
         });
-        self.sandbox.store.data_mut().entropy = None;
+        *entropy = self.sandbox.store.data_mut().entropy.take();
         answer
     }
 
     /// The immutable results about one subject.
     pub fn configure(&mut self, call: &Call) -> Result<Configured, PluginError> {
-        let (guest, session) = (self.guest.clone(), self.session);
-        self.about(call, "configure", |store| {
-            guest.session().call_configure(store, session, call)
+        self.call_parts(Phase::Configure, call, |part, call| {
+            let (guest, session) = (part.guest.clone(), part.session);
+            part.about(call, "configure", |store| {
+                guest.session().call_configure(store, session, call)
+            })
         })
     }
 
     /// Files, bindings and fragments of one subject.
     pub fn render(&mut self, call: &Call) -> Result<Rendered, PluginError> {
-        let (guest, session) = (self.guest.clone(), self.session);
-        self.about(call, "render", |store| {
-            guest.session().call_render(store, session, call)
+        self.call_parts(Phase::Render, call, |part, call| {
+            let (guest, session) = (part.guest.clone(), part.session);
+            part.about(call, "render", |store| {
+                guest.session().call_render(store, session, call)
+            })
         })
+    }
+
+    /// Runs a phase in this session, and in the session of the plugin's base.
+    fn call_parts<T: Output>(
+        &mut self,
+        phase: Phase,
+        call: &Call,
+        mut run: impl FnMut(&mut Self, &Call) -> Result<T, PluginError>,
+    ) -> Result<T, PluginError> {
+        let Some(mut base) = self.base.take() else {
+            return run(self, call);
+        };
+        let output = base.call(self, phase, call, run);
+        self.base = Some(base);
+        output
     }
 
     fn about<T>(

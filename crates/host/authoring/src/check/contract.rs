@@ -95,7 +95,7 @@ pub fn describe(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let same = match subject.plugin.stamped() {
         Some(stamped) => stamped == first.as_bytes(),
         None => serde_json::from_str::<Descriptor>(&first)
-            .is_ok_and(|it| it == subject.plugin.descriptor),
+            .is_ok_and(|it| it == *subject.plugin.declared()),
     };
     if !same {
         check.fault(

@@ -97,7 +97,8 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
                 None,
             );
         }
-        if !super::addon::is_for_any_stack(it) {
+        // A base also has needs for releases that the derived plugin does not support.
+        if !super::addon::is_for_any_stack(it) && subject.plugin.declared().needs.contains(need) {
             check_need(subject, &mut check, &path, need);
         }
     }

@@ -50,7 +50,11 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
                 .any(|it| interface(it) == Some(name))
         };
         let asked = [
-            ("operate", !it.operations.is_empty(), "/operations"),
+            (
+                "operate",
+                !subject.plugin.declared().operations.is_empty(),
+                "/operations",
+            ),
             (
                 "convert",
                 it.formats.iter().any(|it| it.read || it.write),

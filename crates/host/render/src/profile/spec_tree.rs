@@ -101,7 +101,10 @@ impl SpecTree {
 
     fn default_value(&self, path: &str) -> Option<Value> {
         match *segments(path).as_slice() {
-            ["services", role, "plugin"] => Some(self.plugins.get(role)?.name().into()),
+            ["services", role, "plugin"] => {
+                let plugin = self.plugins.get(role)?;
+                Some(plugin.base().unwrap_or(plugin).name().into())
+            }
             ["services", role, "resources"] => {
                 Some(self.plugins.get(role)?.descriptor.resources.clone())
             }

@@ -52,7 +52,7 @@ impl InstalledPlugin {
             source: source.to_owned(),
             address: address.to_owned(),
             signed_by: String::new(),
-            descriptor: plugin.descriptor.clone(),
+            descriptor: plugin.declared().clone(),
         }
     }
 

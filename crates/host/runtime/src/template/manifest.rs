@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::descriptor::{
     Budget, Descriptor, Image, Need, Phase, Port, SecretRequest, Volume,
 };
+use chain_process::suggestion::suggest;
 use plugin_yaml::json_pointer::escape;
 use plugin_yaml::{Fault, Kind, Node};
 use serde::Deserialize;
@@ -45,6 +46,7 @@ struct Fields {
     stack: String,
     role: String,
     series: Vec<String>,
+    base: Option<String>,
     #[serde(rename = "dataFormat")]
     data_format: Option<String>,
     on: BTreeMap<String, Vec<String>>,
@@ -187,7 +189,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
         budget: by_phase(&root, "budget", fields.budget)?,
         needs: fields.needs.into_iter().map(Need::from).collect(),
         takes: fields.takes,
-        options: options_schema(fields.options, fields.data_format),
+        options: options_schema(fields.options, fields.data_format, fields.base),
         kept,
         operations: hook.into_iter().collect(),
         ..Descriptor::default()
@@ -239,6 +241,15 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
             let (line, message) = (root.mark.line, format!("`{field}` is missing"));
             return Err(ManifestError { line, message });
         }
+    }
+    if fields.role == "stack" {
+        return Err(ManifestError {
+            line: root.find("/role").unwrap_or(root.mark).line,
+            message: format!(
+                "templates cannot implement a stack\nhint: to create a stack in Rust, run: {}",
+                suggest!("plugin", "new", "NAME", "--kind", "stack")
+            ),
+        });
     }
     for (field, known) in KNOWN_FIELDS {
         let items = root.get(field).map(Node::items).unwrap_or_default();
@@ -333,8 +344,9 @@ fn by_phase<T>(
 fn options_schema(
     mut properties: BTreeMap<String, Map<String, Value>>,
     data_format: Option<String>,
+    base: Option<String>,
 ) -> Value {
-    if properties.is_empty() && data_format.is_none() {
+    if properties.is_empty() && data_format.is_none() && base.is_none() {
         return Value::Null;
     }
     let mut required = Vec::new();
@@ -352,6 +364,7 @@ fn options_schema(
         schema.insert("required".to_owned(), json!(required));
     }
     schema.extend(data_format.map(|format| ("x-chain-data-format".to_owned(), json!(format))));
+    schema.extend(base.map(|base| (crate::base::KEYWORD.to_owned(), json!(base))));
     Value::Object(schema)
 }
 

@@ -54,7 +54,8 @@ pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut C
             let mut operations = it.operations.iter();
             operations.any(|operation| operation.exec.iter().any(|it| it == name))
         };
-        if used.contains(permission) || container.is_some_and(reached) {
+        let is_inherited = !subject.plugin.declared().permissions.contains(permission);
+        if is_inherited || used.contains(permission) || container.is_some_and(reached) {
             continue;
         }
         let message = match container {

@@ -1,0 +1,137 @@
+//! Derived plugins: a third-party plugin names a built-in plugin as its base, and declares only what differs.
+//!
+//! Both run under the derived plugin's name and grants, so a base gives no additional access.
+
+mod output;
+mod session;
+
+use std::sync::Arc;
+
+use chain_plugin_sdk::descriptor::Descriptor;
+use serde_json::Value;
+
+pub(crate) use self::output::Output;
+pub(crate) use self::session::{BaseSession, options_for};
+use crate::builtin;
+use crate::component::{Plugin, SharedPlugin};
+
+/// The keyword of the options schema that names the base.
+pub(crate) const KEYWORD: &str = "x-chain-base";
+
+/// Keywords that describe the base's program, which the derived plugin may replace.
+const NOT_INHERITED: [&str; 2] = ["x-chain-advisories", "x-chain-data-format"];
+
+/// The two parts of a derived plugin.
+pub(crate) struct Derivation {
+    pub base: SharedPlugin,
+    /// The descriptor in the derived plugin's component.
+    pub declared: Descriptor,
+}
+
+impl Derivation {
+    /// Finds the base that a descriptor names. Fails unless it is a built-in plugin for the same role and releases.
+    pub fn of(declared: &Descriptor) -> Result<Option<Self>, String> {
+        let Some(name) = declared.options.get(KEYWORD) else {
+            return Ok(None);
+        };
+        let role = &declared.role;
+        // Every command loads the installed plugins, so avoid parsing all descriptors again.
+        let marker = format!("\"role\":{}", Value::from(role.as_str()));
+        let built_in = builtin::table().plugins.iter();
+        let mut candidates: Vec<Plugin> = built_in
+            .filter(|(descriptor, ..)| !role.is_empty() && descriptor.contains(&marker))
+            .filter_map(|(descriptor, digest, code)| {
+                Plugin::built_in(descriptor, digest, *code).ok()
+            })
+            .filter(|plugin| plugin.descriptor.role == *role)
+            .collect();
+        let Some(position) = candidates.iter().position(|plugin| name == plugin.name()) else {
+            return Err(format!(
+                "the base {:.80} is not a built-in plugin for the role `{role:.80}`",
+                name.to_string()
+            ));
+        };
+        let base = candidates.swap_remove(position);
+        let Descriptor { stack, series, .. } = &base.descriptor;
+        if *stack == declared.stack
+            && declared
+                .series
+                .iter()
+                .any(|release| !series.contains(release))
+        {
+            return Err(format!(
+                "the base {name} supports only these releases: {}",
+                series.join(", ")
+            ));
+        }
+        Ok(Some(Self {
+            base: Arc::new(base),
+            declared: declared.clone(),
+        }))
+    }
+
+    /// Returns the declared descriptor, completed with the entries of the base.
+    pub fn descriptor(&self) -> Descriptor {
+        let (mut own, mut base) = (self.declared.clone(), self.base.descriptor.clone());
+        // `NAME-RELEASE` is the default of the image `NAME` in another release.
+        for image in &own.images {
+            let variants: Vec<_> = base
+                .series
+                .iter()
+                .map(|release| format!("{}-{release}", image.name))
+                .collect();
+            base.images
+                .retain(|inherited| !variants.contains(&inherited.name));
+        }
+        inherit(&mut own.images, base.images, |a, b| a.name == b.name);
+        inherit(&mut own.ports, base.ports, |a, b| a.name == b.name);
+        inherit(&mut own.volumes, base.volumes, |a, b| a.name == b.name);
+        inherit(&mut own.kept, base.kept, |a, b| a.name == b.name);
+        inherit(&mut own.operations, base.operations, |a, b| {
+            a.name == b.name
+        });
+        inherit(&mut own.needs, base.needs, PartialEq::eq);
+        inherit(&mut own.takes, base.takes, PartialEq::eq);
+        inherit(&mut own.permissions, base.permissions, PartialEq::eq);
+        for (phase, kinds) in base.on {
+            inherit(own.on.entry(phase).or_default(), kinds, PartialEq::eq);
+        }
+        own.budget = base.budget.into_iter().chain(own.budget).collect();
+        own.architectures = base
+            .architectures
+            .into_iter()
+            .chain(own.architectures)
+            .collect();
+        if !base.container.is_empty() {
+            own.container = base.container;
+        }
+        if let Some(keywords) = base.options.as_object_mut() {
+            keywords.retain(|keyword, _| !NOT_INHERITED.contains(&keyword.as_str()));
+        }
+        own.options = merged(base.options, own.options);
+        own.resources = merged(base.resources, own.resources);
+        own
+    }
+}
+
+/// Puts the entries of `base` before those of `own`, unless `own` has the same entry.
+fn inherit<T>(own: &mut Vec<T>, mut base: Vec<T>, is_same: impl Fn(&T, &T) -> bool) {
+    base.retain(|inherited| !own.iter().any(|entry| is_same(entry, inherited)));
+    base.append(own);
+    *own = base;
+}
+
+/// Merges maps recursively. Any other value of `own`, except null, replaces the value of `base`.
+fn merged(base: Value, own: Value) -> Value {
+    match (base, own) {
+        (Value::Object(mut base), Value::Object(own)) => {
+            for (key, value) in own {
+                let entry = base.entry(key).or_insert(Value::Null);
+                *entry = merged(entry.take(), value);
+            }
+            Value::Object(base)
+        }
+        (base, Value::Null) => base,
+        (_, own) => own,
+    }
+}
