@@ -222,6 +222,17 @@ impl State {
             };
             return found(self.manifests.get(&key(version)).filter(is_accepted));
         }
+        if let Some(repository) = path.strip_suffix("/tags/list") {
+            let versions = self
+                .manifests
+                .keys()
+                .filter_map(|key| key.strip_prefix(repository)?.strip_prefix(':'));
+            let tags: Vec<&str> = versions.filter(|version| !version.contains(':')).collect();
+            return reply(
+                200,
+                serde_json::json!({"tags": tags}).to_string().as_bytes(),
+            );
+        }
         let Some((_, blob)) = path.split_once("/blobs/") else {
             // Such as the list of what refers to an artefact, which older registries do not have.
             return reply(404, b"{}");

@@ -13,10 +13,14 @@ use chain_process::suggestion::suggest;
 use chain_registry::http::HttpClient;
 use chain_registry::index::PluginIndexes;
 use chain_registry::source::Source;
+use chain_registry::tags;
 use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
 use chain_runtime::recorded::signer_flags;
 
 /// Update installed plugins from their sources
+///
+/// A plugin from a registry moves to the highest version tag, unless you installed
+/// it by digest or by another kind of tag, such as `stable`.
 ///
 /// The command first updates the indexes. The previous build is kept, and existing
 /// chains use it until you apply them with --accept-plugin. A signed plugin is only
@@ -76,19 +80,27 @@ impl Update {
                 suggest!("plugin", "install", "SOURCE").with(signer_flags(&plugin.signed_by))
             );
         }
-        let source = Source::parse(&plugin.source)?;
+        let mut location = plugin.source.clone();
         let http = HttpClient::new(self.plain_http)?;
+        if let Source::Oci(reference) = Source::parse(&location)? {
+            match tags::newest(&http, &reference).await {
+                Ok(newest) => location = newest.to_string(),
+                Err(error) => context.printer.warning(&format!(
+                    "cannot look for a newer version of {name}: {error}"
+                )),
+            }
+        }
+        let source = Source::parse(&location)?;
         let mut fetched = read(&source, &http, context).await?;
         if fetched.plugin.name() != name {
             bail!(
-                "cannot update plugin {name}: {} now contains a plugin named `{}`",
-                plugin.source,
+                "cannot update plugin {name}: {location} now contains a plugin named `{}`",
                 fetched.plugin.name()
             );
         }
         let root = self.trusted_root.file();
         fetched.signed_by = check_update(plugin, &fetched, root, &http).await?;
-        Installer::new(context, &self.consent)?.install(&fetched, &plugin.source)
+        Installer::new(context, &self.consent)?.install(&fetched, &location)
     }
 
     /// Reads the indexes again from which these plugins came.

@@ -15,6 +15,7 @@ mod reference;
 mod session;
 pub mod signatures;
 pub mod source;
+pub mod tags;
 
 use std::fmt;
 

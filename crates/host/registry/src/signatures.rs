@@ -3,7 +3,7 @@
 //! Nothing is read unless a signer is asked for, and then only the kind of signature that belongs to him.
 
 mod artefact;
-mod link;
+pub(crate) mod link;
 mod referrers;
 
 use std::fmt;
