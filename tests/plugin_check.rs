@@ -12,6 +12,7 @@ mod oci_registry;
 mod projects;
 mod registry;
 mod replacement;
+mod scaffolds;
 mod schema;
 mod signatures;
 mod stacks;

@@ -76,7 +76,7 @@ impl PluginCommand {
     pub async fn run(self, context: &mut Context, parse: test::Parser) -> anyhow::Result<bool> {
         match self {
             Self::List(command) => command.run(context),
-            Self::Info(command) => command.run(context),
+            Self::Info(command) => command.fetch_and_run(context).await,
             Self::Install(command) => command.run(context).await,
             Self::Update(command) => command.run(context).await,
             Self::Remove(command) => command.run(context),

@@ -10,13 +10,13 @@ use super::installed::User;
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Name, stack and role of the projects that are built. The other plugins use nothing of the first, items and facts of each node
-/// of the second, facts that never change of the third, and files of the fourth.
-const PROJECTS: [(&str, &str, &str); 4] = [
+/// Name, stack and role of the projects that are built. The bases of the first two have a container, and the last has no base.
+const PROJECTS: [(&str, &str, &str); 5] = [
     ("my_storage", "cita-cloud", "storage"),
     ("my_kms", "cita-cloud", "kms"),
     ("my_consensus", "quorum", "consensus"),
     ("my_msp", "fabric", "msp"),
+    ("my_monitor", "evm", "monitor"),
 ];
 
 /// The workspace of the projects, with their components in it. Cargo compiles only what changed.

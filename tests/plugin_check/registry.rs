@@ -50,6 +50,35 @@ fn what_is_pushed_is_installed_elsewhere_and_updated() {
 }
 
 #[test]
+fn update_moves_to_the_highest_version_tag() {
+    let (user, registry, first) = pushed();
+    let mut component = hostile_component("good");
+    let old = digest(&component);
+    user.run(&format!("plugin info {first}"))
+        .assert_contains(&old);
+    user.run(&format!("plugin install {first}"));
+    section::append(&mut component, "build", b"10");
+    user.write("newer.wasm", &component);
+    user.run(&format!("plugin push newer.wasm {first}0"));
+
+    let list = "GET /v2/team/hostile/tags/list";
+    registry.reply_once(list, 403, "Server: mock", b"");
+    user.fails("plugin update", 0)
+        .assert_contains("cannot look for a newer version");
+    registry.reply_once(
+        list,
+        200,
+        r#"Link: <?last=9>; rel="next""#,
+        br#"{"tags": ["9", "latest"]}"#,
+    );
+    assert_eq!(user.run("plugin update"), "plugin/hostile updated\n");
+    user.run("plugin info hostile")
+        .assert_contains(&digest(&component));
+    user.run(&format!("plugin info hostile@{old}"))
+        .assert_contains(&old);
+}
+
+#[test]
 fn what_is_missing_cut_or_changed_is_not_installed() {
     let (user, registry, artefact) = pushed();
     let refused = |source: &str, why: &str| {
@@ -308,6 +337,8 @@ fn an_index_leads_to_a_plugin_and_says_which_it_must_be() {
     let said = user.fails("plugin install hostile", 1);
     said.assert_contains("digest mismatch for");
     entry(&digest(&component));
+    user.run("plugin info hostile")
+        .assert_contains(&digest(&component));
     assert_eq!(
         user.run("plugin install acme/hostile@0.0.0"),
         "plugin/hostile installed\n"

@@ -73,6 +73,8 @@ fn new_projects_pass_their_checks_and_snapshot_tests() {
     for (name, flags) in [
         ("my_addon", ""),
         ("my_storage", "--stack cita-cloud --role storage"),
+        ("my_msp", "--stack fabric --role msp"),
+        ("my_explorer", "--stack evm --role explorer"),
         ("my_db", "--stack fabric --role state-db"),
         (
             "my_executor",
@@ -86,34 +88,26 @@ fn new_projects_pass_their_checks_and_snapshot_tests() {
         user.run(&format!("{test} --bless"));
         user.run(&test).assert_contains("passed");
     }
-    user.fails(
-        "plugin new my_msp --language template --stack fabric --role msp",
-        1,
-    )
-    .assert_contains("use --language rust");
 }
 
 #[test]
-fn a_scaffold_gives_each_node_its_own_identity() {
-    let user = User::new();
-    let new = "plugin new my_client --language template --stack evm --role client";
-    user.fails(&format!("{new} --release 26.8.0"), 1)
-        .assert_contains("known releases: v1");
-    user.run(new);
-    let example = user.run("plugin run ./my_client provision");
-    let facts = |node| {
-        let mut input: serde_json::Value = serde_json::from_str(&example).unwrap();
-        input["call"]["subject"] = json!(format!("node/{node}"));
-        user.write("input.json", input.to_string().as_bytes());
-        user.run("plugin run ./my_client provision --input input.json")
+fn ethaddress_matches_the_address_of_the_private_key_one() {
+    let point = "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798\
+        483ada7726a3c4655da4fbfc0e1108a8fd17b448a68554199c47d08ffb10d4b8";
+    let with_key = |key: &str| {
+        author(
+            "",
+            &format!("      args: [{{{{ '{key}' | ethaddress }}}}]\n"),
+            &[],
+        )
     };
-    let key = |node| facts(node).split_once("enode://").unwrap().1[..128].to_owned();
-    assert_ne!(key("node0"), key("node1"));
-    user.fails(
-        "create --stack evm --nodes 9 --client ./my_client --dry-run=client",
-        1,
-    )
-    .assert_contains("cover only a small chain");
+    for prefix in ["04", "0x"] {
+        let arguments = &container(&with_key(&format!("{prefix}{point}")), "")["args"];
+        assert_eq!(arguments[0], "0x7e5f4552091a69125d5dfcb7b8c2659029395bdf");
+    }
+    with_key(&point[..64])
+        .fails(&format!("{CREATE} --dry-run=client"), 1)
+        .assert_contains("expected an uncompressed public key");
 }
 
 #[test]

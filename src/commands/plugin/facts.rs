@@ -1,8 +1,11 @@
 //! The facts of a stack in `kubectl chain plugin info`: what the plugin of each role tells the others, by kind of subject.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use chain_authoring::requirements::of_roles;
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_runtime::{Catalog, Runtime};
 use serde_json::Value;
 
 use crate::ui::sanitize;
@@ -46,6 +49,36 @@ pub fn list(descriptor: &Descriptor) -> String {
         let width = longest.unwrap_or_default().min(NAMES);
         for (name, about) in &rows {
             add_wrapped(&mut text, name, width, about);
+        }
+    }
+    text
+}
+
+/// Lists what each role must provide in addition to its facts.
+pub(super) fn requirements(stack: &Descriptor, catalog: &Catalog, runtime: &Runtime) -> String {
+    let mut groups: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for (name, release) in &stack.releases {
+        let found = of_roles(stack, name, &release.roles, catalog, runtime);
+        for (role, rows) in release
+            .roles
+            .iter()
+            .zip(found)
+            .filter(|(_, rows)| !rows.is_empty())
+        {
+            groups.entry((&role.name, rows)).or_default().push(name);
+        }
+    }
+    let mut text = String::new();
+    if !groups.is_empty() {
+        text.push_str(
+            "provides:    files, keys, mounts and ports of the usual plugin for each role\n",
+        );
+    }
+    for ((role, rows), releases) in groups {
+        let heading = format!("{role} ({})", releases.join(", "));
+        let _ = writeln!(text, "  {}", sanitize::one_line(&heading));
+        for (kind, about) in rows {
+            add_wrapped(&mut text, kind, "mount".len(), &sanitize::one_line(&about));
         }
     }
     text

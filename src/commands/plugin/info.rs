@@ -3,21 +3,30 @@
 use clap::Args;
 use serde_json::Value;
 
+use super::install::read;
 use super::{Format, document, facts, print};
 use crate::commands::Context;
 use crate::ui::sanitize;
+use chain_registry::http::HttpClient;
+use chain_registry::index::PluginIndexes;
+use chain_registry::source::Source;
 use chain_render::options::{is_secret, properties};
+use chain_runtime::Plugin;
 
 /// Show a plugin's details, options and permissions
+///
+/// The output also lists what a plugin must provide for its role, or for each role
+/// of a stack. The command installs nothing, and does not verify signatures.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Show a built-in plugin
   kubectl chain plugin info kms_sm
 
   # Inspect a third-party plugin before you use it
-  kubectl chain plugin info ./kms_other.wasm -o yaml")]
+  kubectl chain plugin info ./kms_other.wasm -o yaml
+  kubectl chain plugin info oci://registry.example/team/storage:1.0")]
 pub struct Info {
-    /// Plugin name, or path of a .wasm file
+    /// Plugin name, NAME@sha256:DIGEST, or any source of `plugin install`
     #[arg(value_name = "PLUGIN")]
     pub plugin: String,
     /// Output format
@@ -26,11 +35,56 @@ pub struct Info {
 }
 
 impl Info {
-    /// Shows it.
+    /// Shows a plugin, and downloads it if this computer does not have it.
+    pub(super) async fn fetch_and_run(self, context: &mut Context) -> anyhow::Result<bool> {
+        let catalog = &context.engine.catalog;
+        let is_named = |plugin: &Plugin| match self.plugin.split_once('@') {
+            Some((name, build)) => {
+                name == plugin.name()
+                    && (build == plugin.digest || build == plugin.descriptor.version)
+            }
+            None => self.plugin == plugin.name(),
+        };
+        let known = catalog.known(&self.plugin).ok().or_else(|| {
+            catalog
+                .all()
+                .chain(catalog.kept_builds())
+                .find(|plugin| is_named(plugin))
+                .cloned()
+        });
+        if let Some(plugin) = known {
+            return self.show(&plugin, context);
+        }
+        // Unless an index has a plain name, it is probably a misspelled local plugin.
+        let is_remote = match Source::parse(&self.plugin) {
+            Ok(Source::File(_)) => false,
+            _ if self.plugin.contains(['/', '@']) => true,
+            Ok(Source::Index(entry)) => {
+                PluginIndexes::of_user().is_some_and(|indexes| indexes.entry(&entry).is_ok())
+            }
+            _ => false,
+        };
+        if !is_remote {
+            return self.run(context);
+        }
+        let fetched = read(
+            &Source::parse(&self.plugin)?,
+            &HttpClient::new(false)?,
+            context,
+        )
+        .await?;
+        self.show(&fetched.plugin, context)
+    }
+
+    /// Shows a plugin of the catalog, or a file.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let plugin = context.engine.catalog.find(&self.plugin)?;
+        self.show(&plugin, context)
+    }
+
+    fn show(&self, plugin: &Plugin, context: &Context) -> anyhow::Result<bool> {
         if let Some(format) = self.output {
-            print(&context.printer, format, &document(&plugin))?;
+            print(&context.printer, format, &document(plugin))?;
             return Ok(true);
         }
         let descriptor = &plugin.descriptor;
@@ -56,6 +110,7 @@ impl Info {
             },
         )?;
         line("series:", &descriptor.series.join(", "))?;
+        line("base:", plugin.base().map_or("", Plugin::name))?;
         line("origin:", &plugin.origin)?;
         line("digest:", &plugin.digest)?;
         line("signed by:", &plugin.signed_by)?;
@@ -134,10 +189,27 @@ impl Info {
                 &format!("{}{hook} {}", operation.name, operation.summary),
             )?;
         }
-        let facts = facts::list(descriptor);
-        context.printer.data(facts.as_bytes())?;
+        context.printer.data(roles(plugin, context)?.as_bytes())?;
         Ok(true)
     }
+}
+
+/// Describes the roles of a stack, or the role of a service.
+fn roles(plugin: &Plugin, context: &Context) -> anyhow::Result<String> {
+    let (own, catalog) = (&plugin.descriptor, &context.engine.catalog);
+    let mut stack = own.clone();
+    if let Some(known) = catalog
+        .stack(&own.stack)
+        .ok()
+        .filter(|_| !own.role.is_empty())
+    {
+        stack.clone_from(&known.descriptor);
+        stack.releases.retain(|name, release| {
+            release.roles.retain(|role| role.name == own.role);
+            own.series.contains(name)
+        });
+    }
+    Ok(facts::list(&stack) + &facts::requirements(&stack, catalog, &context.engine.runtime()?))
 }
 
 /// A line of `info`, wrapped at 80 columns with the rest indented. A word is never broken.

@@ -13,7 +13,7 @@ use crate::ui::{Level, Message};
 /// Create a new plugin project
 ///
 /// The project implements one role of a stack, an add-on, or a whole stack. It
-/// contains example values, so it builds and renders a chain without changes.
+/// renders a chain without changes; set your image and command to run it.
 /// Existing files are never overwritten.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:

@@ -38,7 +38,7 @@ pub enum Error {
     )]
     SdkNotFound(String),
     #[error(
-        "the role `{0}` must compute keys or files for other plugins, which templates cannot do\nhint: use --language rust"
+        "the role `{0}` provides files to other plugins, and this command has no template for them\nhint: use --language rust"
     )]
     RoleNeedsCode(String),
     #[error("{0} already exists\nhint: choose another directory with --dir")]

@@ -7,18 +7,22 @@
 mod schema;
 mod used_by_others;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Phase, Port, Release, Role};
 use serde_json::{Map, Value};
 
 use self::used_by_others::add_what_others_use;
+use crate::role_output::RoleOutput;
 use crate::sample_chain::{SEED, SampleChain, SampleChainError};
+use chain_render::options::properties;
 use chain_render::resolve::split_key;
 use chain_render::run_state::covers;
 use chain_runtime::{Catalog, Runtime, SharedPlugin, fits_release, is_made_for};
 
 pub use schema::example;
+pub(crate) use used_by_others::used;
 
 /// The only item of a subject that keeps nothing but secrets: public, so that a later run sees that they were made.
 pub const MADE: &str = "made";
@@ -49,14 +53,44 @@ impl<'a> RoleOfStack<'a> {
         })
     }
 
-    /// The plugin that usually fills the role; else any that does.
-    fn usual_plugin(&self, catalog: &Catalog) -> Option<SharedPlugin> {
-        let all: Vec<&SharedPlugin> = catalog
+    /// The plugins for the role. The best model for a new plugin comes first.
+    pub(crate) fn plugins(&self, catalog: &Catalog) -> Vec<SharedPlugin> {
+        let mut plugins: Vec<SharedPlugin> = catalog
             .of_role(&self.stack.stack, &self.role.name)
-            .filter(|it| fits_release(&it.descriptor, self.stack, self.release))
+            .map(|plugin| plugin.replaces.as_ref().unwrap_or(plugin))
+            .filter(|plugin| fits_release(&plugin.descriptor, self.stack, self.release))
+            .cloned()
             .collect();
-        let usual = all.iter().find(|it| it.name() == self.role.default);
-        usual.or_else(|| all.first()).copied().cloned()
+        plugins.sort_by_key(|plugin| {
+            let options = properties(&plugin.descriptor.options).count();
+            let has_container = !plugin.descriptor.container.is_empty();
+            let is_default = plugin.name() == self.role.default;
+            Reverse((plugin.is_built_in(), has_container, is_default, options))
+        });
+        plugins
+    }
+
+    /// The plugin that usually fills the role.
+    pub(crate) fn usual_plugin(&self, catalog: &Catalog) -> Option<SharedPlugin> {
+        self.plugins(catalog).into_iter().next()
+    }
+
+    /// Makes a small chain with `plugin` in the role.
+    pub(crate) fn sample(
+        &self,
+        plugin: &SharedPlugin,
+        catalog: &Catalog,
+        seed: u8,
+        runtime: &Runtime,
+    ) -> Result<SampleChain, SampleChainError> {
+        // A plugin of an extended stack is shown in that one, whose releases have other names.
+        let release = (plugin.descriptor.stack == self.stack.stack).then_some(self.release);
+        SampleChain::make(
+            SampleChain::file(plugin, catalog, release),
+            catalog,
+            seed,
+            runtime,
+        )
     }
 }
 
@@ -89,6 +123,8 @@ pub struct RoleExample {
     pub usual_plugin: Option<String>,
     /// Whether that plugin has a container.
     pub has_container: bool,
+    /// The persistent volumes that the container mounts, each with its path.
+    pub(crate) mounts: Vec<(String, String)>,
 }
 
 impl RoleExample {
@@ -99,12 +135,9 @@ impl RoleExample {
         runtime: &Runtime,
     ) -> (Self, Option<SampleChainError>) {
         let usual = of.usual_plugin(catalog);
-        let sample = usual.as_ref().map(|plugin| {
-            // A plugin of an extended stack is shown in that one, whose releases have other names.
-            let release = (plugin.descriptor.stack == of.stack.stack).then_some(of.release);
-            let file = SampleChain::file(plugin, catalog, release);
-            SampleChain::make(file, catalog, SEED, runtime)
-        });
+        let sample = usual
+            .as_ref()
+            .map(|plugin| of.sample(plugin, catalog, SEED, runtime));
         let (sample, fault) = match sample {
             Some(Ok(sample)) => (Some(sample), None),
             Some(Err(fault)) => (None, Some(fault)),
@@ -124,6 +157,12 @@ impl RoleExample {
         if let Some(sample) = &sample {
             add_what_others_use(&mut example.subjects, sample, &of.role.name);
             example.gather_by_subject(sample);
+            let disks = RoleOutput::new(&sample.outcome, &of.role.name).disks();
+            example.mounts.extend(
+                disks
+                    .into_iter()
+                    .map(|(volume, path)| (volume.to_owned(), path.to_owned())),
+            );
         }
         let provision = example.provisioned_kinds(sample.as_ref());
         example.pods = kinds_with_pod(usual, sample.as_ref(), &provision);
@@ -239,6 +278,12 @@ impl RoleExample {
             series: vec![of.release.to_owned()],
             on,
             kept: self.kept(usual, sample),
+            volumes: usual
+                .into_iter()
+                .flat_map(|usual| &usual.volumes)
+                .filter(|volume| self.mounts.iter().any(|(name, _)| *name == volume.name))
+                .cloned()
+                .collect(),
             container: if container.is_empty() {
                 of.role.name.replace('_', "-")
             } else {

@@ -1,5 +1,6 @@
 //! Generates the project of a new plugin. The project builds, passes its tests and renders a chain without changes.
 
+mod derived;
 mod javascript;
 mod jinja;
 mod name;
@@ -96,11 +97,17 @@ pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> 
         example,
         default_release: stack.default_release.clone(),
     };
-    let files = match (sdk, language) {
-        (Some(sdk), _) => rust::files(&project, &sdk),
-        (None, Language::Template) => jinja::files(&project)?,
-        (None, _) => javascript::files(&project),
+    let sample = jinja::sample_files(&project).filter(|_| matches!(language, Language::Template));
+    let sources = sample.or_else(|| derived::sources(&project, role, language, catalog, runtime));
+    let mut files = match (sdk, language, &sources) {
+        (Some(sdk), _, Some(_)) => rust::frame(&project, &sdk),
+        (Some(sdk), _, None) => rust::files(&project, &sdk),
+        (None, Language::Template, Some(_)) => jinja::frame(&project),
+        (None, Language::Template, None) => jinja::files(&project)?,
+        (None, _, Some(_)) => javascript::frame(&project),
+        (None, _, None) => javascript::files(&project),
     };
+    files.extend(sources.unwrap_or_default());
     Ok(Generated {
         files,
         sample_error,

@@ -12,6 +12,7 @@ mod objects;
 mod outputs;
 mod permissions;
 mod predictable;
+mod role;
 mod second_run;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -272,6 +273,7 @@ async fn rehearse(
                 first = Some(made);
                 seen = objects::check_parts(subject, &outcome, check);
                 leaks = leaks::check(subject, &resolved, &outcome, &run_inputs.seed, check);
+                role::check(subject, &resolved, &outcome, runtime, check)?;
                 vaults = outcome.vaults;
             }
             Some(first) => {

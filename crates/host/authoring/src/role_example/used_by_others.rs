@@ -49,7 +49,10 @@ pub(super) fn add_what_others_use(
 }
 
 /// The names that plugins of other roles refer to, by subject.
-fn used<'a>(sample: &'a SampleChain, role: &str) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
+pub(crate) fn used<'a>(
+    sample: &'a SampleChain,
+    role: &str,
+) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
     let mut used: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for part in &sample.outcome.parts {
         if role_of(sample, part.service) == role {

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use super::project::{Files, Project, literal, pretty};
 use super::template::{Values, fill};
 
-/// All files, including the WIT contract.
-pub fn files(project: &Project) -> Files {
+/// The files of a project, without the plugin's source.
+pub fn frame(project: &Project) -> Files {
     let values = project.values();
     let package = include_str!("templates/javascript/package.json.template");
     let build = include_str!("templates/javascript/build.js.template");
@@ -22,7 +22,13 @@ pub fn files(project: &Project) -> Files {
         "wit/contract.wit",
         chain_plugin_toolchain::CONTRACT.to_owned(),
     );
-    files.insert("src/plugin.js", plugin(project, values));
+    files
+}
+
+/// All files of a plugin without a base.
+pub fn files(project: &Project) -> Files {
+    let mut files = frame(project);
+    files.insert("src/plugin.js", plugin(project, project.values()));
     if !project.example.subjects.is_empty() {
         let examples = pretty(&project.subjects(), 2);
         let module = include_str!("templates/javascript/examples.js.template");
@@ -65,6 +71,16 @@ fn plugin(project: &Project, mut values: Values) -> String {
         (
             "files",
             if has_files { "files(call)" } else { "[]" }.to_owned(),
+        ),
+        (
+            "mounts",
+            project.mounts(|volume, path| {
+                format!(
+                    "result.bindings.push(mount({}, {}));",
+                    json!(volume),
+                    json!(path)
+                )
+            }),
         ),
         ("without_pod", without_pod.to_owned()),
         ("container_ports", ports.collect::<Vec<_>>().join("\n")),

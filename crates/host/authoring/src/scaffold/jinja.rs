@@ -12,6 +12,7 @@ use super::name;
 use super::project::{Files, Project};
 use super::template::{Values, fill};
 use crate::role_example::MADE;
+use crate::role_output::kind_of;
 use crate::{Error, Result};
 
 const IGNORED: &str = "*.wasm\ncosign.key\n";
@@ -28,7 +29,6 @@ pub fn files(project: &Project) -> Result<Files> {
         return Err(Error::RoleNeedsCode(descriptor.role.clone()));
     }
     let mut values = project.values();
-    let create_flags = fill("--stack {{stack}}{{release_flag}} --{{flag}} .", &values);
     let mut on = descriptor.on.clone();
     on.remove(&Phase::Provision);
     let lines = |line: fn(&Port) -> String| {
@@ -40,9 +40,13 @@ pub fn files(project: &Project) -> Result<Files> {
         (it.name.clone(), key)
     });
     values.extend([
-        ("create_flags", create_flags),
         ("on", flow(&json!(on))),
         ("ports", lines(|port| format!("- {}", flow(&json!(port))))),
+        ("volumes", flow(&json!(descriptor.volumes))),
+        (
+            "mounts",
+            project.mounts(|volume, path| format!("- {{path: {path}, volume: {volume}}}")),
+        ),
         ("container_ports", lines(container_port)),
         (
             "image_variable",
@@ -61,9 +65,8 @@ pub fn files(project: &Project) -> Result<Files> {
             )?,
         ),
     ]);
-    let mut files = project.common_files();
+    let mut files = frame(project);
     let templates = [
-        ("README.md", README),
         (
             "plugin.yaml",
             include_str!("templates/jinja/role/plugin.yaml.template"),
@@ -78,8 +81,41 @@ pub fn files(project: &Project) -> Result<Files> {
         ),
     ];
     files.extend(templates.map(|(path, template)| (path, fill(template, &values))));
-    files.insert(".gitignore", IGNORED.to_owned());
     Ok(files)
+}
+
+/// The files of a project, without the plugin's source.
+pub fn frame(project: &Project) -> Files {
+    let mut values = project.values();
+    let create_flags = fill("--stack {{stack}}{{release_flag}} --{{flag}} .", &values);
+    values.insert("create_flags", create_flags);
+    let mut files = project.common_files();
+    files.insert("README.md", fill(README, &values));
+    files.insert(".gitignore", IGNORED.to_owned());
+    files
+}
+
+/// Copies the source of the sample plugin, if it is for the project's stack and role.
+pub fn sample_files(project: &Project) -> Option<Files> {
+    let Descriptor {
+        name, stack, role, ..
+    } = &project.descriptor;
+    let manifest = include_str!("../../../../../sample-plugins/client_custom/plugin.yaml");
+    let pod = include_str!("../../../../../sample-plugins/client_custom/templates/pod.yaml");
+    let script = include_str!("../../../../../sample-plugins/client_custom/files/start.sh");
+    let (_, fields) = manifest.split_once("\nsummary:")?;
+    fields
+        .contains(&format!("\nstack: {stack}\nrole: {role}\n"))
+        .then(|| {
+            Files::from([
+                (
+                    "plugin.yaml",
+                    format!("name: {name}\nversion: 0.1.0\nsummary:{fields}"),
+                ),
+                ("templates/pod.yaml", pod.to_owned()),
+                ("files/start.sh", script.to_owned()),
+            ])
+        })
 }
 
 /// Generates an add-on for `stack`, or for any stack. Fails if the name is invalid or taken.
@@ -143,7 +179,7 @@ fn facts(project: &Project) -> Map<String, Value> {
     for (id, subject) in &example.subjects {
         for (name, value) in &subject.facts {
             by_fact
-                .entry((id.split('/').next().unwrap_or(id), name))
+                .entry((kind_of(id), name))
                 .or_default()
                 .insert(id, value);
         }

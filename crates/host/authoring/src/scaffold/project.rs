@@ -67,6 +67,14 @@ impl Project {
         ])
     }
 
+    /// Formats one line for each volume and its mount path.
+    pub fn mounts(&self, line: impl Fn(&str, &str) -> String) -> String {
+        let mounts = self.example.mounts.iter();
+        mounts
+            .map(|(volume, path)| line(volume, path) + "\n")
+            .collect()
+    }
+
     /// Facts that are the same for all subjects of a kind.
     pub fn facts(&self, phase: Phase) -> Option<&BTreeMap<String, Value>> {
         self.example.facts.get(&phase)
@@ -130,7 +138,7 @@ pub fn pretty(value: &Value, indent: usize) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
-fn on_one_line(value: &Value) -> String {
+pub fn on_one_line(value: &Value) -> String {
     match value {
         Value::Array(list) => {
             let items: Vec<String> = list.iter().map(on_one_line).collect();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_plugin_sdk::descriptor::{KeptSpec, Phase, Port};
+use chain_plugin_sdk::descriptor::{KeptSpec, Phase, Port, Volume};
 use serde_json::{Value, json};
 
 use super::project::{Files, Project, literal, pretty};
@@ -11,8 +11,8 @@ use super::template::{Values, fill};
 /// The widest list that rustfmt leaves on one line.
 const LIST_WIDTH: usize = 60;
 
-/// All files. `sdk` is the value of the dependency in Cargo.toml.
-pub fn files(project: &Project, sdk: &str) -> Files {
+/// The files of a project, without the plugin's source. `sdk` is the value of the dependency in Cargo.toml.
+pub fn frame(project: &Project, sdk: &str) -> Files {
     let mut values = project.values();
     values.insert("sdk", sdk.to_owned());
     let cargo = fill(include_str!("templates/rust/Cargo.toml.template"), &values);
@@ -20,7 +20,13 @@ pub fn files(project: &Project, sdk: &str) -> Files {
     let mut files = project.common_files();
     files.insert("Cargo.toml", cargo);
     files.insert("README.md", readme);
-    files.insert("src/lib.rs", library(project, values));
+    files
+}
+
+/// All files of a plugin without a base.
+pub fn files(project: &Project, sdk: &str) -> Files {
+    let mut files = frame(project, sdk);
+    files.insert("src/lib.rs", library(project, project.values()));
     if !project.example.subjects.is_empty() {
         let of_others = if project.has_files() {
             include_str!("templates/rust/example_files.rs.template")
@@ -48,6 +54,7 @@ fn library(project: &Project, mut values: Values) -> String {
     let into = if phases.contains('\n') { "\n" } else { "" };
     let kept: Vec<String> = plugin.kept.iter().map(kept).collect();
     let ports: Vec<String> = plugin.ports.iter().map(port).collect();
+    let volumes: Vec<String> = plugin.volumes.iter().map(volume).collect();
     let container_ports = plugin.ports.iter().map(container_port);
     let provision = if by_subject {
         include_str!("templates/rust/provision_by_subject.rs.template").to_owned()
@@ -74,6 +81,22 @@ fn library(project: &Project, mut values: Values) -> String {
             },
         ),
         ("ports", vector(&ports)),
+        (
+            "volumes",
+            when(
+                !volumes.is_empty(),
+                &format!("volumes: {},", vector(&volumes)),
+            ),
+        ),
+        (
+            "mounts",
+            project.mounts(|volume, path| {
+                let container = &plugin.container;
+                format!(
+                    "let rendered = rendered.volume({container:?}, {path:?}, {volume:?}, \"\");"
+                )
+            }),
+        ),
         ("provision", provision),
         ("configure", function(project, Phase::Configure, configure)),
         ("no_container", no_container(project)),
@@ -219,6 +242,14 @@ fn container_port(port: &Port) -> String {
         value = format!("{value}, \"protocol\": {}", json!(port.protocol));
     }
     format!("{{{value}}},")
+}
+
+fn volume(volume: &Volume) -> String {
+    let mut fields = vec![("name", text(&volume.name)), ("size", text(&volume.size))];
+    if !volume.kinds.is_empty() {
+        fields.push(("kinds", words(&volume.kinds)));
+    }
+    structure("Volume", &fields)
 }
 
 fn kept(item: &KeptSpec) -> String {

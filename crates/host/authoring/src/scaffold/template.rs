@@ -6,10 +6,21 @@ use std::collections::BTreeMap;
 pub type Values = BTreeMap<&'static str, String>;
 
 /// Replaces each `{{name}}` with its value. A multi-line value gets the indentation of its placeholder. A line that becomes
-/// empty is removed.
+/// empty is removed. The lines between `{{#name}}` and `{{/}}` appear only if the value exists.
 pub fn fill(template: &str, values: &Values) -> String {
     let mut out = String::new();
+    let mut is_hidden = false;
     for line in template.lines() {
+        let condition = line
+            .strip_prefix("{{#")
+            .and_then(|rest| rest.strip_suffix("}}"));
+        if condition.is_some() || line == "{{/}}" {
+            is_hidden = condition.is_some_and(|name| !values.contains_key(name));
+            continue;
+        }
+        if is_hidden {
+            continue;
+        }
         if !line.contains("{{") {
             out.push_str(line);
             out.push('\n');

@@ -1,12 +1,10 @@
 //! Checks the projects of all built-in roles without building them. `tests/plugin_check/projects.rs` builds some of them.
 
-use std::process::{Command, Stdio};
-
-use chain_plugin_toolchain::{CONTRACT_VERSION, section};
+use chain_model::spec::Nodes;
+use serde_json::{Value, json};
 
 use super::*;
-use crate::check::{CheckedPlugin, check};
-use chain_runtime::Plugin;
+use crate::sample_chain::{SEED, SampleChain};
 
 #[test]
 fn a_file_that_exists_stays_and_nothing_is_written_beside_it() {
@@ -35,83 +33,92 @@ fn an_unknown_role_is_refused_with_the_available_roles() {
     assert!(refusal("monitor").ends_with("hint: available roles: client, storage"));
 }
 
-/// A plugin that is nothing but its descriptor.
-fn described(descriptor: &Descriptor) -> Plugin {
-    let mut component = b"\0asm\x0d\0\x01\0".to_vec();
-    let (major, minor, patch) = CONTRACT_VERSION;
-    let version = [major, minor, patch].map(u16::to_be_bytes).concat();
-    section::append(&mut component, section::CONTRACT, &version);
-    let text = serde_json::to_vec(descriptor).unwrap();
-    section::append(&mut component, section::DESCRIPTOR, &text);
-    Plugin::from_component("new.wasm", component).unwrap()
+/// Returns the facts and the rendered parts of a chain with five nodes.
+fn output(
+    catalog: &Catalog,
+    plugin: &SharedPlugin,
+    role: RoleOfStack<'_>,
+    runtime: &Runtime,
+) -> Value {
+    let mut file = SampleChain::file(plugin, catalog, Some(role.release));
+    file.file.spec.stack = Some(role.stack.stack.clone());
+    file.file.spec.nodes = Some(Nodes::Count(5));
+    let Descriptor {
+        name,
+        container,
+        images,
+        ..
+    } = &plugin.descriptor;
+    let image = images
+        .iter()
+        .any(|image| image.name == *container)
+        .then_some("example/mine:24.4.1");
+    let service = serde_json::from_value(json!({"plugin": name, "image": image})).unwrap();
+    file.file
+        .spec
+        .services
+        .insert(role.role.name.clone(), service);
+    let outcome = SampleChain::make(file, catalog, SEED, runtime)
+        .unwrap()
+        .outcome;
+    let parts = outcome.parts.iter().map(|part| &part.rendered);
+    let parts: Vec<_> = parts
+        .filter(|part| !part.fragments.is_empty() || !part.files.is_empty())
+        .collect();
+    json!([outcome.public, parts])
 }
 
-fn rustfmt(args: &[&str], path: &Path) -> bool {
-    let mut rustfmt = Command::new("rustfmt");
-    let run = rustfmt.args(args).arg(path).stdout(Stdio::null());
-    run.status().is_ok_and(|status| status.success())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn needs_plugins_every_role_of_every_stack_has_a_project() {
+#[test]
+fn needs_plugins_every_project_renders_the_same_nodes_as_its_base() {
     let catalog = Catalog::built_in().unwrap();
     let runtime = Runtime::new().unwrap();
-    let home = tempfile::tempdir().unwrap();
-    // Not every toolchain has it.
-    let has_rustfmt = rustfmt(&["--version"], home.path());
-    let mut count = 0;
+    let mut derived = 0;
     for stack in catalog.stacks() {
-        let stack = &stack.descriptor;
-        let releases = stack.releases.values();
-        let roles: BTreeSet<&String> = releases
-            .flat_map(|release| &release.roles)
-            .map(|role| &role.name)
-            .collect();
-        for role in roles {
-            let what = format!("{} {role}", stack.stack);
-            let found = RoleOfStack::find(stack, role).unwrap();
-            let (example, error) = RoleExample::begin(found, &catalog, &runtime);
-            assert!(error.is_none(), "{what}: {error:?}");
-            let name = format!("my_{}", role.replace('-', "_"));
-            let project = Project {
-                descriptor: example.descriptor(&name),
-                example,
-                default_release: stack.default_release.clone(),
+        for (release, content) in &stack.descriptor.releases {
+            let stack = &Descriptor {
+                default_release: release.clone(),
+                ..stack.descriptor.clone()
             };
-
-            // All that a check finds without the code of a plugin.
-            let mut catalog = catalog.clone();
-            let plugin = catalog.add(described(&project.descriptor));
-            let subject = CheckedPlugin {
-                plugin: &plugin,
-                catalog: &catalog,
-                against: None,
-                chain: None,
-            };
-            for check in check(&subject, &runtime).await {
-                let findings = &check.findings;
-                assert!(
-                    check.name == "contract" || findings.is_empty(),
-                    "{what}: {findings:?}"
+            for role in &content.roles {
+                let case = format!("{} {release} {}", stack.stack, role.name);
+                let request = Request {
+                    name: "mine",
+                    stack,
+                    role: &role.name,
+                    language: Language::Template,
+                };
+                let mut files = generate(&request, &catalog, &runtime).expect(&case).files;
+                let manifest = files["plugin.yaml"].clone();
+                let Some(base) = manifest
+                    .lines()
+                    .find_map(|line| line.strip_prefix("base: "))
+                else {
+                    assert!(files["templates/pod.yaml"].contains("volume: "), "{case}");
+                    continue;
+                };
+                // With the name of its base, the plugin gets the same entropy.
+                files.insert(
+                    "plugin.yaml",
+                    manifest.replace("name: mine", &format!("name: {base}")),
                 );
+                files.remove("templates/pod.yaml");
+                let folder = tempfile::tempdir().unwrap();
+                write(folder.path(), &files).unwrap();
+                let mut with_project = catalog.clone();
+                let project = with_project.add_file(folder.path()).expect(&case);
+                let role = RoleOfStack {
+                    stack,
+                    release,
+                    role,
+                };
+                let expected = output(&catalog, &catalog.known(base).unwrap(), role, &runtime);
+                assert!(
+                    output(&with_project, &project, role, &runtime) == expected,
+                    "{case}"
+                );
+                derived += 1;
             }
-
-            let folder = home.path().join(&stack.stack).join(&name);
-            let sources = rust::files(&project, "\"0.1\"");
-            write(&folder, &sources).unwrap();
-            let library = folder.join("src/lib.rs");
-            let is_formatted = rustfmt(&["--edition", "2024", "--check"], &library);
-            assert!(
-                is_formatted || !has_rustfmt,
-                "{what}: {}",
-                sources["src/lib.rs"]
-            );
-            for (path, text) in sources.into_iter().chain(javascript::files(&project)) {
-                assert!(!text.contains("{{"), "{what}: {path}: {text}");
-            }
-            count += 1;
         }
     }
-    // A build without plugins has none; CI never makes one.
-    assert!(count == 0 || count >= 19, "{count}");
+    assert!(derived >= 40, "{derived}");
 }
