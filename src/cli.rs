@@ -9,6 +9,7 @@ pub mod files;
 pub(crate) mod force_unlock;
 pub mod format;
 pub mod number;
+pub(crate) mod overrides;
 pub mod passphrase;
 pub(crate) mod positionals;
 pub mod selector;

@@ -77,12 +77,20 @@ impl Delete {
         };
         let plan = Box::pin(context.engine.plan_deletion(request)).await;
         let mut plan = plan.map_err(|error| self.with_hint(error))?;
+        let checks_quorum = !crate::cli::overrides::is_set(&context.matches);
+        if checks_quorum {
+            Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
+        }
         if plan.is_empty() {
             printer.line(&format!(
                 "chain/{name} unchanged (already deleted; keys and volumes kept)"
             ))?;
         } else if self.dry_run == DryRun::None {
             self.confirm(&plan, printer)?;
+            // A voter may have gone down while the user was answering.
+            if checks_quorum && !self.yes {
+                Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
+            }
             context.engine.delete(&mut plan, &context.progress).await?;
             printer.line(&self.summary(&plan))?;
         } else {

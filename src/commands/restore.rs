@@ -8,8 +8,8 @@ use chain_process::suggestion::suggest;
 use clap::Args;
 
 use super::Context;
-use crate::cli::signal;
 use crate::cli::unlock::UnlockArgs;
+use crate::cli::{overrides, signal};
 
 /// Restore a chain from a backup
 ///
@@ -21,6 +21,9 @@ use crate::cli::unlock::UnlockArgs;
 ///
 /// Stop the original chain first. The command refuses to restore a chain that is
 /// still running, because the same keys must not sign in two places.
+///
+/// If the restored voters can commit without the other parties of the network, they
+/// stay stopped until it is known that no other party has newer blocks.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Restore to the original namespace
@@ -78,7 +81,10 @@ impl Restore {
             timeout: self.timeout,
             accept_plugins: self.accept_plugin,
         };
-        let plan = context.engine.plan_restore(request).await?;
+        let mut plan = context.engine.plan_restore(request).await?;
+        if overrides::is_set(&context.matches) {
+            plan.allow_data_loss();
+        }
         let interrupt = signal::listen(
             printer,
             "deleting temporary objects before exiting",

@@ -16,6 +16,8 @@ use crate::ui::{self, Level, Message, Printer};
 use chain_cluster::connect::{ConnectFlags, Connection};
 use chain_cluster::status::{ChainColumns, ChainStatus, Fault};
 use chain_engine::Engine;
+use chain_engine::finding::Code;
+use chain_engine::network_view::PartiesByChain;
 use chain_engine::status::{SeenChains, Selection, can_be_probed};
 use chain_engine::stored::ChainContext;
 
@@ -30,7 +32,8 @@ use chain_runtime::SharedPlugin;
 /// commit transactions.
 ///
 /// The status also shows how many voters may fail, and whether the chain survives
-/// the loss of a Kubernetes node or zone.
+/// the loss of a Kubernetes node or zone. It lists the nodes of other parties, and
+/// the changes that wait for those parties.
 #[derive(Debug, Clone, Default, Args)]
 #[command(after_help = "Examples:
   # Show all chains in the namespace
@@ -76,8 +79,8 @@ pub async fn run(command: Status, context: &mut Context) -> anyhow::Result<bool>
     if command.watch {
         return watch::run(&command, context, &connection).await;
     }
-    let (chains, extra) = look(&command, context, &connection).await?;
-    command.print(&context.printer, &chains, &extra)
+    let (chains, extra, parties) = look(&command, context, &connection).await?;
+    command.print_with_parties(&context.printer, &chains, &extra, &parties)
 }
 
 /// Prints the status of one chain, as `status CHAIN -o FORMAT` does.
@@ -109,16 +112,16 @@ async fn look(
     command: &Status,
     context: &mut Context,
     connection: &Connection,
-) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns)> {
+) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns, PartiesByChain)> {
     let selection = command.selection();
     if !command.probe {
-        let seen = Box::pin(context.engine.status_with_tolerance(
+        let (seen, parties) = Box::pin(context.engine.status_with_parties(
             connection,
             &selection,
             &context.progress,
         ))
         .await?;
-        return Ok((seen.chains, ChainColumns::new()));
+        return Ok((seen.chains, ChainColumns::new(), parties));
     }
     let reading = context
         .engine
@@ -126,7 +129,7 @@ async fn look(
     let SeenChains {
         mut chains, heads, ..
     } = reading.await?;
-    let mut extra = ChainColumns::new();
+    let (mut extra, mut parties) = (ChainColumns::new(), PartiesByChain::new());
     for (home, head) in heads {
         let chain = chains.iter_mut().find(|it| it.name == head.chain);
         let Some(chain) = chain.filter(|_| can_be_probed(&head)) else {
@@ -136,10 +139,16 @@ async fn look(
         let stored = ChainContext::of(&mut context.engine, &home, head, &context.progress).await?;
         let (probe, tolerance) = tokio::join!(
             context.engine.probe(&stored, chain, &context.progress),
-            Box::pin(context.engine.fault_tolerance(&stored, chain))
+            Box::pin(context.engine.tolerance_and_parties(&stored, chain))
         );
-        let probe = probe?;
-        chain.fault_tolerance = tolerance.ok().flatten();
+        let mut probe = probe?;
+        let (tolerance, others) = tolerance.unwrap_or_default();
+        chain.fault_tolerance = tolerance;
+        parties.insert((chain.namespace.clone(), chain.name.clone()), others);
+        // The status itself lists the waits.
+        probe
+            .warnings
+            .retain(|warning| warning.code != Code::WaitingForParty);
         // These hints are printed after all chains are probed, or as JSON, so they get their flags now.
         for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
             fault.hint = fault.hint.map(|hint| complete(&hint).into_owned());
@@ -153,7 +162,7 @@ async fn look(
             extra.insert(chain.name.clone(), probe.columns);
         }
     }
-    Ok((chains, extra))
+    Ok((chains, extra, parties))
 }
 
 impl Status {
@@ -187,18 +196,35 @@ impl Status {
         chains: &[ChainStatus],
         extra: &ChainColumns,
     ) -> anyhow::Result<bool> {
+        self.print_with_parties(printer, chains, extra, &PartiesByChain::new())
+    }
+
+    fn print_with_parties(
+        &self,
+        printer: &Printer,
+        chains: &[ChainStatus],
+        extra: &ChainColumns,
+        parties: &PartiesByChain,
+    ) -> anyhow::Result<bool> {
         match &self.output {
             Some(Format::Yaml) => {
-                let text = serde_saphyr::to_string(&self.document(chains, extra))
+                let text = serde_saphyr::to_string(&self.document(chains, extra, parties))
                     .context("cannot write the status as YAML")?;
                 printer.data(text.as_bytes())?;
             }
             Some(format) if format.is_document() => {
-                format.print(&self.document(chains, extra), printer)?;
+                format.print(&self.document(chains, extra, parties), printer)?;
             }
             wide => {
                 let (headers, now) = (!self.no_headers, chain_cluster::clock::now());
-                let text = ui::status::render(chains, extra, wide.is_some(), headers, now);
+                let text = ui::status::render_with_parties(
+                    chains,
+                    extra,
+                    parties,
+                    wide.is_some(),
+                    headers,
+                    now,
+                );
                 printer.data(text.as_bytes())?;
             }
         }
@@ -208,11 +234,21 @@ impl Status {
 
     /// One chain by its name is an object, as in kubectl; without a name there is a list. Plugins' columns stand in
     /// each node under `columns`.
-    fn document(&self, chains: &[ChainStatus], extra: &ChainColumns) -> serde_json::Value {
+    fn document(
+        &self,
+        chains: &[ChainStatus],
+        extra: &ChainColumns,
+        parties: &PartiesByChain,
+    ) -> serde_json::Value {
         let mut documents: Vec<serde_json::Value> = chains
             .iter()
             .map(|chain| {
                 let mut value = serde_json::json!(chain);
+                if let Some((fields, others)) =
+                    value.as_object_mut().zip(ui::parties::of(parties, chain))
+                {
+                    fields.insert("otherParties".to_owned(), serde_json::json!(others));
+                }
                 let nodes = value
                     .get_mut("nodes")
                     .and_then(serde_json::Value::as_array_mut);

@@ -18,6 +18,7 @@ pub mod external_diff;
 
 pub mod log_lines;
 pub mod object_changes;
+pub(crate) mod parties;
 pub mod plugin_notes;
 pub(crate) mod plugin_review;
 pub mod printer;

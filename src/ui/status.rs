@@ -7,8 +7,9 @@ use jiff::Timestamp;
 
 use super::age::age;
 use super::table::Table;
-use super::{program, sanitize};
+use super::{parties, program, sanitize};
 use chain_cluster::status::FaultTolerance;
+use chain_engine::network_view::PartiesByChain;
 use chain_engine::status::{ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus};
 use chain_model::reasons::{Reason, group_by_reason};
 
@@ -21,8 +22,21 @@ pub fn render(
     headers: bool,
     now: Timestamp,
 ) -> String {
+    render_with_parties(chains, extra, &PartiesByChain::new(), wide, headers, now)
+}
+
+/// Like [`render`], with the other parties of each chain.
+pub(crate) fn render_with_parties(
+    chains: &[ChainStatus],
+    extra: &ChainColumns,
+    others: &PartiesByChain,
+    wide: bool,
+    headers: bool,
+    now: Timestamp,
+) -> String {
     let (mut out, none) = (String::new(), ExtraColumns::new());
     for chain in chains {
+        let (others, is_probed) = (parties::of(others, chain), extra.contains_key(&chain.name));
         let extra = extra.get(&chain.name).unwrap_or(&none);
         if !out.is_empty() {
             out.push('\n');
@@ -35,10 +49,16 @@ pub fn render(
                 .fault_tolerance
                 .as_ref()
                 .filter(|_| headers)
-                .map(tolerance_lines),
+                .map(|tolerance| {
+                    tolerance_lines(tolerance, others.is_some_and(parties::has_unknown_voter))
+                }),
         );
         for line in fault_lines(chain) {
             let _ = writeln!(out, "{}", program::localized(&sanitize::one_line(&line)));
+        }
+        if let Some(others) = others.filter(|_| headers) {
+            out.push('\n');
+            out.push_str(&parties::render(others, is_probed));
         }
         if !chain.schedules.is_empty() {
             out.push('\n');
@@ -48,7 +68,7 @@ pub fn render(
     out
 }
 
-fn tolerance_lines(tolerance: &FaultTolerance) -> String {
+fn tolerance_lines(tolerance: &FaultTolerance, has_unknown_voter: bool) -> String {
     if let Some(need) = tolerance.unavailable.first() {
         return format!(
             "fault tolerance: none\n  too few nodes are ready for {}\n",
@@ -56,7 +76,12 @@ fn tolerance_lines(tolerance: &FaultTolerance) -> String {
         );
     }
     let mut lines = format!(
-        "fault tolerance: {} voter{}\n",
+        "fault tolerance: {}{} voter{}\n",
+        if has_unknown_voter && tolerance.voters > 0 {
+            "at most "
+        } else {
+            ""
+        },
         tolerance.voters,
         if tolerance.voters == 1 { "" } else { "s" }
     );
@@ -65,6 +90,7 @@ fn tolerance_lines(tolerance: &FaultTolerance) -> String {
         ("zone", tolerance.zone.as_ref()),
     ] {
         let _ = match domains {
+            Some(domains) if domains.survives && has_unknown_voter => Ok(()),
             Some(domains) if domains.survives => {
                 writeln!(lines, "  survives the loss of any {noun}")
             }

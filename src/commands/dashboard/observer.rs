@@ -21,8 +21,9 @@ use crate::commands::Context;
 use chain_cluster::Connection;
 use chain_cluster::changes::{Change, watch_changes};
 use chain_cluster::status::{ChainStatus, ScheduleStatus};
-use chain_engine::finding::Code;
+use chain_engine::finding::{Code, Finding};
 use chain_engine::network_graph::{NetworkGraph, Observations, SeenTransaction};
+use chain_engine::network_view::{Member, OtherParties};
 use chain_engine::operate::observed_chain::ObservedChain;
 use chain_engine::status::{SeenChains, Selection};
 use chain_model::state::{Head, Phase};
@@ -39,6 +40,9 @@ const SHARE: u32 = 25;
 
 /// Time until nodes are asked again that could not be asked.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
+
+/// The time between two queries about other parties.
+const PARTIES_PAUSE: Duration = Duration::from_secs(10);
 
 /// Observes the chains of a namespace.
 pub struct Observer<'a> {
@@ -71,6 +75,8 @@ struct Observed {
     /// The endpoints, or why they are unknown. None until `nodes` is read.
     endpoints: Option<Result<Vec<ShownEndpoint>, String>>,
     turns: Turns,
+    /// When the nodes were asked about other parties, and the result.
+    parties: Option<(Instant, OtherParties, Vec<Finding>)>,
     /// Why they cannot be asked, and when to try again.
     refused: Option<(Instant, String)>,
 }
@@ -92,6 +98,8 @@ struct ShownChain {
     graph: NetworkGraph,
     /// The number of blockchain nodes. The remaining nodes of the graph are add-ons.
     node_count: usize,
+    /// The nodes of other parties.
+    members: Vec<Member>,
     schedules: Vec<ScheduleStatus>,
     events: Vec<ShownEvent>,
     endpoints: Vec<ShownEndpoint>,
@@ -232,9 +240,22 @@ impl<'a> Observer<'a> {
             let endpoints = known.and_then(|known| known.endpoints.clone()?.ok());
             let transactions =
                 known.and_then(|known| Some(known.nodes.as_ref()?.transactions().to_vec()));
+            // Without a ready node, the last answer is outdated.
+            let parties = known
+                .filter(|_| chain.ready > 0)
+                .and_then(|known| known.parties.clone());
+            let (members, findings) = parties
+                .map(|(_, parties, findings)| (parties.members, findings))
+                .unwrap_or_default();
             let command = suggest!("connect", chain.name).in_namespace(&chain.namespace);
             let node_count = chain.nodes.iter().filter(|node| !node.is_addon).count();
             let mut graph = graph(chain, head.map(|(_, head)| head), observed);
+            // The table of members shows which of them are unknown.
+            graph.faults.extend(
+                findings
+                    .into_iter()
+                    .filter(|finding| finding.code != Code::CheckFailed),
+            );
             graph.fill_ring_with(node_count);
             chains.push(ShownChain {
                 endpoints: endpoints.unwrap_or_default(),
@@ -242,6 +263,7 @@ impl<'a> Observer<'a> {
                 transactions: transactions.unwrap_or_default(),
                 graph,
                 node_count,
+                members,
                 schedules: chain.schedules.clone(),
                 events: self.events.of(chain, &names),
             });
@@ -333,6 +355,16 @@ impl Observed {
             }
         }
         let Some(nodes) = &mut self.nodes else { return };
+        if self
+            .parties
+            .as_ref()
+            .is_none_or(|(asked_at, ..)| asked_at.elapsed() >= PARTIES_PAUSE)
+        {
+            let (parties, findings) = Box::pin(nodes.other_parties(chain))
+                .await
+                .unwrap_or_default();
+            self.parties = Some((Instant::now(), parties, findings));
+        }
         let (asked, connections) = self.turns.next(&nodes.askable(chain), Instant::now());
         if asked.is_empty() {
             return;

@@ -10,6 +10,7 @@ use crate::ui::{Printer, age};
 use chain_cluster::error::one_line;
 use chain_cluster::status::{ChainColumns, ChainStatus};
 use chain_cluster::{Connection, silence};
+use chain_engine::network_view::PartiesByChain;
 
 /// Pause between two refreshes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -20,7 +21,7 @@ const STALE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Moves to the first place of the terminal and clears it.
 const CLEAR: &[u8] = b"\x1b[H\x1b[2J";
 
-type Table = (Vec<ChainStatus>, ChainColumns);
+type Table = (Vec<ChainStatus>, ChainColumns, PartiesByChain);
 
 /// The table that was printed last.
 struct Shown {
@@ -95,7 +96,7 @@ impl Shown {
         if printer.out_is_terminal() {
             printer.data(CLEAR)?;
         }
-        command.print(printer, &self.table.0, &self.table.1)?;
+        command.print_with_parties(printer, &self.table.0, &self.table.1, &self.table.2)?;
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! Deletes a chain. Its keys, volumes and state stay unless they are purged.
 
 mod addon;
+mod parties;
 mod targets;
 
 use std::time::Duration;

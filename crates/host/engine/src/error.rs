@@ -99,6 +99,8 @@ pub enum Error {
     },
     #[error(transparent)]
     Unfinished(#[from] crate::UnfinishedError),
+    #[error(transparent)]
+    ForkRisk(#[from] crate::restore::ForkRisk),
 }
 
 /// Returns the text of an error and of its causes, separated by colons. Skips a cause that its wrapper only repeats.

@@ -22,6 +22,7 @@ mod journal;
 pub mod jsonpath;
 pub mod local;
 pub mod network_graph;
+pub mod network_view;
 pub mod node_arguments;
 pub mod operate;
 mod placement;

@@ -22,8 +22,10 @@ use futures::{StreamExt as _, stream};
 pub(crate) use self::first::FirstPlacement;
 use self::layout::{Freedom, Host, Layout, Member};
 use crate::change::{ChangeError, Options, Request};
+use crate::network_view::{Liveness, NetworkView, OtherParties, PartiesByChain};
 use crate::operate::OperationEvent;
 use crate::operate::network_hooks::NetworkHooks;
+use crate::status::network::other_parties;
 use crate::status::{SeenChains, Selection};
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
@@ -38,10 +40,29 @@ impl Engine {
         chain: &ChainContext,
         status: &ChainStatus,
     ) -> Result<Option<FaultTolerance>> {
-        let layout = Layout::of_hosts(chain, true)
+        Ok(self.tolerance_and_parties(chain, status).await?.0)
+    }
+
+    /// Like [`Engine::fault_tolerance`], with what the nodes report about other parties.
+    pub async fn tolerance_and_parties(
+        &self,
+        chain: &ChainContext,
+        status: &ChainStatus,
+    ) -> Result<(Option<FaultTolerance>, OtherParties)> {
+        let mut layout = Layout::of_hosts(chain, true)
             .await?
             .with_members(chain, status);
-        Ok(layout.tolerance(&layout.needs(chain, true).await?))
+        let ready: Vec<String> = layout.members.keys().cloned().collect();
+        let view = NetworkHooks::new(chain)?
+            .detailed_view(&ready, true)
+            .await?;
+        let down = view
+            .parties
+            .members
+            .iter()
+            .filter(|member| member.state == Liveness::Down);
+        layout.down.extend(down.map(|member| member.id.clone()));
+        Ok((layout.tolerance(&view.needs), view.parties))
     }
 
     /// Like [`Engine::status`], with the fault tolerance that follows from the stored voters. A user who lacks the plugins of a
@@ -52,6 +73,19 @@ impl Engine {
         selection: &Selection,
         progress: &Progress,
     ) -> Result<SeenChains> {
+        Ok(self
+            .status_with_parties(connection, selection, progress)
+            .await?
+            .0)
+    }
+
+    /// Like [`Engine::status_with_tolerance`], with what the stored state says about other parties.
+    pub async fn status_with_parties(
+        &self,
+        connection: &Connection,
+        selection: &Selection,
+        progress: &Progress,
+    ) -> Result<(SeenChains, PartiesByChain)> {
         // The plugins of a single chain run while the API server lists its objects.
         let early = async {
             let mut heads = chain_cluster::heads(connection, Some(&connection.namespace))
@@ -64,43 +98,62 @@ impl Engine {
                     .is_none_or(|name| *name == head.chain)
             });
             let [(_, head)] = <[_; 1]>::try_from(heads).ok()?;
-            Box::pin(self.stored_needs(connection, head)).await
+            Box::pin(self.stored_view(connection, head)).await
         };
         let (mut early, seen) = tokio::join!(early, self.status(connection, selection, progress));
         let mut seen = seen?;
         let mut chains = std::mem::take(&mut seen.chains);
-        let running = chains
+        let reached = chains
             .iter_mut()
-            .filter(|status| status.ready > 0 && status.unreached.is_empty());
-        let completions = running.filter_map(|status| {
+            .filter(|status| status.unreached.is_empty());
+        let completions = reached.filter_map(|status| {
             let (home, head) = seen.head_of(status)?;
             let early = early.take_if(|(chain, ..)| chain.head == *head);
             Some(async move {
                 let found = match early {
-                    None => Box::pin(self.stored_needs(home, head.clone())).await,
+                    None if status.ready > 0 || !head.journal().rotations.is_empty() => {
+                        Box::pin(self.stored_view(home, head.clone())).await
+                    }
                     found => found,
                 };
-                status.fault_tolerance = found.and_then(|(chain, hosts, needs)| {
-                    hosts.with_members(&chain, status).tolerance(&needs)
-                });
+                let (chain, hosts, mut view) = found?;
+                if status.ready > 0 {
+                    status.fault_tolerance =
+                        hosts.with_members(&chain, status).tolerance(&view.needs);
+                }
+                // Only the ledger shows whether the other party has already acted.
+                if !view.parties.waits.is_empty()
+                    && let Ok(hooks) = NetworkHooks::new(&chain)
+                    && let Ok((live, _)) = Box::pin(other_parties(&hooks, status, true)).await
+                {
+                    view.parties.waits = live.waits;
+                }
+                Some((
+                    (status.namespace.clone(), status.name.clone()),
+                    view.parties,
+                ))
             })
         });
-        stream::iter(completions)
-            .for_each_concurrent(8, |completion| completion)
+        let parties: Vec<_> = stream::iter(completions)
+            .buffer_unordered(8)
+            .collect()
             .await;
-        Ok(SeenChains { chains, ..seen })
+        Ok((
+            SeenChains { chains, ..seen },
+            parties.into_iter().flatten().collect(),
+        ))
     }
 
-    async fn stored_needs(
+    async fn stored_view(
         &self,
         home: &Connection,
         head: Head,
-    ) -> Option<(ChainContext, Layout, Needs)> {
+    ) -> Option<(ChainContext, Layout, NetworkView)> {
         let reading = async {
             let chain = ChainContext::quietly(self, home, head).await?;
             let hooks = NetworkHooks::new(&chain)?;
-            let (hosts, needs) = tokio::join!(Layout::of_hosts(&chain, true), hooks.needs(&[]));
-            Result::<_>::Ok((chain, hosts?, needs?))
+            let (hosts, view) = tokio::join!(Layout::of_hosts(&chain, true), hooks.view(&[]));
+            Result::<_>::Ok((chain, hosts?, view?))
         };
         reading.await.inspect_err(|error| tracing::info!(target: chain_process::log_target::STEP, "cannot determine the fault tolerance: {error}")).ok()
     }
@@ -265,7 +318,9 @@ impl Layout {
 
     async fn needs(&self, chain: &ChainContext, probe: bool) -> Result<Needs> {
         let ready: Vec<String> = self.members.keys().filter(|_| probe).cloned().collect();
-        Ok(Box::pin(NetworkHooks::new(chain)?.needs(&ready)).await?)
+        Ok(Box::pin(NetworkHooks::new(chain)?.view(&ready))
+            .await?
+            .needs)
     }
 
     /// Adds what decides where each pod can move.

@@ -7,6 +7,7 @@ mod layout;
 mod moving;
 mod opening;
 mod original;
+mod parties;
 mod starting;
 mod tar_end;
 
@@ -25,6 +26,7 @@ use self::checks::Stage;
 pub use self::error::RestoreError;
 use self::opening::Saved;
 pub use self::opening::{Verified, unlock, verify, verify_copies};
+pub use self::parties::ForkRisk;
 use self::starting::Starter;
 use crate::backup::{BackupEvent, Unlock};
 use crate::change::{self, Options};
@@ -84,6 +86,14 @@ pub struct Plan {
     clusters: Clusters,
     store: ClusterStore,
     other_copies: Vec<OtherCopy>,
+    allows_data_loss: bool,
+}
+
+impl Plan {
+    /// Starts the voters even if other parties have newer blocks, which the network then loses.
+    pub fn allow_data_loss(&mut self) {
+        self.allows_data_loss = true;
+    }
 }
 
 /// A restored chain.
@@ -187,6 +197,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
         clusters,
         store,
         other_copies,
+        allows_data_loss: false,
     })
 }
 
@@ -239,7 +250,9 @@ async fn write(
         let created = ChainContext::read(engine, connection, Some(&chain), progress).await?;
         let saved = &mut plan.saved;
         filling::fill(&plan.request, saved, &created, interrupt, progress).await?;
+        let held = parties::nodes_to_hold(&created).await?;
         let marking = crate::journal::edit_journal(store, |journal| {
+            journal.unconfirmed.clone_from(&held);
             journal.restore = Some(Restore::Starting(saved.contents.id.clone()));
         });
         marking.await?;

@@ -1,7 +1,7 @@
 //! Reads the status of chains from their objects, and from their nodes.
 
 mod everywhere;
-mod network;
+pub(crate) mod network;
 mod probe;
 mod selection;
 pub(crate) mod volumes;

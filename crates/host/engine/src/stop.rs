@@ -176,6 +176,9 @@ impl Engine {
             changed(names, stop, &current, subjects)
         })?;
         let mut nodes = stopped(&selection, subjects)?;
+        if !stop {
+            crate::journal::conflicts::check_start(chain, &nodes)?;
+        }
         if names.is_none() && !stop {
             // A half-repaired or half-rotated node starts only if the user names it.
             nodes.retain(|id| {

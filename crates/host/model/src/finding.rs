@@ -73,6 +73,8 @@ pub enum Code {
     VulnerableImage,
     BundleOutdated,
     RulesDiffer,
+    PartyNodeDown,
+    WaitingForParty,
     /// `plugin/` and the plugin's own code.
     #[serde(untagged)]
     Plugin(String),

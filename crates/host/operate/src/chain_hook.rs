@@ -34,9 +34,25 @@ pub async fn call<T: DeserializeOwned, A: StepExecutor>(
     runtime: &Runtime,
     executor: &A,
 ) -> Result<Vec<HookAnswer<T>>, OperateError> {
-    let mut answers = Vec::new();
+    call_with_secrets(hook, args, Vec::new(), services, scope, runtime, executor).await
+}
+
+/// Like [`call`], with the secrets of each operation in the order of [`hooks`].
+///
+/// # Errors
+/// A plugin failed, or its table has another form.
+pub async fn call_with_secrets<T: DeserializeOwned, A: StepExecutor>(
+    hook: &str,
+    args: &Value,
+    secrets: Vec<Secrets>,
+    services: &[ResolvedService],
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+    executor: &A,
+) -> Result<Vec<HookAnswer<T>>, OperateError> {
+    let (mut answers, mut secrets) = (Vec::new(), secrets.into_iter());
     for (service, operation) in hooks(services, hook) {
-        let kind = about(operation);
+        let (kind, secrets) = (about(operation), secrets.next().unwrap_or_default());
         let mut subjects = scope.topology.subjects.iter();
         let Some(subject) = subjects.find(|it| it.kind == kind) else {
             continue;
@@ -49,7 +65,7 @@ pub async fn call<T: DeserializeOwned, A: StepExecutor>(
             args: args.clone(),
             files: Vec::new(),
             seed: [0; 32],
-            secrets: Secrets::default(),
+            secrets,
         };
         let report = run_operation(start, scope, runtime, executor).await?;
         let plugin = service.plugin.name().to_owned();

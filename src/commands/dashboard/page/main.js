@@ -106,6 +106,22 @@ function showSchedules(schedules) {
   );
 }
 
+/** @param {Chain["members"]} members */
+function showMembers(members) {
+  toggle(byId("parties"), members.length > 0);
+  list(
+    byId("members"),
+    members,
+    (member) => member.id,
+    () => element("tr", "", element("td"), element("td"), element("td"), element("td")),
+    (row, { party, name, votes, state, heights, reason }) => {
+      const height = Object.entries(heights).map((entry) => entry.join(" ").trim());
+      const texts = [party, votes ? `${name} (voter)` : name, reason ? `${state}: ${reason}` : state, height.join(", ")];
+      [...row.cells].forEach((cell, index) => write(cell, texts[index] || "?"));
+    },
+  );
+}
+
 function show() {
   if (!known) {
     return;
@@ -129,6 +145,7 @@ function show() {
   showLedgers(chain);
   showNetwork(chain, open);
   showNodes(chain, filter.value.trim(), open);
+  showMembers(chain.members);
   showEndpoints(chain);
   showTransactions(chain);
   showEvents(chain);

@@ -26,6 +26,7 @@
  *   ledgerWord: string, groups: {name: string, size: number}[], nodes: ChainNode[], links: [number, number][],
  *   ledgers: Ledger[], events: ChainEvent[], transactions: Transaction[], connectCommand: string,
  *   endpoints: {name: string, url: string, outside: string}[], nodeCount: number,
+ *   members: {id: string, name: string, party: string, votes: boolean, state: string, heights: Record<string, number>, reason?: string}[],
  *   schedules: {name: string, cron: string, status: string, lastSuccess?: string}[],
  * }} Chain
  * @typedef {{version: number, namespace: string, context: string, problem: string | null, chains: Chain[]}} State

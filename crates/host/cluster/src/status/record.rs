@@ -162,7 +162,12 @@ impl RecordedChain<'_> {
             chain.faults.push(head.unfinished_finding(self.home));
             return ChangeState::Interrupted;
         } else if is_restoring && head.phase != Phase::Tombstone {
-            let message = "the restore was interrupted before it had started all nodes".to_owned();
+            let message = if head.journal().unconfirmed.is_empty() {
+                "the restore was interrupted before it had started all nodes".to_owned()
+            } else {
+                "the restored voters stay stopped until it is known that no other party is ahead"
+                    .to_owned()
+            };
             let lead = Some("with the same backup file, run".to_owned());
             chain
                 .faults

@@ -241,6 +241,12 @@ async fn attempt(
     tracing::info!(target: STEP, "reading the state and keys");
     let mut head = chain.head.clone();
     head.lock = None;
+    head.set_quorums_at_backup(
+        order
+            .shared_quorums
+            .as_ref()
+            .map(|quorums| serde_json::json!(quorums)),
+    );
     head.edit_journal(Journal::keep_only_repairs);
     let mut records = Records::read(&chain.store, head).await?;
     records.add_builds(&chain.resolved)?;
@@ -276,7 +282,7 @@ async fn attempt(
     if let Some(node) = nodes.iter().find(is_paused)
         && !request.is_consistent()
     {
-        pauses.check_others_run(node)?;
+        pauses.check_others_run(node).await?;
         let ids = nodes.iter().filter(is_paused).map(|node| &node.own.id);
         Box::pin(report_pauses(chain, ids, progress)).await?;
     }

@@ -69,7 +69,7 @@ pub(crate) async fn report_pauses(
         .filter(|id| !ready.contains(id));
     let mut downtime = Downtime::default();
     downtime.add(
-        &NetworkHooks::new(chain)?.needs(&[]).await?,
+        &NetworkHooks::new(chain)?.view(&[]).await?.needs,
         &down.collect(),
         &batches,
     );

@@ -4,6 +4,7 @@
 //! other change costs no request.
 
 mod messages;
+pub(super) mod parties;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,12 +16,13 @@ use chain_cluster::object_api::ApiKind;
 use chain_cluster::readiness::readiness;
 use chain_cluster::{ClusterError, Clusters};
 use chain_model::state::{ObjectId, PublicData};
+use chain_operate::chain_hook::call;
 use chain_operate::operate::{OperateError, QUORUM, hooks, serves};
 use chain_plugin_sdk::quorum::Group;
 use chain_process::suggestion::suggest;
 use chain_render::disruption::Margin;
 use chain_render::expand::topology;
-use chain_render::quorum::{NodeChanges, PluginQuorums, Running, ask};
+use chain_render::quorum::{NodeChanges, Running};
 use chain_runtime::contract::Subject;
 use tokio::time::Instant;
 
@@ -28,6 +30,7 @@ use self::messages::QuorumMessages;
 pub use self::messages::RemovedVoter;
 use super::disruption::workload;
 use super::{ChangeError, ChangeEvent, Plan};
+use crate::network_view::NetworkView;
 use crate::{Event, Progress, Result};
 
 /// How long a node may take to become ready before it counts as down.
@@ -51,6 +54,9 @@ impl Plan {
         if options.allow_quorum_loss {
             return Ok(());
         }
+        // The network of other parties keeps running without this party's last node.
+        let keeps_running =
+            keeps_running || (!changes.stopping.is_empty() && self.is_shared(progress).await?);
         // A stopped chain needs no quorum now, but it must keep the voters for its next start.
         if !keeps_running {
             changes.stopped.clear();
@@ -88,11 +94,12 @@ impl Plan {
             .cloned()
             .collect();
         let mut up = self.ready_nodes(&intact).await?;
-        let mut answer = self.ask_for_quorums(&changes, &up, progress).await?;
+        let mut answer = self.view(&changes, &up, progress).await?;
         if !keeps_running {
             up = intact.iter().map(|node| node.id.clone()).collect();
             let start = suggest!("start", prepared.head.chain, "--all");
             for quorum in answer
+                .needs
                 .quorums
                 .iter_mut()
                 .filter(|quorum| !quorum.hint.is_empty())
@@ -112,6 +119,7 @@ impl Plan {
                 .chain(&changes.removed)
                 .collect(),
             changes: &changes,
+            view: &answer,
         };
         let own: BTreeSet<&str> = existing.iter().map(|node| node.id.as_str()).collect();
         let refusal = |up: BTreeSet<&str>| {
@@ -120,6 +128,7 @@ impl Plan {
                 up,
             };
             answer
+                .needs
                 .quorums
                 .iter()
                 .find_map(|quorum| messages.refusal(quorum, &running))
@@ -140,7 +149,7 @@ impl Plan {
             tokio::time::sleep(POLL_INTERVAL).await;
             up = self.ready_nodes(&intact).await?;
         }
-        for quorum in answer.quorums.iter().filter(|quorum| !quorum.follows) {
+        for quorum in answer.needs.quorums.iter().filter(|quorum| !quorum.follows) {
             let removed = changes.removed.iter();
             let Some(leaving) = removed
                 .rev()
@@ -192,13 +201,12 @@ impl Plan {
             .filter(up)
             .map(|(id, _)| (*id).to_owned())
             .collect();
-        let answer = self
-            .ask_for_quorums(&NodeChanges::default(), &up, progress)
-            .await?;
+        let answer = self.view(&NodeChanges::default(), &up, progress).await?;
         let messages = QuorumMessages {
             chain: &prepared.head.chain,
             subjects: subjects.iter().collect(),
             changes,
+            view: &answer,
         };
         // The rollout starts and checks a repaired node first, so that node has its vote again.
         let repaired = prepared.head.journal().awaiting_rollout;
@@ -236,7 +244,7 @@ impl Plan {
                 why: messages.no_restart(quorum, &idle),
             })
         };
-        let limits = answer.quorums.iter().flat_map(limit);
+        let limits = answer.needs.quorums.iter().flat_map(limit);
         Ok(limits.filter(|limit| !limit.members.is_empty()).collect())
     }
 
@@ -252,12 +260,12 @@ impl Plan {
     }
 
     /// Lets the plugins ask the running nodes for the voters. The subjects still include the nodes that the change removes.
-    async fn ask_for_quorums(
+    async fn view(
         &self,
         changes: &NodeChanges,
         up: &BTreeSet<String>,
         progress: &Progress,
-    ) -> Result<PluginQuorums, OperateError> {
+    ) -> Result<NetworkView, OperateError> {
         let (request, prepared) = (&self.request, &self.prepared);
         let mut subjects = prepared.outcome.subjects.clone();
         let ready: Vec<String> = subjects
@@ -274,7 +282,17 @@ impl Plan {
         let topology = topology(&request.resolved, subjects);
         let scope = self.operation_scope(&topology, &public);
         let (services, executor) = (&prepared.outcome.services, self.executor(progress));
-        ask(services, &scope, &ready, &request.runtime, &executor).await
+        let args = serde_json::json!({"ready": ready});
+        let answers = Box::pin(call(
+            QUORUM,
+            &args,
+            services,
+            &scope,
+            &request.runtime,
+            &executor,
+        ))
+        .await?;
+        Ok(NetworkView::new(answers, &topology.subjects))
     }
 
     pub(super) async fn ready_nodes(

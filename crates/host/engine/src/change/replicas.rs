@@ -138,6 +138,8 @@ impl Engine {
         let mut plan =
             Box::pin(self.plan_replicas(chain, nodes, Some(stopped), options, progress)).await?;
         if stops {
+            Box::pin(plan.wait_for_turn(&plan.prepared.changes.stopping, Duration::ZERO, progress))
+                .await?;
             plan.record_pause().await?;
             plan.apply_objects(progress).await?;
             plan.store_stopped(nodes, &BTreeSet::new()).await?;
@@ -181,6 +183,8 @@ impl Engine {
         let mut plan =
             Box::pin(self.plan_replicas(chain, &nodes, Some(wanted), options, progress)).await?;
         Box::pin(plan.check_hosts(&nodes, progress)).await?;
+        Box::pin(plan.wait_for_turn(&plan.prepared.changes.stopping, Duration::ZERO, progress))
+            .await?;
         if let Some(digest) = repair {
             let stopping = plan.prepared.changes.stopping.iter().chain(selected);
             let entries = stopping.map(|id| (id.to_owned(), digest.to_owned()));

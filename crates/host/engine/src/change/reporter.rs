@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::ChangeEvent;
 use super::rollout::Rollout;
-use crate::operate::hooks::HookRun;
+use crate::operate::hooks::{HookRun, subject_of};
 use crate::placement::FirstPlacement;
 
 type HookResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
@@ -79,7 +79,21 @@ impl Hooks for ApplyReporter<'_> {
         Ok(plan.quorum_limits(members, down, progress).await?)
     }
 
-    async fn before_update(&self, _group: &str, member: &ObjectId) -> Result<(), ClusterError> {
+    async fn before_update(&self, group: &str, member: &ObjectId) -> Result<(), ClusterError> {
+        let Rollout { plan, progress, .. } = self.rollout;
+        if let Some(node) = subject_of(&plan.prepared.outcome.subjects, member) {
+            let nodes = BTreeSet::from([node.id.clone()]);
+            let turn =
+                Box::pin(plan.wait_for_turn(&nodes, plan.request.options.timeout, progress)).await;
+            turn.map_err(|error| match error {
+                crate::Error::Cluster(error) => error,
+                error => ClusterError::GroupStopped {
+                    group: group.to_owned(),
+                    member: node.name.clone(),
+                    reason: crate::with_causes(&error),
+                },
+            })?;
+        }
         Ok(self.hooks.record_restart(member).await?)
     }
 

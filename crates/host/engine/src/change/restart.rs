@@ -36,6 +36,11 @@ impl Rollout<'_> {
         Box::pin(self.plan.check_hosts(wanted, self.progress)).await?;
         Box::pin(
             self.plan
+                .check_restarts(|id| workloads.contains(id), self.progress),
+        )
+        .await?;
+        Box::pin(
+            self.plan
                 .report_downtime(|id| workloads.contains(id), self.progress),
         )
         .await?;

@@ -22,6 +22,7 @@ impl Plan {
         self.check_predecessors().await?;
         Box::pin(self.check_exported_ports()).await?;
         Box::pin(self.check_quorum(progress)).await?;
+        Box::pin(self.check_planned_restarts(progress)).await?;
         Box::pin(self.check_ledger(progress)).await?;
         Box::pin(self.check_changed_options(progress)).await
     }
@@ -32,6 +33,7 @@ impl Plan {
             self.prepared.check_not_from_git().map_err(Error::from),
             Box::pin(self.check_exported_ports()).await,
             Box::pin(self.check_quorum(progress)).await,
+            Box::pin(self.check_planned_restarts(progress)).await,
             Box::pin(self.check_ledger(progress)).await,
             Box::pin(self.check_changed_options(progress)).await,
         ];

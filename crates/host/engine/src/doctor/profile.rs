@@ -77,10 +77,13 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
     } else {
         ", image: KUBECTL_CHAIN_IMAGE"
     };
-    let mut report = |task: &str, key: &str, settings: &str| {
+    // Both tasks may stop voters, so each party gets its own hours.
+    let rank = crate::change::party_rank(&chain.head.uid, &chain.public);
+    let mut report = |task: &str, key: &str, hour: u64, settings: &str| {
+        let hour = (hour + 4 * rank + rank / 6) % 24;
         let hint = if resolved.spec.clusters.is_empty() {
             edit(&format!(
-                "set spec.schedules.{key} to {{{settings}{image}}}"
+                "set spec.schedules.{key} to {{cron: \"0 {hour} * * *\", {settings}{image}}}"
             ))
         } else {
             "a schedule cannot reach several clusters, so run this task from your own scheduler"
@@ -97,14 +100,16 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
         report(
             "backs up the chain's keys and volumes",
             "backup",
-            r#"cron: "0 2 * * *", backup: {url: s3://BUCKET, secret: S3_SECRET, recipients: [PUBLIC_KEY]}"#,
+            2,
+            "backup: {url: s3://BUCKET, secret: S3_SECRET, recipients: [PUBLIC_KEY]}",
         );
     }
     if operations.any(is_renewal) && active().all(|schedule| schedule.renew.is_none()) {
         report(
             "renews the chain's certificates",
             "renew",
-            r#"cron: "0 4 * * *", renew: {daysBefore: 45}"#,
+            4,
+            "renew: {daysBefore: 45}",
         );
     }
     Ok(findings)

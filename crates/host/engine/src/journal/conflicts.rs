@@ -3,6 +3,8 @@
 //! Such work can wait for a broken node, or for other parties. So the commands that heal a chain, or that cast a vote or submit a
 //! signature about something else, stay available.
 
+use std::collections::BTreeSet;
+
 use chain_model::spec::schedule::RENEW_OPERATION;
 use chain_model::state::head::name_of_id;
 use chain_model::state::journal::Restore;
@@ -37,21 +39,42 @@ pub enum UnfinishedError {
         chain: String,
         resume: Box<Suggestion>,
     },
+    #[error(
+        "{node} cannot start, because it could fork the ledger if another party is ahead of the restored backup\nhint: to compare \
+         the heights, finish the restore with the same backup file: {resume}"
+    )]
+    Unconfirmed {
+        node: String,
+        resume: Box<Suggestion>,
+    },
 }
 
 type Checked = Result<(), UnfinishedError>;
 
-/// Refuses a command during a restore. A node that does not start may need `repair` or `restart`.
+/// Refuses a command during a restore. A node that does not start may need `repair` or `restart`, and a comparison with other
+/// parties may need their new bundles.
 pub(crate) fn check_restore(head: &Head, latest: &Revision, home: &str, command: &str) -> Checked {
     let journal = head.journal();
     let heals = matches!(journal.restore, Some(Restore::Starting(_)))
-        && ["repair", "restart"].contains(&command);
+        && (["repair", "restart"].contains(&command)
+            || (command.starts_with("join") && !journal.unconfirmed.is_empty()));
     if heals || !journal.is_restoring(Some(latest)) {
         return Ok(());
     }
     Err(UnfinishedError::Restore {
         chain: head.chain.clone(),
         resume: Box::new(suggest!("restore", "FILE").in_namespace(home)),
+    })
+}
+
+/// Refuses to start nodes that a restore holds because of other parties.
+pub(crate) fn check_start(chain: &ChainContext, nodes: &BTreeSet<String>) -> Checked {
+    let held = chain.head.journal().unconfirmed;
+    held.intersection(nodes).next().map_or(Ok(()), |id| {
+        Err(UnfinishedError::Unconfirmed {
+            node: name_of_id(id).to_owned(),
+            resume: Box::new(suggest!("restore", "FILE").in_namespace(&chain.resolved.namespace)),
+        })
     })
 }
 
@@ -111,6 +134,7 @@ pub(crate) fn check_members(before: &Head, after: &Head, home: &str) -> Checked 
 
 /// Refuses to repair a node that a rotation has stopped. The repair would make its old key a member again.
 pub(crate) fn check_repair(chain: &ChainContext, node: &str) -> Checked {
+    check_start(chain, &[node.to_owned()].into())?;
     check_rotations(&chain.head, &chain.resolved.namespace, |id, rotation| {
         rotation.keeps_stopped() && chain.head.is_within(node, id)
     })

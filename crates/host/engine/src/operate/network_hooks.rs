@@ -10,16 +10,18 @@ use serde_json::{Value, json};
 use super::ServiceOperation;
 use super::cluster_executor::{Amend, ClusterExecutor};
 use crate::grants::{Grants, consents, permissions, read};
+use crate::network_view::NetworkView;
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::{Progress, Result, with_causes};
 use chain_cluster::ClusterStore;
 use chain_model::state::StoreError;
+use chain_operate::chain_hook::call_with_secrets;
 use chain_operate::operate::{
-    BACKUP, HEALTH, OperateError, OperationCall, OperationScope, about, hooks, run_operation,
+    BACKUP, HEALTH, OperateError, OperationCall, OperationScope, QUORUM, about, hooks,
+    run_operation,
 };
 use chain_operate::secrets::{Consents, Secrets, SecretsUser};
-use chain_render::quorum::Needs;
 use chain_runtime::contract::operate::Report;
 use chain_runtime::contract::{Diagnostic, Severity};
 
@@ -156,17 +158,53 @@ impl<'a> NetworkHooks<'a> {
     /// # Errors
     /// A plugin fails.
     pub async fn quorums(&self, ready: &[String]) -> Result<Vec<Group>, OperateError> {
-        let (chain, scope) = (self.chain, self.scope());
-        let executor = self.quiet_executor();
-        let answer =
-            chain_render::quorum::ask(&chain.services, &scope, ready, &chain.runtime, &executor);
-        Ok(answer.await?.quorums)
+        Ok(self.view(ready).await?.needs.quorums)
     }
 
-    /// Like [`Self::quorums`], with the other requirements of a transaction.
-    pub(crate) async fn needs(&self, ready: &[String]) -> Result<Needs, OperateError> {
+    /// Like [`Self::quorums`], with the other requirements of a transaction and the voters of other parties.
+    pub(crate) async fn view(&self, ready: &[String]) -> Result<NetworkView, OperateError> {
+        self.ask_for_view(&json!({"ready": ready}), Vec::new())
+            .await
+    }
+
+    /// Like [`Self::view`], with the heights and all nodes of other parties. Some plugins need keys to query those.
+    pub(crate) async fn detailed_view(
+        &self,
+        ready: &[String],
+        reads_keys: bool,
+    ) -> Result<NetworkView, OperateError> {
+        if !self.view(&[]).await?.has_details() {
+            return self.view(ready).await;
+        }
+        let mut secrets = Vec::new();
+        for hook in hooks(&self.chain.services, QUORUM).filter(|_| reads_keys) {
+            let subject = self.chain.of_kind(about(hook.1)).next();
+            let id = subject.map_or("", |subject| subject.id.as_str());
+            secrets.push(self.secrets(hook, id).await.unwrap_or_default());
+        }
+        self.ask_for_view(&json!({"ready": ready, "details": true}), secrets)
+            .await
+    }
+
+    async fn ask_for_view(
+        &self,
+        args: &Value,
+        secrets: Vec<Secrets>,
+    ) -> Result<NetworkView, OperateError> {
         let (chain, scope, executor) = (self.chain, self.scope(), self.quiet_executor());
-        Needs::ask(&chain.services, &scope, ready, &chain.runtime, &executor).await
+        let answers = call_with_secrets(
+            QUORUM,
+            args,
+            secrets,
+            &chain.services,
+            &scope,
+            &chain.runtime,
+            &executor,
+        );
+        Ok(NetworkView::new(
+            Box::pin(answers).await?,
+            &chain.topology.subjects,
+        ))
     }
 
     /// The heights of those of `nodes` that answer, by id.

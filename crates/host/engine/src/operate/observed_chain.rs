@@ -5,14 +5,17 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::{connect, observe, transactions};
 
 use super::cluster_executor::ClusterExecutor;
+use super::network_hooks::NetworkHooks;
 use crate::grants::{Grants, permissions, read};
 use crate::network_graph::{
     NetworkGraph, Observations, RecentTransactions, SeenTransaction, id_of,
 };
+use crate::network_view::OtherParties;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
+use chain_model::finding::Finding;
 use chain_model::state::Head;
 use chain_operate::observe::{is_observed, observe_with_transactions};
 use chain_operate::operate::{OperateError, OperationScope};
@@ -134,6 +137,15 @@ impl ObservedChain {
             &arguments,
         );
         Ok(described.await?.answer.endpoints)
+    }
+
+    /// Asks the nodes about other parties, and returns the findings about those parties too. Reads no Secret.
+    pub async fn other_parties(
+        &self,
+        status: &ChainStatus,
+    ) -> Result<(OtherParties, Vec<Finding>)> {
+        crate::status::network::other_parties(&NetworkHooks::new(&self.stored)?, status, false)
+            .await
     }
 
     fn scope(&self) -> OperationScope<'_> {

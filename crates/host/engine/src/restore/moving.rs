@@ -36,6 +36,7 @@ pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head 
         journal.restore = Some(Restore::Filling(id.to_owned()));
     });
     head.forget_other_copies();
+    head.set_quorums_at_backup(None);
     head
 }
 

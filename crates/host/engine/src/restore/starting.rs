@@ -26,20 +26,20 @@ use crate::{Engine, Interrupt, Progress, Result};
 /// Pause between two checks of the started nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long the newest voter may run alone without an answer. Some nodes answer only when they have peers.
-const ALONE: Duration = Duration::from_mins(1);
+pub(super) const ALONE: Duration = Duration::from_mins(1);
 
 /// The voters of the first two stages.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Stages {
+pub(super) struct Stages {
     /// The last-copied voter of each consensus.
-    newest: BTreeSet<String>,
+    pub(super) newest: BTreeSet<String>,
     /// Those, and the next newest voters up to a quorum.
     quorum: BTreeSet<String>,
 }
 
 impl Stages {
     /// `copied` has the nodes that are to run, in the order in which they were copied.
-    fn new(quorums: &[Group], copied: &[&String]) -> Self {
+    pub(super) fn new(quorums: &[Group], copied: &[&String]) -> Self {
         let mut stages = Self::default();
         for quorum in quorums {
             let newest_first = copied.iter().rev().filter(|id| quorum.voters.contains(id));
@@ -76,15 +76,40 @@ impl Starter<'_> {
             left_stopped.extend(plan.saved.truncated.iter().cloned());
             named = Stopped::Some(left_stopped.iter().cloned().collect());
         }
-        left_stopped.extend(chain.head.journal().held_down().cloned());
+        let mut journal = chain.head.journal();
+        let held = std::mem::take(&mut journal.unconfirmed);
+        let mut unusable = plan.saved.truncated.clone();
+        unusable.extend(journal.held_down().cloned());
+        left_stopped.extend(unusable.iter().cloned());
+        let is_stopped = named == Stopped::All(true);
         let copied = plan
             .saved
             .copied
             .iter()
             .flat_map(|node| plan.saved.targets(node))
             .map(|(id, _)| id);
-        let live: Vec<&String> = copied.filter(|id| !left_stopped.contains(*id)).collect();
-        self.start_quorum(&live, &left_stopped).await?;
+        let copied: Vec<&String> = copied.collect();
+        let live: Vec<&String> = copied
+            .iter()
+            .copied()
+            .filter(|id| !left_stopped.contains(*id))
+            .collect();
+        // No later command compares the heights, so stopped voters run for that.
+        let excluded = if held.is_subset(&left_stopped) {
+            &unusable
+        } else {
+            &left_stopped
+        };
+        let is_checked = !held.is_empty() && !plan.allows_data_loss;
+        if !is_checked || !Box::pin(self.start_shared(&copied, excluded)).await? {
+            self.release(&held).await?;
+            let quorums = NetworkHooks::new(chain)?.quorums(&[]).await?;
+            self.start_quorum(&quorums, &live, &left_stopped).await?;
+        }
+        if !held.is_empty() {
+            Box::pin(self.stop_again(&named, &left_stopped)).await?;
+            self.release(&held).await?;
+        }
         let saved = &plan.saved_head.subjects;
         let resuming = edit_head(&chain.store, |head| {
             // Hooks that were due when the chain was saved are called once the nodes run.
@@ -95,7 +120,6 @@ impl Starter<'_> {
             }
         });
         resuming.await?;
-        let is_stopped = named == Stopped::All(true);
         if is_stopped {
             self.progress
                 .emit(BackupEvent::StaysStopped(&chain.resolved));
@@ -121,8 +145,56 @@ impl Starter<'_> {
         Ok(())
     }
 
+    /// Starts the first quorum of a network with other parties, unless that could fork their ledger. Returns false if this
+    /// party has no quorum of its own.
+    async fn start_shared(&self, copied: &[&String], excluded: &BTreeSet<String>) -> Result<bool> {
+        let empty = self
+            .chain
+            .nodes()
+            .map(|node| &node.id)
+            .filter(|id| !copied.contains(id));
+        let startable: Vec<&String> = empty
+            .chain(copied.iter().copied())
+            .filter(|id| !excluded.contains(*id))
+            .collect();
+        let Some(quorums) = self.check_parties(&startable).await? else {
+            return Ok(false);
+        };
+        self.start_quorum(&quorums, &startable, excluded).await?;
+        Ok(true)
+    }
+
+    /// Stops the nodes of `left_stopped` that have run to compare the heights.
+    async fn stop_again(&self, named: &Stopped, left_stopped: &BTreeSet<String>) -> Result<()> {
+        if self
+            .chain
+            .reload(self.engine)
+            .await?
+            .running()?
+            .is_disjoint(left_stopped)
+        {
+            return Ok(());
+        }
+        let options = Options {
+            allow_quorum_loss: true,
+            ..self.plan.request.options()
+        };
+        self.apply(named.clone(), options).await
+    }
+
+    /// Lets these nodes start, if the journal holds them because of other parties.
+    pub(super) async fn release(&self, nodes: &BTreeSet<String>) -> Result<()> {
+        if !self.chain.head.journal().unconfirmed.is_disjoint(nodes) {
+            edit_journal(&self.chain.store, |journal| {
+                journal.unconfirmed.retain(|id| !nodes.contains(id));
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
     /// Applies the chain with these nodes stopped.
-    async fn apply(&self, stopped: Stopped, options: Options) -> Result<()> {
+    pub(super) async fn apply(&self, stopped: Stopped, options: Options) -> Result<()> {
         let mut file = self.plan.file.clone();
         file.spec.stopped = Some(stopped);
         let request = Request::new(file, options);
@@ -144,11 +216,12 @@ impl Starter<'_> {
     /// nodes to start in the order of the backup, and `left_stopped` those that were stopped when the backup was made.
     async fn start_quorum(
         &self,
+        quorums: &[Group],
         copied: &[&String],
         left_stopped: &BTreeSet<String>,
     ) -> Result<()> {
         let hooks = NetworkHooks::new(self.chain)?;
-        let stages = Stages::new(&hooks.quorums(&[]).await?, copied);
+        let stages = Stages::new(quorums, copied);
         if stages.quorum.is_empty() {
             return Ok(());
         }
@@ -158,6 +231,7 @@ impl Starter<'_> {
             raise(&mut wanted, heights);
         }
         for (stage, is_alone) in [(&stages.newest, true), (&stages.quorum, false)] {
+            self.release(stage).await?;
             self.start_voters(stage, left_stopped).await?;
             let waiting = self.wait(&hooks, stage, &wanted, is_alone);
             for heights in self.interrupt.during(waiting).await?.values() {
@@ -173,7 +247,7 @@ impl Starter<'_> {
         voters: &BTreeSet<String>,
         left_stopped: &BTreeSet<String>,
     ) -> Result<()> {
-        let stopped = self.chain.stopped()?;
+        let stopped = self.chain.reload(self.engine).await?.stopped()?;
         let kinds: BTreeSet<&str> = self
             .subjects(voters)
             .map(|node| node.kind.as_str())

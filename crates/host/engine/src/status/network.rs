@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::network_graph::id_of;
+use crate::network_view::OtherParties;
 use crate::operate::health;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
@@ -19,6 +20,10 @@ pub(super) async fn check(
     status: &ChainStatus,
 ) -> crate::Result<(Vec<Finding>, Vec<Finding>)> {
     let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
+    // The status reports the unfinished restore, which is the only remedy.
+    if !stored.head.journal().unconfirmed.is_empty() {
+        return Ok((Vec::new(), Vec::new()));
+    }
     let running = stored.running()?;
     if running.is_empty() && stored.nodes().next().is_some() {
         let replaced = stored.head.replaced_hint(home);
@@ -54,7 +59,18 @@ pub(super) async fn check(
         .filter(|id| running.contains(id))
         .collect();
     let mut warnings = Vec::new();
-    for note in network.health(&with_pod).await {
+    let (parties, notes) = tokio::join!(
+        Box::pin(other_parties(network, status, true)),
+        network.health(&with_pod)
+    );
+    for finding in parties?.1 {
+        if finding.severity == chain_model::finding::Severity::Error {
+            faults.push(finding);
+        } else {
+            warnings.push(finding);
+        }
+    }
+    for note in notes {
         if note.severity == Severity::Error {
             faults.push(health::fault(note));
         } else {
@@ -62,6 +78,30 @@ pub(super) async fn check(
         }
     }
     Ok((faults, warnings))
+}
+
+/// Asks the ready nodes about other parties, if there are any.
+pub(crate) async fn other_parties(
+    network: &NetworkHooks<'_>,
+    status: &ChainStatus,
+    reads_keys: bool,
+) -> crate::Result<(OtherParties, Vec<Finding>)> {
+    let recorded = network.view(&[]).await?;
+    if !recorded.is_shared && !recorded.has_details() {
+        return Ok((OtherParties::default(), Vec::new()));
+    }
+    let nodes = |is_ready: bool| {
+        status
+            .nodes
+            .iter()
+            .filter(move |node| !node.is_addon && node.is_ready == is_ready)
+            .map(id_of)
+    };
+    let view = network
+        .detailed_view(&nodes(true).collect::<Vec<_>>(), reads_keys)
+        .await?;
+    let findings = view.findings(&nodes(false).collect());
+    Ok((view.parties, findings))
 }
 
 /// One fault for each consensus that lacks a quorum because voters were stopped on purpose.
@@ -86,7 +126,11 @@ async fn stopped_quorums(
             .filter(|node| quorum.voters.contains(&node.id));
         let names: Vec<&str> = voters.clone().map(|node| node.name.as_str()).collect();
         let off = quorum.weight(voters.map(|node| &node.id));
-        let is_lost = quorum.total().saturating_sub(off) < quorum.threshold();
+        let away = quorum
+            .away
+            .iter()
+            .filter(|id| stored.nodes().all(|node| node.id != **id));
+        let is_lost = quorum.total().saturating_sub(off + quorum.weight(away)) < quorum.threshold();
         (!names.is_empty() && is_lost).then(|| {
             let required = chain_render::quorum::requirement(&quorum, &quorum.voters);
             let message = format!("no quorum: {required} must run; stopped: {}", list(&names));

@@ -42,6 +42,9 @@ pub struct Journal {
     /// The nodes that a rotation keeps stopped while the network replaces their keys.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub rotating: BTreeSet<String>,
+    /// The restored nodes that could fork the ledger of other parties. Only `restore` releases them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unconfirmed: BTreeSet<String>,
     /// The unfinished rotations, by the IDs of their subjects.
     #[serde(skip)]
     pub rotations: BTreeMap<String, Rotation>,
@@ -59,6 +62,7 @@ impl Journal {
             .keys()
             .chain(self.repairing.keys())
             .chain(&self.rotating)
+            .chain(&self.unconfirmed)
     }
 
     /// Returns all nodes in the journal.
@@ -66,7 +70,7 @@ impl Journal {
         self.held_down().chain(&self.awaiting_rollout)
     }
 
-    /// Removes the entries of these nodes.
+    /// Removes the entries of these nodes, except those in `unconfirmed`.
     pub fn release(&mut self, nodes: &BTreeSet<String>) {
         self.paused.retain(|id, _| !nodes.contains(id));
         self.repairing.retain(|id, _| !nodes.contains(id));
@@ -83,12 +87,15 @@ impl Journal {
     }
 
     /// Returns whether a restore is unfinished. After a revision by another command, such as `start`, the user has taken charge
-    /// of the nodes that the restore did not start.
+    /// of the nodes that the restore did not start, unless they are `unconfirmed`.
     pub fn is_restoring(&self, latest: Option<&Revision>) -> bool {
         let command = latest.and_then(|revision| revision.command.as_ref());
         match self.restore {
             Some(Restore::Filling(_)) => true,
-            Some(Restore::Starting(_)) => command.is_some_and(|command| command.name == "restore"),
+            Some(Restore::Starting(_)) => {
+                !self.unconfirmed.is_empty()
+                    || command.is_some_and(|command| command.name == "restore")
+            }
             None => false,
         }
     }
@@ -116,6 +123,10 @@ impl Head {
             .map(|id| Restore::Filling(id.to_owned()));
         journal.restore =
             filling.or_else(|| Some(Restore::Starting(self.starting_backup()?.to_owned())));
+        // An earlier version may have finished the restore.
+        if journal.restore.is_none() {
+            journal.unconfirmed.clear();
+        }
         journal
     }
 

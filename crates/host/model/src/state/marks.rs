@@ -17,6 +17,8 @@ const BACKUP: &str = "chain.dev/backup";
 const RESTORE: &str = "chain.dev/restore";
 /// Of the chain: the id of the restored backup whose nodes are being started in stages.
 const RESTORE_START: &str = "chain.dev/restore-start";
+/// Of the chain in a backup: the voters that its nodes reported.
+const QUORUMS: &str = "chain.dev/quorums";
 /// Of the chain: its [`OtherCopies`].
 const COPIES: &str = "chain.dev/copies";
 /// Of a node: the names of its volumes that were replaced by empty ones.
@@ -69,6 +71,16 @@ impl Head {
     /// Records that `restore` is starting the nodes of a backup, or has finished.
     pub fn mark_starting(&mut self, backup: Option<&str>) {
         self.set_mark(CHAIN, RESTORE_START, backup.map(Value::from));
+    }
+
+    /// Returns the quorums that the nodes reported when this state was backed up.
+    pub fn quorums_at_backup<Quorums: DeserializeOwned>(&self) -> Option<Quorums> {
+        self.parsed_mark(CHAIN, QUORUMS)
+    }
+
+    /// Records or removes the quorums of a backup.
+    pub fn set_quorums_at_backup(&mut self, quorums: Option<Value>) {
+        self.set_mark(CHAIN, QUORUMS, quorums);
     }
 
     /// The pod of the latest scheduled run. Other runs wait while that pod is running.

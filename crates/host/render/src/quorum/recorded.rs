@@ -24,8 +24,9 @@ pub async fn broken_quorums(
     let (outcome, changes) = (&prepared.outcome, &prepared.changes);
     let pods = outcome.subjects.iter().filter(|it| it.workload.is_some());
     let mut pods = pods.filter(|it| chain_runtime::addon::addon_of(it).is_none());
-    // A user who stops the whole chain wants it to halt.
-    let is_stopped = pods.all(|pod| pod.foreign || changes.stopped.contains(&pod.id));
+    // A user who stops the whole chain wants it to halt, unless other parties share it.
+    let is_stopped =
+        outcome.public.parties.is_empty() && pods.all(|pod| changes.stopped.contains(&pod.id));
     if is_stopped || (changes.removed.is_empty() && changes.stopping.is_empty()) {
         return Ok(Vec::new());
     }

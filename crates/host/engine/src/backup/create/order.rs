@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chain_plugin_sdk::backup::Answer;
+use chain_plugin_sdk::quorum::Group;
 use chain_process::suggestion::suggest;
 use tokio::time::Instant;
 
@@ -30,6 +31,8 @@ pub(super) struct CopyOrder<'a> {
     kinds: Vec<String>,
     /// The nodes that vote, or whose copy restores a voter.
     voters: BTreeSet<String>,
+    /// The quorums of a network with other parties.
+    pub shared_quorums: Option<Vec<Group>>,
     /// The nodes that are not copied.
     pub replicas: Vec<Replica>,
     /// Upper bounds of the heights in the copies so far, and at least the heights when the backup began.
@@ -67,8 +70,12 @@ impl<'a> CopyOrder<'a> {
             }
             .into());
         }
-        let quorums = hooks.quorums(&running).await?.into_iter();
-        let mut voters: BTreeSet<String> = quorums.flat_map(|quorum| quorum.voters).collect();
+        let view = hooks.view(&running).await?;
+        let quorums = view.needs.quorums;
+        let mut voters: BTreeSet<String> = quorums
+            .iter()
+            .flat_map(|quorum| quorum.voters.clone())
+            .collect();
         let (current, mut floor) = (hooks.heights(running).await?, Heights::new());
         let candidates: Vec<_> = nodes
             .iter()
@@ -94,6 +101,7 @@ impl<'a> CopyOrder<'a> {
             timeout: request.timeout,
             kinds: rules.order,
             voters,
+            shared_quorums: view.is_shared.then_some(quorums),
             replicas,
             floor,
             initial: current,

@@ -8,10 +8,14 @@ use super::Request;
 use super::copying::Copier;
 use super::nodes::{Method, Node};
 use crate::backup::{BackupError, volumes};
-use crate::change::{Options, with_descendants};
+use crate::change::{ChangeError, Options, Plan, with_descendants};
+use crate::network_view::Risk;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::status::StatusEvent;
 use crate::stored::ChainContext;
-use crate::{Engine, Interrupt, Progress, Result, transaction};
+use crate::{Engine, Error, Interrupt, Progress, Result, transaction};
 use chain_cluster::volume_pod;
+use tokio::time::Instant;
 
 /// Pauses and resumes nodes of one chain.
 pub(super) struct Pauses<'a> {
@@ -46,7 +50,7 @@ impl Pauses<'_> {
                     self.copied.update(|count| count + 1);
                     continue;
                 }
-                self.check_others_run(node)?;
+                self.check_others_run(node).await?;
             }
             stopping.push(node);
         }
@@ -78,7 +82,7 @@ impl Pauses<'_> {
                 let taking = async {
                     let work = Box::pin(copier.take_snapshots(&node.own, classes));
                     if self
-                        .while_paused(&[&[*node]], copier.interrupt, work)
+                        .while_paused(&plan, &[&[*node]], copier.interrupt, work)
                         .await??
                     {
                         plan.wait_until_working(self.progress).await?;
@@ -89,7 +93,7 @@ impl Pauses<'_> {
             }
             if is_copied {
                 self.copied.update(|count| count + 1);
-            } else if self.copy_paused(&[&[node]], copier).await? {
+            } else if self.copy_paused(&plan, &[&[node]], copier).await? {
                 plan.wait_until_working(self.progress).await?;
             }
             waiting.remove(&node.own.id);
@@ -108,14 +112,14 @@ impl Pauses<'_> {
             .plan_nodes(self.chain, self.options(), self.progress)
             .await?;
         copier.prepare(last).await?;
-        if self.copy_paused(&[others, &[last]], copier).await? {
+        if self.copy_paused(&plan, &[others, &[last]], copier).await? {
             plan.wait_until_working(self.progress).await?;
         }
         Ok(())
     }
 
     /// Refuses to stop the only running node. The quorum check allows that, because `stop` is meant to halt such a chain.
-    pub(super) fn check_others_run(&self, node: &Node) -> Result<()> {
+    pub(super) async fn check_others_run(&self, node: &Node) -> Result<()> {
         let mut running = self.chain.running()?;
         for addon in self
             .chain
@@ -125,13 +129,25 @@ impl Pauses<'_> {
             running.remove(&addon.id);
         }
         if running.len() == 1 && running.contains(&node.own.id) && !self.request.allow_quorum_loss {
+            // If other parties vote, the quorum check decides.
+            let view = NetworkHooks::new(self.chain)?
+                .view(&Vec::from_iter(running))
+                .await?;
+            if view.parties.members.iter().any(|member| member.votes) {
+                return Ok(());
+            }
             let (chain, node) = (self.chain.head.chain.clone(), node.own.name.clone());
             return Err(BackupError::WouldHalt { chain, node }.into());
         }
         Ok(())
     }
 
-    async fn copy_paused(&self, batches: &[&[&Node]], copier: &Copier<'_>) -> Result<bool> {
+    async fn copy_paused(
+        &self,
+        plan: &Plan,
+        batches: &[&[&Node]],
+        copier: &Copier<'_>,
+    ) -> Result<bool> {
         let work = async {
             for batch in batches {
                 copier.copy_together(batch.iter().copied()).await?;
@@ -139,7 +155,7 @@ impl Pauses<'_> {
             Result::<()>::Ok(())
         };
         let resumed = self
-            .while_paused(batches, copier.interrupt, Box::pin(work))
+            .while_paused(plan, batches, copier.interrupt, Box::pin(work))
             .await?;
         self.copied.update(|count| count + batches.concat().len());
         resumed
@@ -149,28 +165,14 @@ impl Pauses<'_> {
     /// Otherwise, it is whether all nodes were ready before the pause.
     async fn while_paused(
         &self,
+        plan: &Plan,
         batches: &[&[&Node]],
         interrupt: &Interrupt,
         work: impl Future<Output = Result<()>>,
     ) -> Result<Result<bool>> {
-        let (engine, chain, members) = (self.engine, self.chain, batches.concat());
+        let members = batches.concat();
         let copying = async {
-            for batch in batches.iter().filter(|batch| !batch.is_empty()) {
-                interrupt.check()?;
-                let ids: Vec<String> = batch.iter().map(|node| node.own.id.clone()).collect();
-                engine
-                    .pause(chain, &ids, None, self.options(), self.progress)
-                    .await?;
-                for Node { own, .. } in *batch {
-                    interrupt
-                        .during(volume_pod::wait_stopped(
-                            &own.connection,
-                            &own.workload,
-                            self.request.timeout,
-                        ))
-                        .await?;
-                }
-            }
+            Box::pin(self.pause_or_yield(plan, batches, interrupt)).await?;
             work.await?;
             for node in &members {
                 self.check_still_paused(node).await?;
@@ -178,6 +180,79 @@ impl Pauses<'_> {
             Result::<()>::Ok(())
         };
         let result = Box::pin(copying).await;
+        let resumed = self.resume(&members).await;
+        result?;
+        Ok(resumed)
+    }
+
+    /// Pauses the batches. If a voter of another party goes down at the same time, resumes them and waits for that voter.
+    async fn pause_or_yield(
+        &self,
+        plan: &Plan,
+        batches: &[&[&Node]],
+        interrupt: &Interrupt,
+    ) -> Result<()> {
+        if self.request.allow_quorum_loss {
+            return self.pause(batches, interrupt).await;
+        }
+        let (members, start) = (batches.concat(), Instant::now());
+        let nodes: BTreeSet<String> = members.iter().map(|node| node.own.id.clone()).collect();
+        // A user whose backup has not begun gets the refusal at once.
+        let mut waits = self.engine.is_scheduled || self.copied.get() > 0;
+        loop {
+            let deadline = if waits {
+                start + self.request.timeout
+            } else {
+                start
+            };
+            let risk = interrupt
+                .during(plan.wait_for_parties(&nodes, deadline, self.progress))
+                .await?;
+            let paused = self.pause(batches, interrupt).await;
+            let must_yield = risk == Risk::Concurrent
+                && matches!(
+                    paused,
+                    Ok(()) | Err(Error::Change(ChangeError::QuorumLoss(_)))
+                )
+                && matches!(
+                    plan.party_risk(&nodes, true, self.progress).await?,
+                    Risk::Halt(_)
+                );
+            if !must_yield {
+                return paused;
+            }
+            self.progress.emit(StatusEvent::Waiting(
+                "a voter of another party went down too, so the copy is postponed",
+            ));
+            self.resume(&members).await?;
+            waits = true;
+        }
+    }
+
+    async fn pause(&self, batches: &[&[&Node]], interrupt: &Interrupt) -> Result<()> {
+        let (engine, chain) = (self.engine, self.chain);
+        for batch in batches.iter().filter(|batch| !batch.is_empty()) {
+            interrupt.check()?;
+            let ids: Vec<String> = batch.iter().map(|node| node.own.id.clone()).collect();
+            engine
+                .pause(chain, &ids, None, self.options(), self.progress)
+                .await?;
+            for Node { own, .. } in *batch {
+                interrupt
+                    .during(volume_pod::wait_stopped(
+                        &own.connection,
+                        &own.workload,
+                        self.request.timeout,
+                    ))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Resumes the paused `members`, and returns whether all of them were ready before the pause.
+    async fn resume(&self, members: &[&Node]) -> Result<bool> {
+        let (engine, chain) = (self.engine, self.chain);
         let paused = transaction::current()?
             .read(&chain.store)
             .await?
@@ -185,22 +260,17 @@ impl Pauses<'_> {
             .journal()
             .paused;
         let mut nodes = BTreeSet::new();
-        for node in &members {
+        for node in members {
             nodes.extend(with_descendants(chain, &node.own.id)?);
         }
         nodes.retain(|id| paused.contains_key(id));
         // If the quorum check has refused, nothing is paused.
-        let mut resumed = Ok(());
         if !nodes.is_empty() {
-            resumed =
-                Box::pin(engine.resume(chain, &nodes, self.request.timeout, self.progress)).await;
+            Box::pin(engine.resume(chain, &nodes, self.request.timeout, self.progress)).await?;
         }
-        result?;
-        Ok(resumed.map(|()| {
-            members
-                .iter()
-                .all(|node| paused.get(&node.own.id) == Some(&true))
-        }))
+        Ok(members
+            .iter()
+            .all(|node| paused.get(&node.own.id) == Some(&true)))
     }
 
     /// Fails if another tool, which ignores the lock, has started the node during the copy.

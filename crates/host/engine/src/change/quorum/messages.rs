@@ -8,6 +8,7 @@ use chain_render::quorum::{NodeChanges, Running, Shortfall, amount, max_new_node
 use chain_runtime::contract::Subject;
 
 use super::OVERRIDE_FLAG as FLAG;
+use crate::network_view::{ASK_PARTY, NetworkView, absences};
 
 /// A node that a change removes although it still has a vote.
 #[derive(Debug)]
@@ -38,6 +39,7 @@ pub(super) struct QuorumMessages<'a> {
     pub chain: &'a str,
     pub subjects: Vec<&'a Subject>,
     pub changes: &'a NodeChanges,
+    pub view: &'a NetworkView,
 }
 
 impl QuorumMessages<'_> {
@@ -53,7 +55,27 @@ impl QuorumMessages<'_> {
 
     /// Why a change is refused, if it would lose the quorum.
     pub fn refusal(&self, quorum: &Group, running: &Running<'_>) -> Option<String> {
-        if let Some(short) = shortfall(quorum, self.changes, running) {
+        let mut changes = self.changes.clone();
+        let mut leaving = self
+            .changes
+            .stopping
+            .iter()
+            .chain(self.changes.removed.iter().map(|node| &node.id));
+        // An unobserved voter may be running now, but the change must not depend on it.
+        if leaving.any(|id| {
+            running.up.contains(id.as_str())
+                && quorum.voters.contains(id)
+                && !quorum.away.contains(id)
+        }) {
+            let unobserved = self
+                .view
+                .voters(quorum)
+                .filter(|member| member.is_unobserved());
+            changes
+                .stopping
+                .extend(unobserved.map(|member| member.id.clone()));
+        }
+        if let Some(short) = shortfall(quorum, &changes, running) {
             return Some(self.too_few(quorum, &short));
         }
         let most = max_new_nodes(quorum, self.changes, running)?;
@@ -72,11 +94,13 @@ impl QuorumMessages<'_> {
             [one] => format!("; {} is already down", self.name(one)),
             many => format!("; {} are already down", self.names(many)),
         };
+        let absent = absences(&self.view.absent(quorum));
         let advice = match (short.removed.last(), short.down.first()) {
             (Some(id), _) if !quorum.hint.is_empty() => {
                 quorum.hint.replace("{name}", self.name(id))
             }
             (_, Some(id)) => self.recovery(id),
+            _ if !absent.is_empty() => ASK_PARTY.to_owned(),
             _ if self.changes.stopping.len() > 1 => "stop fewer nodes at a time".to_owned(),
             _ => format!(
                 "to see which nodes are running, run: {}",
@@ -84,7 +108,7 @@ impl QuorumMessages<'_> {
             ),
         };
         format!(
-            "chain `{}` would lose quorum: {}; this leaves {left}{down}\nhint: {advice}\nhint: to continue \
+            "chain `{}` would lose quorum: {}; this leaves {left}{down}{absent}\nhint: {advice}\nhint: to continue \
              anyway and halt the chain, pass {FLAG}",
             self.chain,
             must_run(quorum, &short.voters),

@@ -48,7 +48,7 @@ pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result
             })
         }
         QUORUM => {
-            let groups = parse::<chain_render::quorum::Needs>(table)?.quorums;
+            let groups = parse::<chain_render::quorum::Table>(table)?.needs.quorums;
             groups.iter().try_for_each(|it| check_group(it, subjects))
         }
         _ => Ok(()),

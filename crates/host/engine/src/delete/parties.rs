@@ -1,0 +1,70 @@
+//! Keeps a party from deleting the voters that other parties need.
+
+use chain_cluster::ClusterStore;
+use chain_model::state::Store as _;
+
+use super::Plan;
+use crate::change::ChangeError;
+use crate::network_view::Nodes;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use crate::{Engine, Result, with_causes};
+
+impl Engine {
+    /// Refuses a deletion that would halt the network for other parties. Call this just before [`Engine::delete`].
+    pub async fn check_deletion_quorum(&self, plan: &Plan) -> Result<()> {
+        let Some(targets) = plan
+            .targets
+            .as_ref()
+            .filter(|_| !plan.head.is_being_deleted())
+        else {
+            return Ok(());
+        };
+        let chain = &plan.head.chain;
+        let problem = match self.halt_by_deletion(plan, targets.request.purge).await {
+            Ok(Some(shortage)) => format!(
+                "the other parties would lose quorum without chain `{chain}`: {shortage}\nhint: first remove this party's nodes from the voters"
+            ),
+            Err(error)
+                if has_parties(&targets.store, plan.head.revision)
+                    .await
+                    .unwrap_or(false) =>
+            {
+                format!(
+                    "cannot check whether the other parties keep their quorum without chain `{chain}`: {}",
+                    with_causes(&error)
+                )
+            }
+            // A chain with a single owner can be deleted without its plugins, and with damaged state.
+            Ok(None) | Err(_) => return Ok(()),
+        };
+        Err(ChangeError::QuorumLoss(format!(
+            "{problem}\nhint: to delete the chain anyway, pass --allow-quorum-loss"
+        ))
+        .into())
+    }
+
+    async fn halt_by_deletion(&self, plan: &Plan, purges: bool) -> Result<Option<String>> {
+        let chain = ChainContext::quietly(self, &plan.home, plan.head.clone()).await?;
+        let hooks = NetworkHooks::new(&chain)?;
+        if !hooks.view(&[]).await?.is_shared {
+            return Ok(None);
+        }
+        let own: Nodes = chain.nodes().map(|node| node.id.clone()).collect();
+        let ready = chain.ready_nodes().await?;
+        let down = &own - &ready;
+        Ok(hooks
+            .view(&Vec::from_iter(ready))
+            .await?
+            .halt_without(&own, &down, purges))
+    }
+}
+
+async fn has_parties(store: &ClusterStore, revision: u32) -> Result<bool> {
+    let revision = store.read_revision(revision).await?;
+    Ok(!store
+        .read_public(&revision.public)
+        .await?
+        .parties
+        .is_empty())
+}
