@@ -197,6 +197,14 @@ impl Nodes {
         self.shared.ledger.lock().unwrap()
     }
 
+    /// The nodes of another party in the same model.
+    pub fn of_other_party(&self) -> Self {
+        Self {
+            shared: Arc::clone(&self.shared),
+            running: BTreeMap::new(),
+        }
+    }
+
     /// Starts a node for each pod in `found`, and stops all other nodes. `pods` is the control plane's folder of pods.
     pub async fn update(
         &mut self,

@@ -28,6 +28,8 @@ pub enum Origin {
     /// The running objects of an earlier release, in `tests/fixtures/released`. Their names and namespaces are fixed, so a
     /// scenario holds the mutex.
     Released(Mutex<()>),
+    /// `join` with these flags. The ID of such a chain is the name of its party.
+    Joined(&'static str),
 }
 
 pub struct Chain {
@@ -58,6 +60,41 @@ pub static CHAINS: [Chain; 9] = [
         "peer0.a889bc2a peer0.b889bc2a orderer0.o889bc2a orderer1.o889bc2a orderer2.o889bc2a orderer3.o889bc2a"),
 ];
 
+/// Networks with several parties. The first chain belongs to the party alpha, and its ID names the network.
+pub static NETWORKS: [&[Chain]; 3] = [&GOQUORUM_PARTIES, &FABRIC_PARTIES, &BESU_PARTIES];
+
+/// No party has a quorum alone.
+#[rustfmt::skip]
+static GOQUORUM_PARTIES: [Chain; 3] = [
+    created("goquorum-parties", Stack::Qbft, "node0 node1", "stack: quorum, nodes: 2, services: {consensus: {plugin: qbft}}, expose: {type: NodePort}"),
+    joined("beta", Stack::Qbft, "node0", "--nodes 1 --consensus qbft --expose-type NodePort"),
+    joined("gamma", Stack::Qbft, "node0", "--nodes 1 --consensus qbft --expose-type NodePort --expose-peers-only"),
+];
+
+/// Alpha has all orderers.
+#[rustfmt::skip]
+static FABRIC_PARTIES: [Chain; 2] = [
+    created("fabric-parties", Stack::Fabric(Release::V2_5), "peer0.org1 orderer0.orderer orderer1.orderer orderer2.orderer",
+        "stack: fabric, orgs: 1, peers: 1, orderers: 3, channels: [{name: ch}], options: {namespaces: one}"),
+    joined("beta", Stack::Fabric(Release::V2_5), "peer0.org3 peer1.org3", "--orgs org3 --peers 2 --channel ch --namespaces one"),
+];
+
+/// Alpha can commit without beta.
+#[rustfmt::skip]
+static BESU_PARTIES: [Chain; 2] = [
+    created("besu-parties", Stack::Qbft, THREE, "stack: evm, nodes: 3, expose: {type: NodePort}"),
+    joined("beta", Stack::Qbft, "node0", "--nodes 1 --expose-type NodePort"),
+];
+
+const fn joined(id: &'static str, stack: Stack, nodes: &'static str, flags: &'static str) -> Chain {
+    Chain {
+        id,
+        stack,
+        origin: Origin::Joined(flags),
+        nodes,
+    }
+}
+
 pub const fn created(
     id: &'static str,
     stack: Stack,
@@ -85,8 +122,39 @@ const fn released(id: &'static str, stack: Stack, nodes: &'static str) -> Chain 
 
 impl Chain {
     pub fn find(id: &str) -> &'static Self {
-        let found = CHAINS.iter().find(|chain| chain.id == id);
+        let found = CHAINS
+            .iter()
+            .chain(NETWORKS.map(|parties| &parties[0]))
+            .find(|chain| chain.id == id);
         found.unwrap_or_else(|| panic!("unknown chain `{id}`"))
+    }
+
+    /// The chains of the parties that join this chain.
+    pub fn partners(&self) -> &'static [Self] {
+        let network = NETWORKS
+            .into_iter()
+            .find(|parties| parties[0].id == self.id);
+        network.map_or(&[], |parties| &parties[1..])
+    }
+
+    pub fn party(&self) -> &'static str {
+        if matches!(self.origin, Origin::Joined(_)) {
+            self.id
+        } else {
+            "alpha"
+        }
+    }
+
+    pub fn is_shared(&self) -> bool {
+        self.party() != "alpha" || !self.partners().is_empty()
+    }
+
+    /// The name of a node in the whole network: `node0` for alpha, and `beta/node0` for beta.
+    pub fn member(&self, node: &str) -> String {
+        match self.party() {
+            "alpha" => node.to_owned(),
+            party => format!("{party}/{node}"),
+        }
     }
 
     pub fn is_fabric(&self) -> bool {

@@ -104,12 +104,10 @@ impl Command {
         }
     }
 
-    /// Whether the user asks for an outage.
-    pub fn may_break_quorum(&self) -> bool {
-        self.verb() == "delete"
-            || (self.verb() == "stop" && self.has("--all"))
-            || self.has("--allow-quorum-loss")
-            || self.has("--consistent")
+    /// Whether the user asks for an outage. On a network with other parties, only a flag does.
+    pub fn may_break_quorum(&self, is_shared: bool) -> bool {
+        let stops_all = self.verb() == "delete" || (self.verb() == "stop" && self.has("--all"));
+        (stops_all && !is_shared) || self.has("--allow-quorum-loss") || self.has("--consistent")
     }
 
     /// Whether the command may fail although the chain is healthy, current and completely running.

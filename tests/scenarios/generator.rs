@@ -8,9 +8,9 @@ use std::time::Instant;
 
 use sha2::{Digest as _, Sha256};
 
-use super::chains::{CHAINS, Chain, Stack};
+use super::chains::{CHAINS, Chain, NETWORKS, Stack};
 use super::invariants::Violation;
-use super::world::World;
+use super::world::parties::Parties;
 
 /// A weight, the chains to which a template applies, and the template. [`Generator::expand`] replaces its placeholders.
 type Choice = (usize, fn(&Chain) -> bool, &'static str);
@@ -91,6 +91,39 @@ const COMMANDS: &[Choice] = &[
     (1, QBFT, "run remove-validator node4"),
 ];
 
+/// The first seed whose network has several parties.
+const FIRST_SHARED_SEED: usize = 1_000_000;
+
+/// The steps of such a network. `{party}` and `{other}` select the party to which the following placeholders refer.
+#[rustfmt::skip]
+const SHARED_STEPS: &[Choice] = &[
+    (10, ALL, "{party} {disruption}"),
+    (8, ALL, "{party} stop {node}; {other} {disruption}"),
+    (3, ALL, "{party} try stop --all; {other} try {disruption}; heal"),
+    (6, ALL, "{party} kill {point} {disruption}; {other} try {disruption}"),
+    (5, ALL, "{party} during-backup {other} {disruption}"),
+    (2, ALL, "{party} set image {role}=example/neverready:{tag}; {other} try {disruption}; heal"),
+    (2, ALL, "{party} rollback"),
+    (2, ALL, "{party} start --all"),
+    (2, ALL, "alpha run-schedule backup"),
+    (2, QBFT, "{party} try apply --expose-type ClusterIP"),
+    (2, QBFT, "{party} lose-volume {node}; {other} {disruption}; heal"),
+    (3, QBFT, "{party} rotation {node}"),
+    (2, QBFT, "{party} rewind"),
+    (2, FABRIC, "alpha rewind"),
+    (2, ALL, "alpha rewind beta"),
+    (4, ALL, "heal"),
+];
+
+/// The commands that take a node down.
+const DISRUPTIONS: &[Choice] = &[
+    (3, ALL, "stop {node}"),
+    (2, ALL, "restart {node}"),
+    (1, ALL, "restart --all"),
+    (2, ALL, "backup"),
+    (2, ALL, "set image {role}=example/good{1-3}:{tag}"),
+];
+
 const QUERIES: &[Choice] = &[
     (1, ALL, "status"),
     (1, ALL, "test"),
@@ -100,6 +133,9 @@ const QUERIES: &[Choice] = &[
 ];
 
 struct Generator {
+    /// The chain of the first party.
+    first: &'static Chain,
+    /// The chain of the party that acts.
     chain: &'static Chain,
     /// A hash chain, so that a seed gives the same steps on every platform and with every version of the dependencies.
     state: [u8; 32],
@@ -139,6 +175,14 @@ impl Generator {
         };
         let value = match placeholder {
             "command" => self.choose(COMMANDS),
+            "disruption" => self.choose(DISRUPTIONS),
+            "party" | "other" => {
+                let mut parties: Vec<_> =
+                    self.first.partners().iter().chain([self.first]).collect();
+                parties.retain(|party| placeholder == "party" || party.id != self.chain.id);
+                self.chain = parties[self.below(parties.len())];
+                self.chain.party().to_owned()
+            }
             "query" => self.choose(QUERIES),
             "operation" => self.one_of(&[
                 "stop {node}",
@@ -163,7 +207,7 @@ impl Generator {
             "org" => nodes[0].replace("peer0.", ""),
             "role" => role.to_owned(),
             // GoQuorum reads its version from the tag.
-            "tag" if self.chain.stack == Stack::Raft || self.chain.id == "goquorum" => {
+            "tag" if self.chain.stack == Stack::Raft || self.first.id.starts_with("goquorum") => {
                 "24.4.1".to_owned()
             }
             "tag" => "test".to_owned(),
@@ -199,12 +243,19 @@ impl Scenario {
         if chain.is_fabric() && chain.is_bft() && !(seed / CHAINS.len()).is_multiple_of(3) {
             chain = Chain::find("fabric");
         }
+        let (mut choices, mut length) = (STEPS, length);
+        if let Some(index) = seed.checked_sub(FIRST_SHARED_SEED) {
+            // Most of these choices have several steps.
+            (choices, length) = (SHARED_STEPS, length.div_ceil(2).max(2));
+            chain = &NETWORKS[index % NETWORKS.len()][0];
+        }
         let mut generator = Generator {
+            first: chain,
             chain,
             state: Sha256::digest(seed.to_string()).into(),
             last_node: chain.nodes.split(' ').next().unwrap(),
         };
-        let steps: Vec<String> = (1..length).map(|_| generator.choose(STEPS)).collect();
+        let steps: Vec<String> = (1..length).map(|_| generator.choose(choices)).collect();
         Self::parse(&format!("{}: {}; heal", chain.id, steps.join("; ")))
     }
 
@@ -230,7 +281,7 @@ impl Scenario {
     fn run(&self) -> Report {
         let (mut steps, mut world) = (0, None);
         let result = catch_unwind(AssertUnwindSafe(|| {
-            let world = world.insert(World::new(self.chain));
+            let world = world.insert(Parties::new(self.chain));
             self.steps.iter().find_map(|step| {
                 steps += 1;
                 world.step(step).err()
@@ -242,7 +293,7 @@ impl Scenario {
             message,
         }));
         let (log, counts) = world
-            .map(|world| (world.log.clone(), world.counts.clone()))
+            .map(|world| (world.log(), world.counts()))
             .unwrap_or_default();
         Report {
             steps,

@@ -11,10 +11,15 @@ use quorum_rehearsal::voters::Voters;
 use serde_json::{Value, json};
 
 use super::chains::{Chain, Stack};
-use super::snapshot::{entries, name_in, text};
+use super::snapshot::{Snapshot, entries, name_in, text};
 use crate::fabric::front::now_ms;
 
-/// Nodes are given by their names.
+/// The party of a node that is named by [`Chain::member`].
+pub fn party_of(node: &str) -> &str {
+    node.split_once('/').map_or("alpha", |(party, _)| party)
+}
+
+/// The nodes of all parties, named by [`Chain::member`].
 pub struct Network {
     chain: &'static Chain,
     /// The address or key by which the consensus knows each node.
@@ -23,6 +28,17 @@ pub struct Network {
     pub running: BTreeSet<String>,
     /// GoQuorum Raft members without their logs, with the highest Raft ID at the time of the loss.
     lost_logs: BTreeMap<String, u16>,
+    /// The public key with which each EVM node connects.
+    node_keys: BTreeMap<String, String>,
+    /// The text of the bundles that each party has received.
+    pub bundles: BTreeMap<&'static str, String>,
+    /// The nodes that still ran when the network lost its quorum. The scenario takes the value after each step.
+    pub quorum_loss: Option<BTreeSet<String>>,
+    had_quorum: bool,
+    /// The nodes that were restored from an old backup, and have not fetched the later blocks.
+    pub behind: BTreeSet<String>,
+    /// Whether such nodes have formed a quorum, and so could replace blocks that another party has.
+    pub has_forked: bool,
     pub ledger: Ledger,
     voters: Voters,
     raft: Cluster,
@@ -35,6 +51,12 @@ impl Network {
             identities: BTreeMap::new(),
             running: BTreeSet::new(),
             lost_logs: BTreeMap::new(),
+            node_keys: BTreeMap::new(),
+            bundles: BTreeMap::new(),
+            quorum_loss: None,
+            had_quorum: false,
+            behind: BTreeSet::new(),
+            has_forked: false,
             ledger: Ledger::default(),
             voters: Voters::default(),
             raft: Cluster::default(),
@@ -42,12 +64,17 @@ impl Network {
     }
 
     /// Reads the identities of new nodes and of a node that starts. The nodes of the first call are the voters of the genesis block.
-    pub fn learn(&mut self, facts: &Value, starting: &str) {
-        let is_genesis = self.identities.is_empty();
-        for (id, facts) in entries(facts) {
-            if name_in(id) != starting && self.identities.contains_key(name_in(id)) {
+    pub fn learn(&mut self, party: &Chain, snapshot: &Snapshot, starting: &str) {
+        let (facts, is_genesis) = (&snapshot.facts, self.identities.is_empty());
+        for (id, facts) in
+            entries(facts).filter(|(id, _)| snapshot.head["subjects"][id].is_object())
+        {
+            let node = party.member(name_in(id));
+            if name_in(id) != starting && self.identities.contains_key(&node) {
                 continue;
             }
+            self.node_keys
+                .insert(node.clone(), text(&facts["client"]["nodeId"]).to_owned());
             let identity = match self.chain.stack {
                 Stack::Qbft => facts["client"]["nodeAddress"].as_str(),
                 Stack::Raft => facts["client"]["nodeId"].as_str(),
@@ -55,7 +82,7 @@ impl Network {
                 Stack::Fabric(_) => id.strip_prefix("orderer/"),
             };
             self.identities
-                .extend(identity.map(|identity| (name_in(id).to_owned(), identity.to_lowercase())));
+                .extend(identity.map(|identity| (node, identity.to_lowercase())));
         }
         if is_genesis {
             self.voters.members = self.identities.values().cloned().collect();
@@ -64,11 +91,38 @@ impl Network {
         }
     }
 
+    /// Nodes of two parties connect only if each party has a bundle with the key of the other node.
+    fn can_connect(&self, one: &str, other: &str) -> bool {
+        let accepts = |node: &str, peer: &str| {
+            self.bundles
+                .get(party_of(node))
+                .is_some_and(|bundles| bundles.contains(&self.node_keys[peer]))
+        };
+        party_of(one) == party_of(other) || (accepts(one, other) && accepts(other, one))
+    }
+
+    fn peers(&self, node: &str) -> Vec<&String> {
+        let others = self
+            .identities
+            .keys()
+            .filter(|other| *other != node && self.running.contains(*other));
+        others
+            .filter(|other| self.can_connect(node, other))
+            .collect()
+    }
+
+    /// Whether every voter runs.
+    pub fn is_complete(&self) -> bool {
+        self.running_voters().len() == self.voters.members.len()
+    }
+
     fn running_voters(&self) -> Vec<(String, String)> {
         let nodes = self.identities.clone().into_iter();
         nodes
             .filter(|(node, identity)| {
-                self.running.contains(node) && self.voters.members.contains(identity)
+                self.running.contains(node)
+                    && self.voters.members.contains(identity)
+                    && !self.ledger.isolated.contains(node)
             })
             .collect()
     }
@@ -102,9 +156,20 @@ impl Network {
 
     /// Produces a block and applies votes, if the network has a quorum.
     pub fn advance(&mut self) {
-        if !self.has_quorum() {
+        if self.chain.is_shared() && self.chain.stack == Stack::Qbft {
+            self.exchange_blocks();
+        }
+        if self.had_quorum && !self.has_quorum() {
+            self.quorum_loss = Some(self.running.clone());
+        }
+        self.had_quorum = self.has_quorum();
+        if !self.had_quorum {
             return;
         }
+        self.has_forked |= self
+            .running_voters()
+            .iter()
+            .all(|(node, _)| self.behind.contains(node));
         self.ledger.try_block(now_ms(), &self.running_voters(), 0);
         self.voters.block(&self.identities);
         if self.chain.stack == Stack::Raft {
@@ -112,6 +177,26 @@ impl Network {
             self.raft.elected = self.raft.number(&self.running_voters()[0].1);
             let members = self.raft.members.values();
             self.voters.members = members.map(|member| member.node_id.clone()).collect();
+        }
+    }
+
+    /// Lets restored nodes fetch blocks from their peers. Fabric's orderers cannot do that.
+    fn exchange_blocks(&mut self) {
+        self.ledger.isolated = self
+            .running
+            .iter()
+            .filter(|node| self.peers(node).is_empty())
+            .cloned()
+            .collect();
+        for node in &self.behind & &self.running {
+            if self
+                .peers(&node)
+                .into_iter()
+                .any(|peer| !self.behind.contains(peer))
+            {
+                self.behind.remove(&node);
+                self.ledger.stuck.remove(&node);
+            }
         }
     }
 
@@ -167,7 +252,16 @@ impl Network {
         if let Some(answer) = self.ledger.pool.answer(method, params) {
             return answer;
         }
-        let peers = self.identities.len() - self.raft.inactive.len() - 1;
+        if method == "admin_peers" {
+            let entry = |peer: &String| {
+                self.ledger.peer(
+                    peer,
+                    &format!("enode://{}@192.0.2.1:30303", self.node_keys[peer]),
+                )
+            };
+            return Ok(self.peers(node).into_iter().map(entry).collect());
+        }
+        let peers = self.peers(node).len();
         let answer = self.voters.answer(node, method, params);
         let answer = answer.or_else(|| self.ledger.answer(node, peers, method, params));
         answer.ok_or_else(|| format!("the method {method} does not exist"))

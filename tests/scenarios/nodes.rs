@@ -13,7 +13,7 @@ use kube::runtime::watcher::{Config, Event, watcher};
 use serde_json::{Value, json};
 
 use super::chains::{Chain, Stack};
-use super::network::Network;
+use super::network::{Network, party_of};
 use super::plane_folder;
 use super::servers::Server;
 use super::snapshot::{
@@ -23,15 +23,12 @@ use crate::fabric::{front, mounts};
 
 pub struct Nodes {
     pub network: Arc<Mutex<Network>>,
-    /// The nodes that still ran when the network lost its quorum. The scenario takes the value after each step.
-    pub quorum_loss: Option<BTreeSet<String>>,
     /// The nodes that have a working pod, but lack data that they cannot fetch by themselves.
     pub damaged: BTreeSet<String>,
-    had_quorum: bool,
-    stack: Stack,
+    chain: &'static Chain,
     /// The pods whose containers run, by node.
     pods: Objects,
-    fabric: Option<front::Nodes>,
+    pub fabric: Option<front::Nodes>,
     servers: BTreeMap<String, Server>,
 }
 
@@ -71,7 +68,7 @@ pub async fn follow(nodes: Arc<tokio::sync::Mutex<Nodes>>, connection: Connectio
                     .network
                     .lock()
                     .unwrap()
-                    .learn(&snapshot.facts, label(&pod, "node"));
+                    .learn(nodes.chain, &snapshot, label(&pod, "node"));
             }
             if exists && runs(&pod) {
                 nodes.apply_discards(&pod);
@@ -93,16 +90,23 @@ impl Nodes {
     pub fn new(chain: &'static Chain) -> Self {
         Self {
             network: Arc::new(Mutex::new(Network::new(chain))),
-            quorum_loss: None,
             damaged: BTreeSet::new(),
-            had_quorum: false,
-            stack: chain.stack,
+            chain,
             pods: Objects::new(),
             fabric: match chain.stack {
                 Stack::Fabric(release) => Some(front::Nodes::new(release)),
                 _ => None,
             },
             servers: BTreeMap::new(),
+        }
+    }
+
+    /// The nodes of another party in the same network.
+    pub fn of_other_party(&self, chain: &'static Chain) -> Self {
+        Self {
+            network: Arc::clone(&self.network),
+            fabric: self.fabric.as_ref().map(front::Nodes::of_other_party),
+            ..Self::new(chain)
         }
     }
 
@@ -148,8 +152,8 @@ impl Nodes {
             .filter(|(_, pod)| label(pod, "kind") == "node")
         {
             if !self.servers.contains_key(node) {
-                let (network, name) = (Arc::clone(&self.network), node.clone());
-                let server = Server::start(self.stack == Stack::Cita, move |request| {
+                let (network, name) = (Arc::clone(&self.network), self.chain.member(node));
+                let server = Server::start(self.chain.stack == Stack::Cita, move |request| {
                     network
                         .lock()
                         .unwrap()
@@ -182,13 +186,16 @@ impl Nodes {
 
     pub fn advance(&mut self) {
         let nodes = self.pods.keys().cloned();
-        let (damaged, running) = nodes.partition(|node| self.is_damaged(node, &self.pods[node]));
+        let (damaged, running): (BTreeSet<_>, _) =
+            nodes.partition(|node| self.is_damaged(node, &self.pods[node]));
         let mut network = self.network.lock().unwrap();
-        (self.damaged, network.running) = (damaged, running);
+        self.damaged = damaged;
+        network
+            .running
+            .retain(|node| party_of(node) != self.chain.party());
+        network
+            .running
+            .extend(running.iter().map(|node| self.chain.member(node)));
         network.advance();
-        if self.had_quorum && !network.has_quorum() {
-            self.quorum_loss = Some(network.running.clone());
-        }
-        self.had_quorum = network.has_quorum();
     }
 }

@@ -48,6 +48,9 @@ fn implied_flags(world: &World, command: &Command, timeout: &str) -> String {
     let mut flags = match command.words()[..] {
         ["repair", ..] if is_remedy && !command.has("-y") => "-y".to_owned(),
         _ if is_remedy => String::new(),
+        ["restore", "old.age", ..] => "-i key.txt --image busybox".to_owned(),
+        ["export", ..] => name.clone(),
+        ["join", ..] => format!("--chain {name}"),
         ["restore", ..] => "backup.age -i key.txt --image busybox".to_owned(),
         ["backup", "-o", ..] => format!("{name} -R backup.pub --image busybox"),
         ["backup", ..] => format!("{name} -o backup.age -R backup.pub --image busybox"),
@@ -75,6 +78,7 @@ fn implied_flags(world: &World, command: &Command, timeout: &str) -> String {
 
 impl Process {
     pub fn start(world: &World, line: &str, variables: &[(&str, &str)]) -> Self {
+        let (line, redirection) = line.split_once(" > ").unwrap_or((line, ""));
         let command = Command(line.to_owned());
         let is_doomed =
             line.contains(BAD_IMAGE) || (world.expects_timeouts() && !command.has("-n"));
@@ -99,6 +103,7 @@ impl Process {
             )
             .env("KUBECONFIG", &PLANE.kubeconfig)
             .env("RES_OPTIONS", "attempts:0")
+            .env("CHAIN_TEST_TURN_MS", "0")
             .env(
                 "AWS_ENDPOINT_URL",
                 format!("http://127.0.0.1:{}", world.bucket.port),
@@ -112,6 +117,9 @@ impl Process {
             .stdin(Stdio::null())
             .stdout(output.try_clone().unwrap())
             .stderr(output);
+        if !redirection.is_empty() {
+            program.stdout(File::create(world.user.home.path().join(redirection)).unwrap());
+        }
         if world.is_teammate || command.verb() == "run-schedule" {
             program.env("HOME", folder.path());
         }

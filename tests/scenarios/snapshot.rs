@@ -72,6 +72,8 @@ pub struct Snapshot {
     pub revision: Value,
     /// The plugins' facts, by subject and role.
     pub facts: Value,
+    /// The bundles of the other parties, by name.
+    pub parties: Value,
     /// StatefulSets and Deployments by node.
     pub workloads: Objects,
     /// Their pods by node.
@@ -117,6 +119,7 @@ impl Snapshot {
             "chain.{chain}.p{:.16}.0",
             text(&revision["public"])
         ));
+        let mut public = public.unwrap_or_default();
         pods.retain(|pod| label(pod, "record").is_empty());
         temporary_pods.retain(|pod| head["uid"] == label(pod, "uid"));
         // Of two pods of a Deployment, the index keeps the pod that is not settled.
@@ -125,7 +128,8 @@ impl Snapshot {
         Self {
             head,
             revision,
-            facts: public.unwrap_or_default()["facts"].take(),
+            facts: public["facts"].take(),
+            parties: public["parties"].take(),
             workloads: index([sets, deployments].concat(), |set| {
                 label(&set["spec"]["template"], "node").into()
             }),

@@ -2,6 +2,7 @@
 
 mod faults;
 pub mod hosts;
+pub mod parties;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -59,12 +60,22 @@ pub struct World {
 impl World {
     /// Starts a healthy chain.
     pub fn new(chain: &'static Chain) -> Self {
+        let mut world = Self::empty(chain, Nodes::new(chain));
+        world.create().unwrap();
+        world.counts.clear();
+        world
+    }
+
+    /// Creates the user and the namespace, and starts the simulation.
+    fn empty(chain: &'static Chain, nodes: Nodes) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let mut user = RUNTIME.block_on(Operator::new(&PLANE, "scenario"));
         crate::backup::write_keys(&user);
         user.write_file("external_nodes.yaml", EXTERNAL_NODES);
         let (name, fixture) = match &chain.origin {
-            Origin::Created(_) => (format!("s{}", COUNT.fetch_add(1, Ordering::Relaxed)), None),
+            Origin::Created(_) | Origin::Joined(_) => {
+                (format!("s{}", COUNT.fetch_add(1, Ordering::Relaxed)), None)
+            }
             Origin::Released(mutex) => {
                 user.admin = RUNTIME
                     .block_on(Connection::open(&PLANE.flags("default")))
@@ -73,8 +84,8 @@ impl World {
                 (chain.id.split('-').next().unwrap().to_owned(), Some(guard))
             }
         };
-        let nodes = Arc::new(tokio::sync::Mutex::new(Nodes::new(chain)));
-        let mut world = Self {
+        let nodes = Arc::new(tokio::sync::Mutex::new(nodes));
+        Self {
             simulation: RUNTIME.spawn(nodes::follow(
                 Arc::clone(&nodes),
                 user.admin.clone(),
@@ -94,10 +105,7 @@ impl World {
             is_outdated: chain.renders_differently(),
             started: Instant::now(),
             _fixture: fixture,
-        };
-        world.create().unwrap();
-        world.counts.clear();
-        world
+        }
     }
 
     fn create(&mut self) -> Checked {
@@ -161,6 +169,7 @@ impl World {
                 self.is_teammate = false;
                 return outcomes;
             }
+            "try" => vec![self.run(rest)],
             "kill" => vec![self.signal(point, line, Signal::KILL)],
             "hangup" => vec![self.signal(point, line, Signal::HUP)],
             "hold" => self.overlap(point, line)?,
@@ -202,6 +211,11 @@ impl World {
             self.now = self.read();
             self.now.is_settled() && self.nodes.blocking_lock().has_seen(&self.now)
         });
+        self.network()
+            .lock()
+            .unwrap()
+            .bundles
+            .insert(self.chain.party(), self.now.parties.to_string());
         self.nodes.blocking_lock().advance();
     }
 
@@ -224,7 +238,12 @@ impl World {
     fn is_intact(&self) -> bool {
         self.defects().is_empty()
             && self.lost.is_empty()
+            && !self.lacks_shared_voter()
             && self.now.nodes().all(|node| !self.now.is_stopped(node))
+    }
+
+    fn lacks_shared_voter(&self) -> bool {
+        self.chain.is_shared() && !self.network().lock().unwrap().is_complete()
     }
 
     fn must_refuse(&self, line: &str) -> bool {
@@ -296,14 +315,15 @@ impl World {
             is_outdated: self.is_outdated,
         };
         transition.check()?;
-        if let Some(running) = self.nodes.blocking_lock().quorum_loss.take() {
+        let quorum_loss = self.network().lock().unwrap().quorum_loss.take();
+        if let Some(running) = quorum_loss {
             let mut commands = outcomes
                 .iter()
                 .map(|outcome| &outcome.command)
                 .chain(&self.unfinished);
             require!(
                 "quorum",
-                commands.any(Command::may_break_quorum),
+                commands.any(|command| command.may_break_quorum(self.chain.is_shared())),
                 "only {running:?} were running"
             );
         }

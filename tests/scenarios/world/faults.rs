@@ -132,7 +132,7 @@ impl World {
             .network
             .lock()
             .unwrap()
-            .has_quorum_without(node);
+            .has_quorum_without(&self.chain.member(node));
         let pod = self
             .now
             .pods

@@ -110,7 +110,7 @@ impl World {
                 .network
                 .lock()
                 .unwrap()
-                .has_quorum_without(node)
+                .has_quorum_without(&self.chain.member(node))
         {
             let (host, pod) = (
                 self.host_of(node),
