@@ -125,3 +125,40 @@ fn a_pod_label_opens_no_operations_port_of_fabric() {
         .collect();
     assert_eq!(ports, [7050, 7051, 15008]);
 }
+
+#[test]
+fn only_a_new_production_chain_keeps_rpc_inside_the_cluster() {
+    let home = tempdir().unwrap();
+    for (flags, expected) in [
+        ("--stack evm", &["p2p"][..]),
+        (
+            "--stack evm --expose-peers-only=false",
+            &["p2p", "rpc", "ws"],
+        ),
+        (
+            "--stack quorum --consensus raft --privacy tessera",
+            &["p2p", "raft", "tm"],
+        ),
+        ("--release v4.0.0", &["network", "syncthing"]),
+    ] {
+        let line = format!(
+            "create demo --profile production --nodes 1 --expose-type LoadBalancer {flags} --dry-run=client -o json"
+        );
+        let list: Value = serde_json::from_slice(&run(&home, &line)).unwrap();
+        let objects = list["items"].as_array().unwrap().iter();
+        let external = objects.filter(|object| object["spec"]["type"] == "LoadBalancer");
+        let ports = external.flat_map(|service| service["spec"]["ports"].as_array().unwrap());
+        let mut names: Vec<_> = ports.map(|port| port["name"].as_str().unwrap()).collect();
+        names.sort_unstable();
+        assert_eq!(names, expected, "{flags}");
+    }
+    run(
+        &home,
+        "create demo --stack evm --nodes 1 --expose-type LoadBalancer --output-dir out",
+    );
+    assert_spec(
+        &home,
+        "apply demo --profile production --output-dir out",
+        &json!({"/options/exposePeersOnly": null}),
+    );
+}

@@ -4,6 +4,7 @@
 mod another_client;
 mod besu;
 mod bootnodes;
+mod bundles;
 mod combinations;
 mod console;
 mod convert;

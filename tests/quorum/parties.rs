@@ -7,7 +7,7 @@ use super::Operator;
 use super::plane::{plane, second_plane};
 
 /// The `NodePort` that the server gave to a port of a node, by the Service that faces outside.
-async fn node_port(of: &Operator, node: &str, port: &str) -> u64 {
+pub(super) async fn node_port(of: &Operator, node: &str, port: &str) -> u64 {
     let services = of.of_chain("", "Service").await;
     let ports = |service: &Value| service["spec"]["ports"].as_array().cloned().unwrap();
     services
