@@ -13,7 +13,7 @@ use chain_render::run_state::covers;
 use chain_runtime::Runtime;
 
 /// Hooks that get no secrets: they are called during `apply` and `status`, and while somebody looks.
-const HOOKS_WITHOUT_SECRETS: [&str; 10] = [
+const HOOKS_WITHOUT_SECRETS: [&str; 9] = [
     BACKUP,
     BEFORE_CHANGE,
     BEFORE_RESTART,
@@ -21,7 +21,6 @@ const HOOKS_WITHOUT_SECRETS: [&str; 10] = [
     GATE,
     METRICS,
     OBSERVE,
-    QUORUM,
     READY,
     STATUS,
 ];
