@@ -13,7 +13,7 @@ use chain_render::{advisories, exclusive};
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 20] = [
+const KEYS: [&str; 21] = [
     chain_render::options::ALIASES,
     "x-chain-allow-empty",
     "x-chain-bulk",
