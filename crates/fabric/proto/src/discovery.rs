@@ -1,4 +1,4 @@
-//! Queries for endorsement plans, from `discovery/protocol.proto` and `gossip/message.proto`.
+//! Queries for endorsement plans and running peers, from `discovery/protocol.proto` and `gossip/message.proto`.
 
 use std::collections::BTreeMap;
 
@@ -41,6 +41,9 @@ pub struct Query {
     /// The name of the channel.
     #[prost(string, tag = "1")]
     pub channel: String,
+    /// The request for the running peers. It has no filter.
+    #[prost(message, optional, tag = "3")]
+    pub peer_query: Option<()>,
     /// The request for endorsement plans.
     #[prost(message, optional, tag = "4")]
     pub cc_query: Option<ChaincodeQuery>,
@@ -78,7 +81,7 @@ pub struct Response {
     pub results: Vec<QueryResult>,
 }
 
-/// An error or the plans.
+/// An error, the plans or the peers.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueryResult {
     /// Set if the query failed.
@@ -87,6 +90,17 @@ pub struct QueryResult {
     /// Set if the query succeeded.
     #[prost(message, optional, tag = "3")]
     pub cc_query_res: Option<ChaincodeQueryResult>,
+    /// Set if a query for the running peers succeeded.
+    #[prost(message, optional, tag = "4")]
+    pub members: Option<PeerMembershipResult>,
+}
+
+/// The running peers of a channel.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PeerMembershipResult {
+    /// The peers by MSP ID.
+    #[prost(btree_map = "string, message", tag = "1")]
+    pub peers_by_org: BTreeMap<String, Peers>,
 }
 
 /// Why a query failed.
@@ -135,6 +149,9 @@ pub struct Peers {
 /// An endorser.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Peer {
+    /// The peer's last announcement in the channel.
+    #[prost(message, optional, tag = "1")]
+    pub state_info: Option<Signed>,
     /// The peer's last announcement.
     #[prost(message, optional, tag = "2")]
     pub membership_info: Option<Signed>,
@@ -146,6 +163,28 @@ pub struct GossipMessage {
     /// Set in an announcement.
     #[prost(message, optional, tag = "5")]
     pub alive_msg: Option<AliveMessage>,
+    /// Set in an announcement in a channel.
+    #[prost(message, optional, tag = "15")]
+    pub state_info: Option<StateInfo>,
+}
+
+/// The announcement of a peer in a channel.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StateInfo {
+    /// The peer's state.
+    #[prost(message, optional, tag = "5")]
+    pub properties: Option<Properties>,
+}
+
+/// The state of a peer in a channel.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Properties {
+    /// The number of blocks.
+    #[prost(uint64, tag = "1")]
+    pub ledger_height: u64,
+    /// The chaincodes that the peer can endorse. Only their names are decoded.
+    #[prost(message, repeated, tag = "3")]
+    pub chaincodes: Vec<ChaincodeCall>,
 }
 
 /// The announcement of a running peer.

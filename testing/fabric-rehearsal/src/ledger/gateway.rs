@@ -6,8 +6,9 @@ use chain_rehearsal::Response;
 use fabric_proto::Message as _;
 use fabric_proto::common::{Envelope, Payload};
 use fabric_proto::discovery::{
-    self, AliveMessage, ChaincodeQueryResult, EndorsementDescriptor, GossipMessage, Layout, Member,
-    Peers, QueryError, QueryResult, Request, Signed,
+    self, AliveMessage, ChaincodeCall, ChaincodeQueryResult, EndorsementDescriptor, GossipMessage,
+    Layout, Member, PeerMembershipResult, Peers, Properties, QueryError, QueryResult, Request,
+    Signed, StateInfo,
 };
 use fabric_proto::peer::{
     ChaincodeActionPayload, ChaincodeEndorsedAction, ChaincodeInput, EndorseRequest,
@@ -81,23 +82,7 @@ impl Ledger {
                     combinations.push(combination);
                 }
             }
-            let host = self
-                .peers
-                .get(&id)
-                .and_then(|peer| peer.tls.dns_names().first());
-            let membership = host.map(|host| Member {
-                endpoint: format!("{host}:7051"),
-            });
-            let payload = GossipMessage {
-                alive_msg: Some(AliveMessage { membership }),
-            }
-            .encode_to_vec();
-            group.peers.push(discovery::Peer {
-                membership_info: Some(Signed {
-                    payload,
-                    signature: Vec::new(),
-                }),
-            });
+            group.peers.push(self.announcement(&id, None));
             all.push(identity);
         }
         for combination in combinations
@@ -114,6 +99,57 @@ impl Ledger {
             });
         }
         plan
+    }
+
+    fn announcement(&self, id: &str, properties: Option<Properties>) -> discovery::Peer {
+        let host = self
+            .peers
+            .get(id)
+            .and_then(|peer| peer.tls.dns_names().first());
+        let membership = host.map(|host| Member {
+            endpoint: format!("{host}:7051"),
+        });
+        let envelope = |alive_msg, state_info| Signed {
+            payload: GossipMessage {
+                alive_msg,
+                state_info,
+            }
+            .encode_to_vec(),
+            signature: Vec::new(),
+        };
+        discovery::Peer {
+            membership_info: Some(envelope(Some(AliveMessage { membership }), None)),
+            state_info: Some(envelope(None, Some(StateInfo { properties }))),
+        }
+    }
+
+    /// The peers that `viewer` knows. A peer announces the chaincodes that it can run.
+    fn membership(&self, viewer: &str, chain: &Chain) -> PeerMembershipResult {
+        let keys = chain
+            .state
+            .keys()
+            .filter(|(namespace, _)| namespace == LIFECYCLE);
+        let mut announced: BTreeMap<String, Vec<ChaincodeCall>> = BTreeMap::new();
+        for name in keys
+            .filter_map(|(_, key)| key.strip_prefix("definition/"))
+            .chain([LIFECYCLE])
+        {
+            for (id, _) in self.endorsers(viewer, chain, name) {
+                announced.entry(id).or_default().push(ChaincodeCall {
+                    name: name.to_owned(),
+                });
+            }
+        }
+        let mut result = PeerMembershipResult::default();
+        for (id, identity) in self.endorsers(viewer, chain, LIFECYCLE) {
+            let properties = Properties {
+                ledger_height: self.height_of(&id, &chain.name).unwrap_or(0),
+                chaincodes: announced.remove(&id).unwrap_or_default(),
+            };
+            let org = result.peers_by_org.entry(identity.msp_id).or_default();
+            org.peers.push(self.announcement(&id, Some(properties)));
+        }
+        result
     }
 
     pub(super) fn discover(&mut self, id: &str, message: &[u8]) -> Result<Response, String> {
@@ -150,6 +186,10 @@ impl Ledger {
                 Some("access denied")
             };
             results.push(QueryResult {
+                members: query
+                    .peer_query
+                    .filter(|()| error.is_none())
+                    .map(|()| self.membership(id, chain)),
                 cc_query_res: error.is_none().then_some(ChaincodeQueryResult { content }),
                 error: error.map(|text| QueryError {
                     content: text.to_owned(),

@@ -1,4 +1,4 @@
-//! Asks a peer which chaincodes a channel has, and which peers can endorse them.
+//! Asks a peer which chaincodes a channel has, which peers run, and which of them can endorse.
 
 use fabric_identity::identity::Identity;
 use fabric_proto::Message as _;
@@ -62,6 +62,36 @@ fn endpoint(peer: &Peer) -> Option<String> {
     Some(message.alive_msg?.membership?.endpoint)
 }
 
+/// A peer that runs, or that stopped up to half a minute ago.
+#[derive(Debug, Clone)]
+pub struct DiscoveredPeer {
+    /// The MSP ID of its organization.
+    pub msp_id: String,
+    /// Its external endpoint, as `host:port`.
+    pub endpoint: String,
+    /// The number of blocks that it announced a few seconds ago.
+    pub height: u64,
+    /// The names of the chaincodes that it can endorse.
+    pub chaincodes: Vec<String>,
+}
+
+impl DiscoveredPeer {
+    fn decode(msp_id: &str, peer: &Peer) -> Option<Self> {
+        let message = GossipMessage::decode(peer.state_info.as_ref()?.payload.as_slice()).ok()?;
+        let properties = message.state_info?.properties?;
+        Some(Self {
+            msp_id: msp_id.to_owned(),
+            endpoint: endpoint(peer)?,
+            height: properties.ledger_height,
+            chaincodes: properties
+                .chaincodes
+                .into_iter()
+                .map(|chaincode| chaincode.name)
+                .collect(),
+        })
+    }
+}
+
 impl OperationContext {
     /// The committed definitions of the spec's chaincodes. Other definitions are ignored, because a ledger also keeps those of
     /// retired chaincodes. A chaincode of the 1.4 lifecycle has only a name.
@@ -113,28 +143,18 @@ impl OperationContext {
         let chaincodes = vec![ChaincodeCall {
             name: chaincode.to_owned(),
         }];
-        let request = Request {
-            authentication: Some(AuthInfo {
-                client_identity: admin.creator().to_vec(),
-                client_tls_cert_hash: Sha256::digest(admin.certificate().der()).to_vec(),
+        let query = Query {
+            channel: channel.name.clone(),
+            peer_query: None,
+            cc_query: Some(ChaincodeQuery {
+                interests: vec![ChaincodeInterest { chaincodes }],
             }),
-            queries: vec![Query {
-                channel: channel.name.clone(),
-                cc_query: Some(ChaincodeQuery {
-                    interests: vec![ChaincodeInterest { chaincodes }],
-                }),
-            }],
         };
-        let payload = request.encode_to_vec();
-        let signed = Signed {
-            signature: admin.sign(&payload),
-            payload,
-        };
-        let mut response: Response = self.unary(peer, Method::Discover, &signed).await?;
         let QueryResult {
             error,
             cc_query_res,
-        } = response.results.pop().unwrap_or_default();
+            ..
+        } = self.discover(query, (peer, admin)).await?;
         match error {
             // This text means that no combination exists.
             Some(error) if !error.content.contains("failed constructing descriptor") => {
@@ -142,5 +162,50 @@ impl OperationContext {
             }
             _ => Ok(EndorsementPlan(cc_query_res.unwrap_or_default().content)),
         }
+    }
+
+    /// Asks the discovery service of a peer for the channel's running peers, including itself.
+    pub async fn discover_peers(
+        &self,
+        channel: &Channel,
+        (peer, admin): (&Node, &Identity),
+    ) -> Result<Vec<DiscoveredPeer>, NodeError> {
+        let query = Query {
+            channel: channel.name.clone(),
+            peer_query: Some(()),
+            cc_query: None,
+        };
+        let result = self.discover(query, (peer, admin)).await?;
+        if let Some(error) = result.error {
+            return Err(NodeError::new(&peer.name, error.content, Verdict::GiveUp));
+        }
+        let orgs = result.members.unwrap_or_default().peers_by_org;
+        let peers = orgs.iter().flat_map(|(msp_id, org)| {
+            org.peers
+                .iter()
+                .filter_map(|peer| DiscoveredPeer::decode(msp_id, peer))
+        });
+        Ok(peers.collect())
+    }
+
+    async fn discover(
+        &self,
+        query: Query,
+        (peer, admin): (&Node, &Identity),
+    ) -> Result<QueryResult, NodeError> {
+        let request = Request {
+            authentication: Some(AuthInfo {
+                client_identity: admin.creator().to_vec(),
+                client_tls_cert_hash: Sha256::digest(admin.certificate().der()).to_vec(),
+            }),
+            queries: vec![query],
+        };
+        let payload = request.encode_to_vec();
+        let signed = Signed {
+            signature: admin.sign(&payload),
+            payload,
+        };
+        let mut response: Response = self.unary(peer, Method::Discover, &signed).await?;
+        Ok(response.results.pop().unwrap_or_default())
     }
 }
