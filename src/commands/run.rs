@@ -1,5 +1,6 @@
 //! `kubectl chain run`: an operation of a plugin.
 
+mod files;
 pub(crate) mod help;
 mod offline;
 mod output;
@@ -197,6 +198,12 @@ fn target<'a>(
     };
     let Some(subject) = chain.subject(kind, first) else {
         let known: Vec<&str> = chain.of_kind(kind).map(|known| &*known.name).collect();
+        if known.is_empty() {
+            let command = suggest!("apply", "-f", "chain.yaml", "--wait");
+            bail!(
+                "chain `{name}` has no {kind} `{first}`\nhint: add it to chain.yaml, then run: {command}"
+            );
+        }
         bail!(
             "chain `{name}` has no {kind} `{first}`; known: {}",
             known.join(", ")
@@ -226,6 +233,11 @@ pub(crate) fn is_internal(operation: &Operation) -> bool {
 
 /// Prints a report: its text, else its table as JSON; its files into this folder.
 pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
+    show_and_list_files(report, printer).map(|_| true)
+}
+
+/// Like [`show`], but returns the names of the written files.
+fn show_and_list_files(report: &Report, printer: &Printer) -> anyhow::Result<Vec<String>> {
     for note in &report.notes {
         printer.note(&sanitize::one_line(&note.message));
         if let Some(hint) = &note.hint {
@@ -240,17 +252,5 @@ pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
         let text = sanitize::text(report.text.trim_end());
         printer.line(&program::localized(&text))?;
     }
-    for file in &report.files {
-        let name = std::path::Path::new(&file.name)
-            .file_name()
-            .context("the operation returned a file without a name")?;
-        std::fs::OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .open(name)
-            .and_then(|mut handle| std::io::Write::write_all(&mut handle, &file.bytes))
-            .with_context(|| format!("cannot write {}", name.display()))?;
-        printer.line(&format!("{} written", name.display()))?;
-    }
-    Ok(true)
+    files::write(&report.files, printer)
 }

@@ -1,11 +1,9 @@
 //! Prints the list of operations and the result of an operation, as text or in the format of `-o`.
 
-use std::path::Path;
-
 use chain_plugin_sdk::descriptor::Operation;
 use serde_json::{Value, json};
 
-use super::{offline, show, table};
+use super::{offline, show, show_and_list_files, table};
 use crate::cli::format::Format;
 use crate::commands::Context;
 use crate::ui::{Printer, events};
@@ -79,20 +77,22 @@ impl Output {
         };
         let text = std::mem::take(&mut report.text);
         let table = std::mem::take(&mut report.table);
-        let is_ok = print(&report, &self.printer)?;
         // Only an offline operation may write into subdirectories.
-        let files = report.files.iter().map(|file| {
-            let name = Path::new(&file.name).file_name();
-            let name = name.filter(|_| !operation.offline);
-            name.map_or_else(|| file.name.clone(), |name| name.display().to_string())
-        });
+        let (is_ok, files) = if operation.offline {
+            (
+                print(&report, &self.printer)?,
+                report.files.iter().map(|file| file.name.clone()).collect(),
+            )
+        } else {
+            (true, show_and_list_files(&report, &self.printer)?)
+        };
         let document = json!({
             "kind": "OperationResult",
             "operation": operation.name,
             "subject": subject,
             "result": serde_json::from_str::<Value>(&table).unwrap_or_default(),
             "text": text.trim_end(),
-            "files": files.collect::<Vec<_>>(),
+            "files": files,
         });
         format.print(&document, &self.stdout)?;
         Ok(is_ok)
