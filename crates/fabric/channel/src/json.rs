@@ -14,10 +14,12 @@ use serde_json::{Map, Value, json};
 
 use crate::block::{BlockError, layer, open_envelope};
 
+mod organization;
 mod policy;
 mod tree;
 mod value;
 
+pub use organization::{UnsupportedField, organization_from_json};
 pub use policy::policy_json;
 pub use tree::group_json;
 pub use value::value_json;
