@@ -137,6 +137,11 @@ impl RevocationList {
         }
     }
 
+    /// The serial numbers of the revoked certificates.
+    pub fn serials(&self) -> impl Iterator<Item = &[u8]> {
+        self.revoked.keys().map(Vec::as_slice)
+    }
+
     /// How many certificates are revoked.
     #[must_use]
     pub fn len(&self) -> usize {

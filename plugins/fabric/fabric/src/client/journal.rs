@@ -33,7 +33,7 @@ pub(super) struct StartedCall {
     nanos: i32,
 }
 
-pub(super) fn hex(bytes: &[u8]) -> String {
+pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|it| format!("{it:02x}")).collect()
 }
 

@@ -1,15 +1,13 @@
 //! The differences between two configurations of a channel, in words.
 
+mod facts;
+
 use std::collections::BTreeSet;
 
 use fabric_channel::json::value_json;
 use fabric_channel::policy::{self, to_text};
-use fabric_channel::tree::CHANNEL;
+use fabric_channel::tree::{ADMINS, CHANNEL};
 use fabric_proto::configuration::{ConfigGroup, ConfigPolicy, ConfigValue};
-use serde_json::Value;
-
-/// Longest text in a value that is shown: certificates are longer, and tell people nothing.
-const LONGEST: usize = 64;
 
 /// One line for each difference; versions are ignored.
 pub fn differences(before: &ConfigGroup, after: &ConfigGroup) -> Vec<String> {
@@ -23,16 +21,22 @@ fn compare(path: &str, before: &ConfigGroup, after: &ConfigGroup, lines: &mut Ve
         let place = format!("{path}/{name}");
         let show = |value: &ConfigValue| shown(name, value);
         match (before.values.get(name), after.values.get(name)) {
-            (None, Some(new)) => lines.push(format!("sets {place} to {}", show(new))),
+            (None, Some(new)) => lines.extend(
+                changed_facts(&place, name, &[], &new.value)
+                    .unwrap_or_else(|| vec![format!("sets {place} to {}", show(new))]),
+            ),
             (Some(_), None) => lines.push(format!("removes {place}")),
             (Some(old), Some(new)) => {
                 if old.value != new.value {
-                    let (old, new) = (show(old), show(new));
-                    lines.push(if old == new {
-                        format!("changes certificates or other long fields of {place}: {new}")
-                    } else {
-                        format!("changes {place} from {old} to {new}")
-                    });
+                    lines.extend(
+                        changed_facts(&place, name, &old.value, &new.value).unwrap_or_else(|| {
+                            vec![format!(
+                                "changes {place} from {} to {}",
+                                show(old),
+                                show(new)
+                            )]
+                        }),
+                    );
                 }
                 guards(&place, &old.mod_policy, &new.mod_policy, lines);
             }
@@ -57,7 +61,14 @@ fn compare(path: &str, before: &ConfigGroup, after: &ConfigGroup, lines: &mut Ve
     for name in names(before.groups.keys(), after.groups.keys()) {
         let place = format!("{path}/{name}");
         match (before.groups.get(name), after.groups.get(name)) {
-            (None, Some(new)) => lines.push(format!("adds {}", group(&place, name, new))),
+            (None, Some(new)) => {
+                lines.push(format!("adds {}", group(&place, name, new)));
+                let empty = ConfigGroup {
+                    mod_policy: ADMINS.to_owned(),
+                    ..ConfigGroup::default()
+                };
+                compare(&place, &empty, new, lines);
+            }
             (Some(old), None) => lines.push(format!("removes {}", group(&place, name, old))),
             (Some(old), Some(new)) => compare(&place, old, new, lines),
             (None, None) => {}
@@ -97,22 +108,25 @@ fn rule(policy: &ConfigPolicy) -> String {
 
 fn shown(name: &str, value: &ConfigValue) -> String {
     match value_json(name, &value.value) {
-        Ok(json) => brief(json).to_string(),
+        Ok(json) => json.to_string(),
         Err(_) => format!("{} bytes", value.value.len()),
     }
 }
 
-fn brief(value: Value) -> Value {
-    match value {
-        Value::String(text) if text.len() > LONGEST => Value::String("...".to_owned()),
-        Value::Array(all) => all.into_iter().map(brief).collect(),
-        Value::Object(all) => all
-            .into_iter()
-            .filter(|(_, value)| !value.is_null())
-            .map(|(key, value)| (key, brief(value)))
-            .collect(),
-        other => other,
+/// Describes a value that has certificates. Returns `None` for other values.
+fn changed_facts(place: &str, name: &str, before: &[u8], after: &[u8]) -> Option<Vec<String>> {
+    let (before, after) = (facts::of(name, before)?, facts::of(name, after)?);
+    let removed = before
+        .difference(&after)
+        .map(|fact| format!("{place}: removes {fact}"));
+    let added = after
+        .difference(&before)
+        .map(|fact| format!("{place}: adds {fact}"));
+    let mut lines: Vec<String> = removed.chain(added).collect();
+    if lines.is_empty() {
+        lines.push(format!("{place}: reorders or reissues its entries"));
     }
+    Some(lines)
 }
 
 #[cfg(test)]
@@ -123,7 +137,7 @@ mod tests {
     use fabric_channel::model::{BatchSize, Release};
 
     #[test]
-    fn changes_are_told_in_words_without_certificates() {
+    fn changes_are_described_in_words() {
         let before = channel();
         let mut after = before.clone();
         edit::set_batch_timeout(&mut after, "1s").unwrap();
@@ -159,7 +173,21 @@ mod tests {
                 .any(|it| it.contains("BatchSize") && it.contains("\"max_message_count\":9")),
             "{lines:#?}"
         );
-        assert_eq!(lines.len(), 7, "{lines:#?}");
+        let (details, others): (Vec<_>, Vec<_>) =
+            lines.iter().partition(|line| line.contains("/Org3MSP/"));
+        assert_eq!(others.len(), 7, "{lines:#?}");
+        for part in [
+            "MSP: adds root CA ",
+            "MSP: adds TLS root CA ",
+            "(SHA-256 ",
+            "Writers to OR(",
+        ] {
+            assert!(
+                details.iter().any(|line| line.contains(part)),
+                "{part} in {details:#?}"
+            );
+        }
+        assert!(details.iter().all(|line| line.len() < 200), "{details:#?}");
         assert!(differences(&before, &before).is_empty());
     }
 }
