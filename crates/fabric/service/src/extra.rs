@@ -18,6 +18,9 @@ pub struct Org {
     pub msp_id: String,
     /// The domain of its names and certificates: `org1`. A peer is `peer0.org1`, its CA `ca.org1`.
     pub domain: String,
+    /// The default external host of its orderers and peers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
     /// Whether it orders.
     pub ordering: bool,
     /// Whether it has peers, and so is a member of channels.

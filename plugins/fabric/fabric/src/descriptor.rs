@@ -244,12 +244,13 @@ fn all_kinds() -> Vec<Kind> {
         Kind {
             // An organisation with orderers alone is not in the number that the user gives.
             uncounted: json!({"ordering": true, (key::PEERS): 0}),
+            value: "host".to_owned(),
             ..counted(
                 kind::ORG,
                 key::ORGS,
                 "orgs",
                 "org{1}",
-                "number or names of organizations (default 2)",
+                "number or names of organizations (default 2); NAME=HOST sets the external host",
             )
         },
         within_orgs(counted(

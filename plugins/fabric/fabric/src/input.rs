@@ -99,6 +99,9 @@ pub struct Org {
     /// The domain in its certificates; that of its namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
+    /// The default `host` of its orderers and peers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
     /// Whether it orders.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ordering: bool,

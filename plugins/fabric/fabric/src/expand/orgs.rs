@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_service::fault::{refuse, refuse_with};
-use fabric_service::{CHAIN, extra, kind, port, role};
+use fabric_service::{CHAIN, Network, extra, kind, port, role};
 
 use super::new_subjects::{NewSubjects, with_extra};
-use crate::exposure::{Exposure, Outside};
+use crate::exposure::{Exposure, Outside, main_port};
 use crate::input::{self, IdentityCount, Node, Several, key};
 use crate::names;
 use crate::options::{Namespaces, Options};
@@ -157,7 +157,7 @@ fn resolve_org(
         (None, Namespaces::One) => spec.namespace.clone(),
     };
     check_name(&namespace, "namespace", &format!("{path}/namespace"))?;
-    let orderers = if entry.ordering {
+    let mut orderers = if entry.ordering {
         let all = input::several(spec, key::ORDERERS)?;
         let said = entry.orderers.as_ref().or(all.as_ref());
         identities.add(said, usual_orderers(spec), key::ORDERERS, path)?;
@@ -178,7 +178,14 @@ fn resolve_org(
     let usual = if entry.ordering { 0 } else { PEERS };
     let said = entry.peers.as_ref().or(all.as_ref());
     identities.add(said, usual, key::PEERS, path)?;
-    let peers = nodes(said, usual, "peer", path)?;
+    let mut peers = nodes(said, usual, "peer", path)?;
+    for node in orderers
+        .iter_mut()
+        .chain(&mut peers)
+        .filter(|node| node.host.is_none())
+    {
+        node.host.clone_from(&entry.host);
+    }
     let all = input::several(spec, key::USERS)?.filter(|_| !entry.ordering);
     let usual = if entry.ordering { 0 } else { USERS };
     let numbered = |count: u32| (1..=count).map(|n| format!("User{n}")).collect();
@@ -297,6 +304,7 @@ pub fn subjects(
     let about = extra::Org {
         msp_id: org.msp_id.clone(),
         domain: org.domain(),
+        host: org.entry.host.clone(),
         ordering: org.entry.ordering,
         application: !org.peers.is_empty(),
         node_ous: org.entry.node_ous.unwrap_or(true),
@@ -313,6 +321,24 @@ pub fn subjects(
         for (index, node) in nodes.iter().enumerate() {
             let anchor = of_kind == kind::PEER && (node.anchor || (!chosen && index == 0));
             all.push(pod(new_subjects, org, of_kind, node, anchor)?);
+        }
+    }
+    if org.entry.host.is_some() {
+        let mut addresses = all
+            .iter()
+            .filter_map(|node| Network::outside(node, main_port(&node.kind)?));
+        let mut seen = BTreeSet::new();
+        if let Some((host, port)) = addresses.find(|address| !seen.insert(address.clone())) {
+            let message =
+                format!("two nodes of organization {name} have the address {host}:{port}");
+            let hint =
+                "give each node its own `host`, or use NodePorts and a `host` without a port";
+            return Err(refuse_with(
+                "host",
+                &format!("{}/host", org.path),
+                message,
+                hint,
+            ));
         }
     }
     let mut users = vec![("Admin", "admin")];

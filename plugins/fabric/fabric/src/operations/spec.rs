@@ -33,6 +33,7 @@ pub fn orgs(network: &Network) -> Result<Vec<Org>, Diagnostics> {
             msp_id: unlike(&about.msp_id, &names::msp_id(&org.name)),
             namespace: unlike(&org.namespace, usual_namespace),
             domain: unlike(&about.domain, usual_domain),
+            host: about.host.clone(),
             ordering: about.ordering,
             orderers: if about.ordering {
                 Some(nodes(network, org, kind::ORDERER)?)
@@ -286,7 +287,7 @@ mod tests {
              "orderers": [{"name": "east", "host": "east.example.com"}, {"name": "west", "host": "west.example.com:31050"}],
              "peers": [{"name": "one"}, {"name": "two", "anchor": true, "sans": ["two.example.com", "10.0.0.2"]}],
              "users": ["Alice", "Bob"], "nodeOus": false, "country": "CH", "locality": "Bern"},
-            {"name": "org1", "namespace": "bank", "peers": 1, "users": 0},
+            {"name": "org1", "namespace": "bank", "host": "org1.example.com", "peers": 1, "users": 0},
             {"name": "shop", "namespace": "market", "peers": [{"name": "peer0", "host": "shop.example.com", "sans": ["x"]}]},
             {"name": "watcher", "peers": 0},
         ], "channels": [
