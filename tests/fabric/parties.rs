@@ -50,13 +50,13 @@ fn tells(bytes: &[u8], secret: &[u8]) -> bool {
     within(secret) || within(hex.as_bytes()) || within(BASE64.encode(secret).as_bytes())
 }
 
-/// Takes the one file that a home has and the other has not to the other, and tells its name.
-fn carry(from: &Operator, to: &Operator, sent: &mut Vec<Vec<u8>>) -> String {
+/// Copies the only new file with `part` in its name to the other party, and returns the name.
+fn carry(from: &Operator, to: &Operator, part: &str, sent: &mut Vec<Vec<u8>>) -> String {
     let mut fresh = Vec::new();
     for entry in std::fs::read_dir(from.home.path()).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         let path = to.home.path().join(&name);
-        if path.extension().is_some_and(|it| it == "pb") && !path.exists() {
+        if name.contains(part) && !path.exists() {
             fresh.push(name);
         }
     }
@@ -91,7 +91,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     said.assert_contains("are not members yet");
     let status = beta.run("status pair -o json");
     status.assert_contains("peer0.ptwo");
-    status.assert_lacks("orderer");
+    status.assert_lacks(r#""kind": "orderer""#);
 
     // What the second tells has its organisation, and the same channel.
     let from_beta = beta.run("export pair --party beta --reach cluster");
@@ -113,16 +113,16 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     alpha.run("run channel-add-org shared org=ptwo --chain pair");
     let (code, out, said) = beta.output("run bring-up --chain pair");
     assert_eq!(code, Some(0), "{out}\n{said}");
-    said.assert_contains("kubectl chain run chaincode-deploy kv");
+    out.assert_contains("to MAJORITY Endorsement");
     let seen = picture(&front.ledger(), "shared");
     let members = ["PoneMSP", "PtwoMSP"].map(|it| (it.to_owned(), true));
     assert_eq!(seen.members, members.into());
     assert_eq!(seen.nodes.len(), 3, "{seen:?}");
 
-    // The definition stands already; the second party runs its code by its own approval, which who has an orderer hands in.
+    // A script for version 0.2.0 still finds the file of the approval.
     let mut sent = Vec::new();
     beta.run("run chaincode-deploy kv --chain pair");
-    let approval = carry(&beta, &alpha, &mut sent);
+    let approval = carry(&beta, &alpha, "kv-approve-1-PtwoMSP-ready.pb", &mut sent);
     let submit = format!("run channel-submit shared --chain pair --file {approval}");
     for _ in 0..2 {
         alpha.run(&submit);
@@ -135,11 +135,11 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
 
     // A call that both must endorse: made by one, endorsed by the other, finished by the first.
     alpha.run(r#"run chaincode-invoke kv --chain pair call=["add","n","1"]"#);
-    let proposal = carry(&alpha, &beta, &mut sent);
+    let proposal = carry(&alpha, &beta, "kv-invoke-", &mut sent);
     beta.run(&format!(
         "run chaincode-endorse shared --chain pair --file {proposal}"
     ));
-    let endorsed = carry(&beta, &alpha, &mut sent);
+    let endorsed = carry(&beta, &alpha, "-PtwoMSP.pb", &mut sent);
     let finish = format!("run chaincode-endorse shared --chain pair --file {endorsed}");
     for _ in 0..2 {
         alpha.run(&finish);
@@ -155,7 +155,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         .output()
         .unwrap();
     assert!(wish.status.success(), "{wish:?}");
-    let open = carry(&alpha, &beta, &mut sent);
+    let open = carry(&alpha, &beta, "shared-update.pb", &mut sent);
     let alone = format!("run channel-submit shared --chain pair --file {open}");
     let said = alpha.fails(&alone);
     said.assert_contains("still missing: PtwoMSP");
@@ -163,15 +163,18 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         "run channel-sign shared --chain pair --file {open}"
     ));
     said.assert_contains("signed by PtwoMSP");
-    let signed = carry(&beta, &alpha, &mut sent);
+    let signed = carry(&beta, &alpha, "shared-update-PtwoMSP.pb", &mut sent);
     let both = format!("{alone} --file {signed}");
-    let said = beta.fails(&both);
-    said.assert_contains("no orderer in channel shared");
-    for _ in 0..2 {
-        alpha.run(&both);
+    for party in [&beta, &alpha] {
+        party.run(&both);
         let seen = picture(&front.ledger(), "shared");
         assert_eq!(seen.sequence, sequence + 1);
     }
+    // The files of the first update do not block the second update.
+    let (code, out, said) = beta.output("run channel-update shared batchTimeout=1s");
+    assert_eq!(code, Some(0), "{said}");
+    said.assert_contains("shared-update.pb is from an earlier command");
+    out.assert_contains(&format!("--file shared-config-{}-", sequence + 2));
     // From now on one endorsement is enough.
     alpha.run(r#"run chaincode-invoke kv --chain pair call=["add","n","1"]"#);
     let said = beta.run(r#"run chaincode-query kv --chain pair call=["get","n"]"#);

@@ -72,6 +72,8 @@ pub struct Ledger {
     pub chains: BTreeMap<String, Chain>,
     /// The release of all nodes.
     pub release: Release,
+    /// Whether Gateways fail to reach other peers.
+    pub gateways_are_isolated: bool,
     /// When nodes were started again, by id.
     restarted: BTreeMap<String, u64>,
     clock_ms: u64,
@@ -117,6 +119,7 @@ impl Ledger {
             peers: BTreeMap::new(),
             chains: BTreeMap::new(),
             release,
+            gateways_are_isolated: false,
             restarted: BTreeMap::new(),
             clock_ms: now_ms,
             down: BTreeMap::new(),

@@ -9,6 +9,7 @@ pub mod dial;
 pub mod discovery;
 pub mod error;
 pub mod external;
+pub mod gateway;
 pub mod hint;
 pub mod journal;
 pub mod leader;

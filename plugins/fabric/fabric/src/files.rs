@@ -4,3 +4,5 @@ pub mod invocation;
 pub mod missing_endorsements;
 pub mod pending;
 pub mod proposed;
+pub mod receipts;
+pub mod update;

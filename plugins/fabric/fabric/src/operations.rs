@@ -5,6 +5,7 @@
 //! part of no report.
 
 pub mod addresses;
+pub mod admission;
 pub mod amend;
 pub mod bring_up;
 pub mod chaincode;
@@ -53,6 +54,7 @@ use serde_json::{Value, json};
 use crate::client::context::OperationContext;
 use crate::client::dial;
 use crate::config::roster::Roster;
+use crate::files::receipts::Receipts;
 use crate::hooks::AFTER_READY;
 use chain_plugin_sdk::descriptor::Changes;
 
@@ -552,15 +554,29 @@ impl Start<'_> {
         W: Future<Output = Result<Report, Diagnostics>> + 'static,
     {
         let roster = Roster::gather(&self.network, &self.what, self.host)?;
-        let context = OperationContext::gather(self.network, &self.what, self.host, self.signs)?;
+        let mut context =
+            OperationContext::gather(self.network, &self.what, self.host, self.signs)?;
         let what = self.what;
+        let receipts = Receipts::default();
+        if ![AFTER_READY, BRING_UP].contains(&what.operation.as_str()) {
+            context.receipts = Some(Receipts::clone(&receipts));
+        }
         Ok(AsyncOperation::new(what.now_ms, move |runner| {
-            work(Run {
+            let work = Box::pin(work(Run {
                 context: context.with_runner(runner),
                 roster,
                 args: serde_json::from_str(&what.args).unwrap_or_default(),
                 what,
-            })
+            }));
+            async move {
+                let mut report = work.await?;
+                for file in receipts.take() {
+                    if report.files.iter().all(|other| other.name != file.name) {
+                        report.files.push(file);
+                    }
+                }
+                Ok(report)
+            }
         }))
     }
 

@@ -204,17 +204,28 @@ impl Ledger {
         let signed = request.proposed_transaction.unwrap_or_default();
         let prepared = PreparedProposal::open(&signed).map_err(|error| error.to_string())?;
         let chaincode = decode_proposal(&signed)?.chaincode;
+        if self.gateways_are_isolated {
+            return Ok(aborted("failed to select a set of endorsers", Vec::new()));
+        }
+        let is_listing = prepared.invocation().is_ok_and(|call| {
+            call.args
+                .first()
+                .is_some_and(|name| name == b"QueryChaincodeDefinitions")
+        });
         let chain = self.chain_on(id, &prepared.channel)?.clone();
         // Each peer lists several definitions in its own random order.
         let definitions = chain
             .state
             .keys()
             .filter(|(namespace, key)| namespace == LIFECYCLE && key.starts_with("definition/"));
-        let differs =
-            chaincode == LIFECYCLE && definitions.count() > 1 && prepared.tx_id.as_str() > "2";
+        let differs = is_listing && definitions.count() > 1 && prepared.tx_id.as_str() > "2";
         let (mut action, mut endorsers, mut errors) =
             (ChaincodeEndorsedAction::default(), Vec::new(), Vec::new());
         for (peer, identity) in self.endorsers(id, &chain, &chaincode) {
+            let named = &request.endorsing_organizations;
+            if !named.is_empty() && !named.contains(&identity.msp_id) {
+                continue;
+            }
             let response = self.proposal(&peer, &signed.encode_to_vec())?;
             if response.endorsement.is_none() {
                 errors.push((peer, response.response.unwrap_or_default().message));
@@ -268,6 +279,17 @@ impl Ledger {
         for orderer in running {
             match self.broadcast(&orderer, &envelope) {
                 Ok(()) => return Ok(messages(&[()])),
+                Err((400 | 403, text))
+                    if self
+                        .orderers
+                        .get(&orderer)
+                        .is_some_and(|node| node.channels.contains_key(&request.channel_id)) =>
+                {
+                    return Ok(aborted(
+                        "received unsuccessful response from orderer",
+                        vec![(orderer, text)],
+                    ));
+                }
                 Err((_, text)) => errors.push((orderer, text)),
             }
         }

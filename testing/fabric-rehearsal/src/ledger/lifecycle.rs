@@ -275,12 +275,16 @@ pub fn invoke_on_channel(
                     let Definition {
                         name,
                         sequence,
+                        version,
+                        validation_parameter,
                         collections,
                         ..
                     } = decode(bytes)?;
                     all.push(DefinedChaincode {
                         name,
                         sequence,
+                        version,
+                        validation_parameter,
                         collections,
                     });
                 }

@@ -4,12 +4,12 @@ use chain_rehearsal::Blob;
 use fabric_rehearsal::driver::Faults;
 use fabric_rehearsal::sweep::{distinct_faults, sweep};
 
+use crate::homes::Parties;
 use crate::steps::{BY_ONE, BY_TWO, Step, audit_faults, both, run_steps};
 
 /// Injects one fault at each request of each step, runs that step again and then the others. The result must be the same as
 /// without faults.
-fn stands(steps: &[Step]) {
-    let mut parties = both().parties();
+fn stands(mut parties: Parties, steps: &[Step]) {
     parties.all_join();
     let mut made: Vec<Vec<Blob>> = Vec::new();
     let mut sweeps = Vec::new();
@@ -45,10 +45,10 @@ fn stands(steps: &[Step]) {
 
 #[test]
 fn all_steps_stand_every_fault_where_the_orderers_are() {
-    stands(&BY_ONE);
+    stands(both().parties(), &BY_ONE);
 }
 
 #[test]
 fn all_steps_stand_every_fault_where_no_orderer_is() {
-    stands(&BY_TWO);
+    stands(both().isolated(), &BY_TWO);
 }

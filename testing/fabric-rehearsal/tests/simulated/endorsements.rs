@@ -5,7 +5,7 @@ use chain_rehearsal::Blob;
 use chain_rehearsal::TextAssertions as _;
 use fabric_rehearsal::driver::Faults;
 use fabric_service::Release;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::homes::{BASIC, CHANNEL, File, Parties};
 use crate::steps::{BY_ONE, BY_TWO, ONE, TWO, audit_faults, both, run_steps};
@@ -21,10 +21,69 @@ fn sums(parties: &mut Parties) -> Vec<String> {
     all
 }
 
+fn has_only_receipts(files: &[Blob]) -> bool {
+    files.iter().all(|file| file.name.starts_with("optional/"))
+}
+
+/// Returns a signed transaction that is not submitted yet, as version 0.2.0 writes it.
+fn signed_only(parties: &Parties, party: usize, endorsed: &[Blob]) -> Vec<Blob> {
+    parties
+        .clone()
+        .run_operation(party, "chaincode-endorse", CHANNEL, &json!({}), endorsed)
+        .unwrap()
+        .files
+}
+
+#[test]
+fn a_script_finds_its_files_after_the_hooks_have_done_the_work() {
+    let mut parties = both().parties();
+    for party in [ONE, TWO] {
+        assert_eq!(
+            parties
+                .run_operation(party, "after-ready", "chain", &json!({}), &[])
+                .unwrap()
+                .files,
+            []
+        );
+    }
+    assert_eq!(parties.ledger.audit.raised.len(), 1);
+    let mut made = Vec::new();
+    run_steps(&mut parties, &BY_TWO[..7], &mut made);
+    for (step, name) in [
+        (0, "approve-1-Org2MSP-ready"),
+        (3, "commit-1"),
+        (4, "commit-1-Org1MSP"),
+        (5, "commit-1-ready"),
+    ] {
+        assert!(
+            made[step]
+                .iter()
+                .any(|file| file.name == format!("optional/basic-{name}.pb")),
+            "{name}"
+        );
+    }
+    let call = json!({"call": "add n 1", "orgs": "org1,org2"});
+    assert_eq!(
+        parties
+            .run_operation(TWO, "chaincode-invoke", BASIC, &call, &[])
+            .unwrap()
+            .files,
+        []
+    );
+    assert_eq!(sums(&mut parties), ["1", "1"]);
+    assert_eq!(audit_faults(&parties.ledger), None);
+}
+
 #[test]
 fn two_parties_commit_a_chaincode_and_call_it() {
-    for steps in [&BY_ONE[..], &BY_TWO[..]] {
+    for (steps, is_isolated) in [
+        (&BY_ONE[..], true),
+        (&BY_TWO, true),
+        (&BY_ONE, false),
+        (&BY_TWO, false),
+    ] {
         let mut parties = both().parties();
+        parties.ledger.gateways_are_isolated = is_isolated;
         parties.all_join();
         let mut made = Vec::new();
         let reports = run_steps(&mut parties, steps, &mut made);
@@ -33,7 +92,7 @@ fn two_parties_commit_a_chaincode_and_call_it() {
         assert_eq!(raised, [(first, 1)]);
         assert_eq!(sums(&mut parties), ["1", "1"]);
         let last = reports.last().unwrap();
-        last.text.assert_contains("is committed in block");
+        last.table.assert_contains(r#""result":"1""#);
         assert_eq!(audit_faults(&parties.ledger), None);
         for home in &parties.homes {
             assert!(home.warnings.is_empty(), "{:?}", home.warnings);
@@ -44,7 +103,12 @@ fn two_parties_commit_a_chaincode_and_call_it() {
         for step in steps.iter().filter(|it| it.call.is_empty()) {
             let again = step.run(&mut parties, &made, &Faults::none());
             let report = again.unwrap_or_else(|why| panic!("{}: {why:?}", step.operation));
-            assert_eq!(report.files, [], "{}: {}", step.operation, report.text);
+            assert!(
+                has_only_receipts(&report.files),
+                "{}: {}",
+                step.operation,
+                report.text
+            );
             assert_eq!(parties.ledger.blocks(), blocks, "{}", step.operation);
         }
         assert_eq!(parties.ledger.summary(), before);
@@ -53,20 +117,14 @@ fn two_parties_commit_a_chaincode_and_call_it() {
 
 #[test]
 fn each_file_says_what_it_does_and_what_is_typed() {
-    let mut parties = both().parties();
+    let mut parties = both().isolated();
     parties.all_join();
     let reports = run_steps(&mut parties, &BY_TWO, &mut Vec::new());
     let definition =
         "chaincode basic 1.0, sequence 1, with policy AND('Org1MSP.peer', 'Org2MSP.peer')";
     for (number, words) in [
-        (
-            0,
-            vec![
-                "approves, for Org2MSP, chaincode basic 1.0, sequence 1",
-                "channel-submit mychannel --file basic-approve-1-Org2MSP-ready.pb",
-            ],
-        ),
-        (1, vec!["approves, for Org2MSP,", "is committed in block"]),
+        (0, vec!["is approved by this party"]),
+        (1, vec!["nothing to submit"]),
         (
             3,
             vec![
@@ -86,11 +144,7 @@ fn each_file_says_what_it_does_and_what_is_typed() {
                 "basic-commit-1-Org1MSP.pb back to Org2MSP",
             ],
         ),
-        (
-            5,
-            vec!["channel-submit mychannel --file basic-commit-1-ready.pb"],
-        ),
-        (6, vec!["commits", definition, "is committed in block"]),
+        (5, vec!["commits", definition, "is committed in block"]),
         (
             7,
             vec![
@@ -99,9 +153,8 @@ fn each_file_says_what_it_does_and_what_is_typed() {
             ],
         ),
         (8, vec!["calls chaincode basic: add n 1"]),
-        (9, vec!["-ready.pb", "channel-submit mychannel"]),
         (
-            10,
+            9,
             vec![
                 "calls chaincode basic: add n 1",
                 "is committed in block",
@@ -124,7 +177,7 @@ fn each_file_says_what_it_does_and_what_is_typed() {
 /// A changed byte in a file is noticed before anything is sent, or is in a part that has no effect.
 #[test]
 fn a_file_that_was_tampered_with_is_refused() {
-    let mut parties = both().parties();
+    let mut parties = both().isolated();
     parties.all_join();
     let mut made = Vec::new();
     let mut refused = 0;
@@ -160,7 +213,7 @@ fn a_file_that_was_tampered_with_is_refused() {
 
 #[test]
 fn files_of_another_kind_say_where_they_belong() {
-    let mut parties = both().parties();
+    let mut parties = both().isolated();
     parties.all_join();
     let mut made = Vec::new();
     run_steps(&mut parties, &BY_TWO[..6], &mut made);
@@ -169,12 +222,12 @@ fn files_of_another_kind_say_where_they_belong() {
         .run_operation(ONE, "channel-update", CHANNEL, &wish, &[])
         .unwrap();
     let none = json!({});
-    let other = [made[3].clone(), made[0].clone()].concat();
+    let other = [made[3].clone(), made[5].clone()].concat();
     for (operation, files, word) in [
         (
             "chaincode-endorse",
             &made[5],
-            "channel-submit mychannel --file basic-commit-1-ready.pb",
+            "channel-submit mychannel --file optional/basic-commit-1-ready.pb",
         ),
         (
             "channel-submit",
@@ -184,14 +237,10 @@ fn files_of_another_kind_say_where_they_belong() {
         (
             "chaincode-endorse",
             &change.files,
-            "channel-sign mychannel --file mychannel-update.pb",
+            "channel-sign mychannel --file optional/mychannel-update.pb",
         ),
         ("chaincode-endorse", &Vec::new(), "--file FILE"),
-        (
-            "chaincode-endorse",
-            &other,
-            "basic-approve-1-Org2MSP-ready.pb",
-        ),
+        ("chaincode-endorse", &other, "basic-commit-1-ready.pb"),
     ] {
         let fault = parties
             .run_operation(ONE, operation, CHANNEL, &none, files)
@@ -204,7 +253,7 @@ fn files_of_another_kind_say_where_they_belong() {
 /// Two proposals for the same sequence: the second finds it committed, and is refused after a later sequence was committed.
 #[test]
 fn a_proposal_that_the_chaincode_left_behind_is_refused() {
-    let mut parties = both().parties();
+    let mut parties = both().isolated();
     parties.all_join();
     let none = json!({});
     let mut made = Vec::new();
@@ -219,7 +268,7 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
         let late = late.unwrap();
         late.text
             .assert_contains("already committed on channel mychannel with sequence 1");
-        assert_eq!(late.files, []);
+        assert!(has_only_receipts(&late.files));
     }
     let call = made[6].clone();
     let next = File {
@@ -257,7 +306,7 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
 /// Two equal transactions at the same time: the second finds that the first is committed.
 #[test]
 fn both_parties_commit_at_once_and_it_is_done_once() {
-    let mut parties = both().parties();
+    let mut parties = both().isolated();
     parties.all_join();
     let none = json!({});
     let mut made = Vec::new();
@@ -270,16 +319,14 @@ fn both_parties_commit_at_once_and_it_is_done_once() {
         let answer = parties.run_operation(other, "chaincode-endorse", CHANNEL, &none, &wish.files);
         answer.unwrap().files
     });
-    let ready = parties
-        .run_operation(TWO, "chaincode-endorse", CHANNEL, &none, &wishes[TWO])
-        .unwrap();
+    let ready = signed_only(&parties, TWO, &wishes[TWO]);
     // The command that began it takes the files as well.
     let first = parties
         .run_operation(ONE, "chaincode-commit", BASIC, &none, &wishes[ONE])
         .unwrap();
     first.text.assert_contains("is committed in block");
     let second = parties
-        .run_operation(ONE, "channel-submit", CHANNEL, &none, &ready.files)
+        .run_operation(ONE, "channel-submit", CHANNEL, &none, &ready)
         .unwrap();
     second
         .text
@@ -297,19 +344,16 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
         file.home(&["org/orderer", "org/org1"]),
     ];
     let mut parties = Parties::of(homes);
+    parties.ledger.gateways_are_isolated = true;
     parties.all_join();
     let none = json!({});
     let hand_in = |parties: &mut Parties, files: &[Blob]| {
         let report = parties.run_operation(0, "channel-submit", CHANNEL, &none, files);
         report.unwrap().text
     };
-    for party in [1, 2] {
-        let approval = parties
-            .run_operation(party, "chaincode-deploy", BASIC, &none, &[])
-            .unwrap();
-        let text = hand_in(&mut parties, &approval.files);
-        text.assert_contains("is in block");
-    }
+    parties
+        .run_operation(2, "chaincode-deploy", BASIC, &none, &[])
+        .unwrap();
     let wish = parties
         .run_operation(1, "chaincode-deploy", BASIC, &none, &[])
         .unwrap();
@@ -319,11 +363,9 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
     let answer = parties
         .run_operation(2, "chaincode-endorse", CHANNEL, &none, &wish.files)
         .unwrap();
-    let ready = parties
-        .run_operation(1, "chaincode-endorse", CHANNEL, &none, &answer.files)
-        .unwrap();
+    let ready = signed_only(&parties, 1, &answer.files);
     for _ in 0..2 {
-        hand_in(&mut parties, &ready.files);
+        hand_in(&mut parties, &ready).assert_contains("is in block");
     }
     for party in [1, 2] {
         let done = parties
@@ -339,7 +381,7 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
 fn a_proposal_grows_old_where_peers_look_at_its_time() {
     for release in [Release::V2_5, Release::V3_1] {
         let file = File { release, ..both() };
-        let mut parties = file.parties();
+        let mut parties = file.isolated();
         parties.all_join();
         let mut made = Vec::new();
         let reports = run_steps(&mut parties, &BY_ONE[..4], &mut made);
@@ -360,7 +402,7 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
 
 #[test]
 fn private_input_goes_into_no_file() {
-    let mut parties = both().parties();
+    let mut parties = both().isolated();
     parties.all_join();
     run_steps(&mut parties, &BY_ONE[..6], &mut Vec::new());
     let call = json!({"call": "add n 1", "transient": "{\"k\": \"c2VjcmV0\"}"});
@@ -387,10 +429,9 @@ fn private_input_goes_into_no_file() {
         .unwrap();
     let bytes = &ready.files[0].bytes;
     assert!(!bytes.windows(6).any(|it| it == b"secret"));
-    let table: Value = serde_json::from_str(&ready.table).unwrap();
-    assert_eq!(table["endorsed"], json!(["Org2MSP"]));
+    ready.text.assert_contains("is committed in block");
     let done = parties.run_operation(ONE, "channel-submit", CHANNEL, &json!({}), &ready.files);
-    assert!(done.unwrap().text.contains("is committed in block"));
+    assert!(done.unwrap().text.ends_with("is already committed\n2"));
     assert_eq!(sums(&mut parties), ["2", "2"]);
     assert_eq!(audit_faults(&parties.ledger), None);
 }

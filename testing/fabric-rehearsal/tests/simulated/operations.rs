@@ -1,6 +1,7 @@
 //! The operations of the stack against a model of Fabric: what is wished for comes about, whatever is lost on the way.
 
 mod addresses;
+mod admission;
 mod calls;
 mod chaincode_upgrades;
 mod connect;

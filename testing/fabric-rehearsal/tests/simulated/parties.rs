@@ -13,7 +13,11 @@ fn a_change_is_signed_in_one_home_and_submitted_from_another() {
     let wish = json!({"policies": {"Endorsement": "ANY Endorsement"}});
     let open = parties.run_operation(0, "channel-update", CHANNEL, &wish, &[]);
     let open = open.unwrap();
-    assert_eq!(open.files.len(), 1, "{}", open.text);
+    let name = &open.files[1].name;
+    assert!(name.starts_with("mychannel-config-1-"), "{name}");
+    open.text.assert_contains(&format!(
+        "channel-submit mychannel --file {name} -n NAMESPACE"
+    ));
     open.text.assert_contains("Org2MSP");
     // Its own signature is not enough, whoever sends it.
     let alone = parties.run_operation(0, "channel-submit", CHANNEL, &json!({}), &open.files);
@@ -23,12 +27,8 @@ fn a_change_is_signed_in_one_home_and_submitted_from_another() {
     let signed = signed.unwrap();
     signed.text.assert_contains("signed by Org2MSP");
     let files = [open.files.clone(), signed.files.clone()].concat();
-    // Who has no orderer cannot submit.
-    let far = parties.run_operation(1, "channel-submit", CHANNEL, &json!({}), &files);
-    let text = format!("{:?}", far.unwrap_err());
-    text.assert_contains("no orderer");
-    for _ in 0..2 {
-        let done = parties.run_operation(0, "channel-submit", CHANNEL, &json!({}), &files);
+    for party in [1, 0] {
+        let done = parties.run_operation(party, "channel-submit", CHANNEL, &json!({}), &files);
         done.unwrap();
         let after = parties.ledger.chain("mychannel").unwrap().config.sequence;
         assert_eq!(after, before + 1);
@@ -52,7 +52,7 @@ fn a_file_that_was_tampered_with_is_refused_by_the_orderer() {
     let open = parties.run_operation(0, "channel-update", CHANNEL, &wish, &[]);
     let open = open.unwrap();
     let signed = parties.run_operation(1, "channel-sign", CHANNEL, &json!({}), &open.files);
-    let mut signed = signed.unwrap().files;
+    let mut signed = signed.unwrap().files.split_off(1);
     // The last byte of a signature is the last one of the file.
     *signed[0].bytes.last_mut().unwrap() ^= 1;
     let files = [open.files, signed].concat();

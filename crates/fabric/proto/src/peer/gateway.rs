@@ -20,6 +20,9 @@ pub struct EndorseRequest {
     /// The proposal.
     #[prost(message, optional, tag = "3")]
     pub proposed_transaction: Option<SignedProposal>,
+    /// The MSP IDs of the endorsers. If empty, the Gateway follows the endorsement policy.
+    #[prost(string, repeated, tag = "4")]
+    pub endorsing_organizations: Vec<String>,
 }
 
 /// The response to an [`EndorseRequest`].

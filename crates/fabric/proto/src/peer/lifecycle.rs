@@ -300,6 +300,12 @@ pub struct DefinedChaincode {
     /// The sequence of the committed definition.
     #[prost(int64, tag = "2")]
     pub sequence: i64,
+    /// The version.
+    #[prost(string, tag = "3")]
+    pub version: String,
+    /// The encoded endorsement policy.
+    #[prost(bytes = "vec", tag = "6")]
+    pub validation_parameter: Vec<u8>,
     /// The private data collections.
     #[prost(message, optional, tag = "7")]
     pub collections: Option<CollectionConfigPackage>,

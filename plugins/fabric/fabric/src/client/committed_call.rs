@@ -11,7 +11,7 @@ use fabric_proto::peer::ProcessedTransaction;
 use fabric_transaction::commit;
 use fabric_transaction::failure::Verdict;
 use fabric_transaction::open;
-use fabric_transaction::proposal::{Call, system, tx_id};
+use fabric_transaction::proposal::{Call, prepare, system, tx_id};
 use serde_json::json;
 
 use crate::client::context::{Channel, Node, OperationContext};
@@ -48,6 +48,8 @@ pub struct CallSite<'a> {
     pub signer: &'a Identity,
     /// The endorsers; the first is asked for the outcome.
     pub endorsers: &'a [&'a Node],
+    /// The MSP IDs of all endorsing organizations, if some belong to other parties. The Gateway then calls their peers.
+    pub gateway_orgs: &'a [String],
 }
 
 impl OperationContext {
@@ -165,9 +167,18 @@ impl PendingCall<'_> {
             }
         };
         // An endorsement changes no state, so it is asked for at the same time.
-        let agreed = self
-            .context
-            .endorse(channel, self.call, signer, endorsers, says, &stamp);
+        let agreed = async {
+            let (context, orgs) = (self.context, self.at.gateway_orgs);
+            if orgs.is_empty() {
+                return context
+                    .endorse(channel, self.call, signer, endorsers, says, &stamp)
+                    .await;
+            }
+            let prepared = prepare(self.call, signer, &stamp);
+            context
+                .endorse_through_gateway(channel, prepared, (observer, signer), orgs)
+                .await
+        };
         let ((), agreed) = join(remember, agreed).await;
         let agreed = agreed?;
         *started = journal.calls.get(self.key).cloned();

@@ -21,6 +21,7 @@ use crate::client::journal::Journal;
 use crate::config::history::History;
 use crate::config::revoked::remembered;
 use crate::config::votes::Votes;
+use crate::files::receipts::Receipts;
 use crate::first_block::CREATION;
 use crate::imported_channel;
 
@@ -135,6 +136,8 @@ pub struct OperationContext {
     pub deadline_ms: u64,
     /// The recorded orderer endpoints of past configurations.
     pub history: History,
+    /// `None` if the operation does not return the files of its changes to the user.
+    pub receipts: Option<Receipts>,
     runner: Option<StepRunner>,
     journals: BTreeMap<String, Journal>,
     seed: Vec<u8>,
@@ -264,6 +267,7 @@ impl OperationContext {
             chaincodes,
             deadline_ms: u64::MAX,
             history: remembered(host, CHAIN),
+            receipts: None,
             runner: None,
             journals,
             seed: what.seed.clone(),
@@ -334,6 +338,11 @@ impl OperationContext {
             let place = org.orderers.iter().position(|it| it.id == orderer)?;
             Some(org.orderers.remove(place))
         })
+    }
+
+    /// Whether the channel may have members that this chain does not manage.
+    pub fn has_other_parties(&self, channel: &Channel) -> bool {
+        channel.is_external() || self.network.of_kind(kind::ORG).any(|org| org.foreign)
     }
 
     /// A channel by its id.

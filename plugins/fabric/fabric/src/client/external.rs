@@ -6,12 +6,9 @@ use fabric_channel::block::{ConfigBlock, decode_config_block, open_config_block}
 use fabric_channel::read::msp_of;
 use fabric_channel::tree::ORDERER;
 use fabric_proto::Message as _;
-use fabric_proto::common::Envelope;
 use fabric_proto::configuration::{Config, ConfigGroup, OrdererAddresses};
-use fabric_proto::peer::SubmitRequest;
 use fabric_service::kind;
 use fabric_transaction::failure::Verdict;
-use fabric_transaction::grpc::{self, Method};
 use fabric_transaction::proposal::system;
 
 use crate::client::blocks::{self, BlockSelector};
@@ -27,59 +24,6 @@ for orderer; do
   peer channel fetch oldest "$d/block" "--channelID=$0" "--orderer=$orderer" --tls --cafile "$d/roots" >&2 && cat "$d/block" && exit
 done
 exit 1"#;
-
-impl OperationContext {
-    /// Whether this party's peers forward its transactions to the orderers.
-    pub fn submits_through_peers(&self, channel: &Channel) -> bool {
-        channel.is_external() && self.members(channel).next().is_some()
-    }
-
-    /// Whether this party has a node that accepts transactions for the channel.
-    pub async fn can_submit(&self, channel: &Channel) -> bool {
-        if !channel.is_external() {
-            return self.orderers(channel).next().is_some();
-        }
-        if self.submits_through_peers(channel) {
-            return true;
-        }
-        let states = self
-            .orderers(channel)
-            .map(|(_, orderer)| self.orderer_channel(orderer, &channel.name));
-        join_all(states)
-            .await
-            .into_iter()
-            .flatten()
-            .flatten()
-            .any(|state| state.is_active_consenter())
-    }
-
-    /// Sends an envelope to the orderers through the Gateway service of the first peer that accepts it.
-    pub async fn submit_through_peers(
-        &self,
-        channel: &Channel,
-        envelope: &Envelope,
-    ) -> Result<(), NodeError> {
-        let request = SubmitRequest {
-            channel_id: channel.name.clone(),
-            prepared_transaction: Some(envelope.clone()),
-        };
-        let body = grpc::frame(&request.encode_to_vec());
-        let mut errors = Vec::new();
-        for peer in self.members(channel).flat_map(|(org, _)| &org.peers) {
-            match self
-                .grpc(peer, Method::GatewaySubmit, "", TIMEOUT_MS, body.clone())
-                .await
-            {
-                Ok(_) => return Ok(()),
-                Err(error) => errors.push(error),
-            }
-        }
-        let error = errors.into_iter().max_by_key(NodeError::is_retryable);
-        Err(error.unwrap_or_else(|| {
-            NodeError::new(&channel.name, "no peer is available", Verdict::GiveUp)
-        }))
-    }
-}
 
 fn given_block(channel: &Channel) -> Result<ConfigBlock, NodeError> {
     decode_config_block(&channel.first)

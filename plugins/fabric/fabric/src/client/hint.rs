@@ -22,3 +22,17 @@ pub fn repair(network: &Network, node: &str) -> String {
 /// The way back from a ledger that no orderer has anymore.
 pub const RESTORE: &str =
     "restore the chain from a backup; for instructions, run: kubectl chain restore --help";
+
+/// Quotes a word for a POSIX shell if it needs quotes.
+pub fn quote(word: &str) -> String {
+    if word
+        .chars()
+        .all(|letter| letter.is_ascii_alphanumeric() || "-_./:@+".contains(letter))
+    {
+        word.to_owned()
+    } else if word.contains(['"', '$', '`', '\\', '!']) {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    } else {
+        format!("\"{word}\"")
+    }
+}

@@ -12,6 +12,7 @@ use fabric_proto::Message as _;
 use fabric_proto::common::Envelope;
 use fabric_proto::msp::SerializedIdentity;
 use fabric_proto::peer::{BlockchainInfo, ProcessedTransaction};
+use fabric_service::kind;
 use fabric_transaction::commit::{self, Committed};
 use fabric_transaction::endorsement::{self, Endorsed, EndorsementError, Reply};
 use fabric_transaction::failure::Verdict;
@@ -60,6 +61,16 @@ pub fn endorsement_failure(channel: &Channel, fault: &EndorsementError) -> NodeE
         _ => None,
     };
     NodeError::new(&channel.name, error_chain(fault), fault.verdict()).with_hint(explanation)
+}
+
+/// Whether an orderer refused an envelope because it is not a consenter of the channel yet.
+pub fn lacks_channel(error: &NodeError) -> bool {
+    [
+        "channel creation request not allowed",
+        "channel does not exist",
+    ]
+    .iter()
+    .any(|text| error.message.contains(text))
 }
 
 impl OperationContext {
@@ -189,9 +200,21 @@ impl OperationContext {
     ) -> Result<(), NodeError> {
         let stamp = self.stamp();
         let agreed = self.endorse(channel, call, signer, endorsers, says, &stamp);
-        let agreed = agreed.await?;
+        self.commit_endorsed(channel, &agreed.await?, signer, endorsers, retry)
+            .await
+    }
+
+    /// Submits an endorsed transaction, and waits until all `endorsers` have it. Fails if the transaction is invalid.
+    pub async fn commit_endorsed(
+        &self,
+        channel: &Channel,
+        agreed: &EndorsedProposal,
+        signer: &Identity,
+        endorsers: &[&Node],
+        retry: &mut NodeRetry,
+    ) -> Result<(), NodeError> {
         let found = self
-            .submit_endorsed(channel, &agreed, signer, endorsers, retry)
+            .submit_endorsed(channel, agreed, signer, endorsers, retry)
             .await?;
         commit::check(found.code)
             .map_err(|fault| NodeError::new(&channel.name, &fault, fault.verdict()))?;
@@ -343,16 +366,35 @@ impl OperationContext {
         }
     }
 
-    /// Sends an envelope to orderers: with BFT to all of them, since a faulty one may drop it, else to the first that
-    /// takes it.
+    /// Sends an envelope to this party's orderers, or else through its peers to the orderers of other parties.
     pub async fn send_to_orderers(
         &self,
         channel: &Channel,
         envelope: &Envelope,
     ) -> Result<(), NodeError> {
-        if self.submits_through_peers(channel) {
-            return self.submit_through_peers(channel, envelope).await;
+        let has_gateway = self.has_gateway(channel);
+        if !has_gateway || (!channel.is_external() && self.orderers(channel).next().is_some()) {
+            let is_shared = self
+                .network
+                .of_kind(kind::ORDERER)
+                .any(|orderer| orderer.foreign);
+            match self.send_to_own_orderers(channel, envelope).await {
+                Err(error)
+                    if has_gateway
+                        && is_shared
+                        && (error.is_retryable() || lacks_channel(&error)) => {}
+                result => return result,
+            }
         }
+        self.submit_through_peers(channel, envelope).await
+    }
+
+    /// With BFT, sends to all orderers, because a faulty orderer may drop the envelope. Otherwise one orderer is enough.
+    async fn send_to_own_orderers(
+        &self,
+        channel: &Channel,
+        envelope: &Envelope,
+    ) -> Result<(), NodeError> {
         let orderers: Vec<&Node> = self.orderers(channel).map(|(_, node)| node).collect();
         if orderers.is_empty() {
             let message = "this party has no orderer in the channel";
@@ -373,6 +415,7 @@ impl OperationContext {
             match self.broadcast(orderer, envelope).await {
                 Ok(()) => return Ok(()),
                 Err(err) if err.is_retryable() => last = Some(err),
+                Err(err) if lacks_channel(&err) => last = last.or(Some(err)),
                 Err(err) => return Err(err),
             }
         }

@@ -7,16 +7,15 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::Retry;
-use chain_plugin_sdk::{Blob, Diagnostic, Diagnostics, Report, error, warning};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, error, warning};
 use fabric_channel::block::ConfigBlock;
 use fabric_channel::lint::{self, Severity};
 use fabric_channel::policy::{self, MemberSet};
 use fabric_channel::update::{
     UpdateError, compute_update, missing_organizations, sign_update, signers, submission_envelope,
-    unsigned, update_file,
+    unsigned,
 };
 use fabric_identity::identity::Identity;
-use fabric_proto::Message as _;
 use fabric_proto::configuration::{Config, ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope};
 use fabric_service::fault::{at as fault_at, refuse_with};
 use fabric_transaction::failure::Verdict;
@@ -27,12 +26,17 @@ use crate::client::context::{Channel, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::retry::NodeRetry;
 use crate::config::describe::differences;
+use crate::config::waits;
+use crate::files::receipts;
+use crate::files::update::{UpdateFile, next_step};
 use crate::names::comma_separated;
 use crate::report::report;
 use crate::{first_block, hosts};
 
 /// How long to wait for a change that an orderer took, in milliseconds, before it is submitted again.
 const COMMIT_TIMEOUT_MS: u64 = 20_000;
+/// How much later than the orderers a peer may have a block, in milliseconds.
+const PEER_DELAY_MS: u64 = 3_000;
 /// Pause between two queries, in milliseconds.
 const PAUSE_MS: u32 = 300;
 /// How often an update is computed again when others change the channel at the same time.
@@ -64,7 +68,7 @@ pub struct PendingChange {
     /// The change in words.
     pub summary: ChangeSummary,
     /// The change, with the signatures that it has.
-    pub envelope: ConfigUpdateEnvelope,
+    pub file: UpdateFile,
     /// MSP ids of the organisations that have signed.
     pub signed: MemberSet,
     /// MSP ids of those that must sign besides. None if no signatures would be enough.
@@ -92,6 +96,16 @@ pub async fn apply<E>(
 where
     E: Fn(&mut ConfigGroup) -> Result<(), Diagnostics>,
 {
+    apply_with(context, channel, edit, |_, update| Ok(unsigned(&update))).await
+}
+
+/// Like [`apply`], but `wrap` turns the update into an envelope, and may add data or signatures.
+pub async fn apply_with(
+    context: &OperationContext,
+    channel: &Channel,
+    edit: impl Fn(&mut ConfigGroup) -> Result<(), Diagnostics>,
+    wrap: impl Fn(&Config, ConfigUpdate) -> Result<ConfigUpdateEnvelope, Diagnostics>,
+) -> Result<ChangeOutcome, Diagnostics> {
     let mut sent: Option<ChangeSummary> = None;
     for _ in 0..MAX_DRAFTS {
         let block = blocks::configuration(context, channel).await?;
@@ -108,18 +122,22 @@ where
             lines: differences(&block.group, &wanted),
             notes: check_result(context, channel, &block.group, &wanted)?,
         };
-        let mut envelope = unsigned(&update);
+        let mut envelope = wrap(&block.config, update.clone())?;
         let signed = sign(context, &block.config, &update, &mut envelope)?;
         let is_enough = signed.missing.as_ref().is_some_and(MemberSet::is_empty);
         if !is_enough || !context.can_submit(channel).await {
-            return Ok(ChangeOutcome::Pending(Box::new(PendingChange {
+            let pending = PendingChange {
                 summary,
-                envelope,
+                file: UpdateFile::new(&channel.name, block.config.sequence, &envelope, &[]),
                 signed: signed.by,
                 missing: signed.missing,
-            })));
+            };
+            waits::record(context, channel, &pending, &update).await?;
+            return Ok(ChangeOutcome::Pending(Box::new(pending)));
         }
         submit(context, channel, &envelope, &block).await?;
+        let copy = UpdateFile::new(&channel.name, block.config.sequence, &envelope, &[]);
+        receipts::add_submitted(context, channel, &copy.alias, copy.bytes);
         sent = Some(summary);
     }
     let message = format!(
@@ -272,7 +290,9 @@ pub async fn submit(
         }
         // A change whose response was lost may still have been taken. One that was refused while the channel stayed the
         // same is refused for good.
-        sent.clone()?;
+        if context.orderers(channel).next().is_some() || retry.elapsed_ms() >= PEER_DELAY_MS {
+            sent.clone()?;
+        }
         if !retry.wait(&channel.id, "").await {
             return Ok(());
         }
@@ -296,14 +316,6 @@ async fn send_update(
             Err(err) if err.verdict == Verdict::Done => return Ok(()),
             Err(err) => retry.wait_or_fail(&channel.id, err).await?,
         }
-    }
-}
-
-/// A change as a file.
-pub fn file(channel: &str, name: &str, envelope: &ConfigUpdateEnvelope) -> Blob {
-    Blob {
-        name: name.to_owned(),
-        bytes: update_file(channel, envelope, None).encode_to_vec(),
     }
 }
 
@@ -333,24 +345,7 @@ pub fn change_report(channel: &Channel, changed: ChangeOutcome) -> Report {
 }
 
 fn pending_report(channel: &str, open: PendingChange) -> Report {
-    let file_name = format!("{channel}-update.pb");
-    let submit = format!("kubectl chain run channel-submit {channel} --file {file_name}");
-    let next = match &open.missing {
-        None => {
-            "no set of signatures can authorize this update: one of its modification policies can never be satisfied"
-                .to_owned()
-        }
-        Some(missing) if missing.is_empty() => format!(
-            "all required signatures are present, but this party has no orderer in the channel; send {file_name} to a \
-             party that has one, which runs:\n  {submit} -n NAMESPACE"
-        ),
-        Some(missing) => format!(
-            "missing signatures from {}; send {file_name} to each of these organizations, which runs:\n  kubectl chain run \
-             channel-sign {channel} --file {file_name} -n NAMESPACE\nand returns a signed file; then a party that has an \
-             orderer submits all signed files:\n  {submit} --file ... -n NAMESPACE",
-            comma_separated(missing)
-        ),
-    };
+    let next = next_step(channel, &open.file.name, open.missing.as_ref());
     let text = format!(
         "channel {channel} is not updated yet:{}\nsigned by {}; {next}",
         indented(&open.summary.lines),
@@ -379,10 +374,10 @@ fn pending_report(channel: &str, open: PendingChange) -> Report {
         text,
         table: json!({
             "channel": channel, "changed": false, "done": false, "changes": open.summary.lines,
-            "signed": open.signed, "missing": open.missing,
+            "signed": open.signed, "missing": open.missing, "file": open.file.name,
         })
         .to_string(),
-        files: vec![file(channel, &file_name, &open.envelope)],
+        files: open.file.into_blobs(),
         notes,
     }
 }
@@ -456,49 +451,5 @@ mod tests {
         let mut again = after.clone();
         edit::set_batch_timeout(&mut again, "1s").unwrap();
         assert!(new_findings("mychannel", &after, &again, target).is_ok());
-    }
-
-    #[test]
-    fn what_is_open_says_who_signs_and_what_they_type() {
-        let (config, update) = drafted(|group| {
-            edit::add_application_organization(group, Release::V2_5, &org3()).unwrap();
-        });
-        let mut open = PendingChange {
-            summary: ChangeSummary {
-                lines: vec!["adds".to_owned()],
-                notes: Vec::new(),
-            },
-            envelope: unsigned(&update),
-            signed: set(&["Org1MSP"]),
-            missing: missing_organizations(&config, &update, &set(&["Org1MSP"])).unwrap(),
-        };
-        let report = pending_report(
-            "mychannel",
-            PendingChange {
-                envelope: open.envelope.clone(),
-                summary: open.summary.clone(),
-                signed: open.signed.clone(),
-                missing: open.missing.clone(),
-            },
-        );
-        for part in [
-            "signatures from Org2MSP",
-            "channel-sign mychannel --file mychannel-update.pb -n NAMESPACE",
-            "channel-submit mychannel --file mychannel-update.pb --file",
-            "\n  adds\n",
-        ] {
-            assert!(report.text.contains(part), "{part} in {}", report.text);
-        }
-        assert_eq!(report.files[0].name, "mychannel-update.pb");
-        let (opened, envelope) =
-            fabric_channel::block::decode_update_file(&report.files[0].bytes).unwrap();
-        assert_eq!(opened.channel_header.channel_id, "mychannel");
-        assert_eq!(envelope, open.envelope);
-        open.missing = Some(set(&[]));
-        assert!(
-            pending_report("mychannel", open)
-                .text
-                .contains("this party has no orderer in the channel")
-        );
     }
 }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::context::{Channel, OperationContext};
 use crate::config::revoked::remember;
+use crate::config::waits::Waits;
 
 /// The stored state of a channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +24,9 @@ pub struct Votes {
     /// IDs of the orderers whose latest change is an `orderer-remove`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub leaving: BTreeSet<String>,
+    /// What other parties must do.
+    #[serde(skip_serializing_if = "Waits::is_empty")]
+    pub waits: Waits,
 }
 
 /// Whether an orderer is recorded as not being a consenter of a channel.

@@ -1,6 +1,7 @@
 //! Transactions that this party cannot submit alone: as files for the parties that must endorse them, or that have an
 //! orderer.
 
+use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Blob, Diagnostics, Report, warning};
 use fabric_channel::policy::MemberSet;
 use fabric_identity::identity::Identity;
@@ -15,6 +16,7 @@ use serde_json::{Value, json};
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::files::invocation::TransactionKind;
 use crate::files::proposed::Proposed;
+use crate::files::update;
 use crate::names::comma_separated;
 
 /// For how many minutes peers endorse a proposal after it was made: from 3.1 on.
@@ -29,8 +31,10 @@ pub fn limits_proposal_age(release: Release) -> bool {
 #[derive(Debug, Clone)]
 pub struct Pending {
     text: String,
-    rows: Vec<Value>,
-    files: Vec<Blob>,
+    row: Value,
+    file: Blob,
+    /// The next step, for `status`.
+    pub wait: Wait,
 }
 
 /// The endorsements that a call needs.
@@ -54,7 +58,7 @@ impl Pending {
     ) -> Self {
         let name = format!("{}.pb", proposed.file_stem());
         let endorse = format!(
-            "kubectl chain run chaincode-endorse {} --file {name}",
+            "kubectl chain run chaincode-endorse {} --file",
             channel.name
         );
         let does = proposed.description();
@@ -65,10 +69,28 @@ impl Pending {
         } else {
             String::new()
         };
+        let alternative = if matches!(proposed.kind, TransactionKind::Call(_)) {
+            let own = context.members(channel).map(|(org, _)| org.name());
+            let orgs: Vec<&str> = own
+                .chain(wanted.missing.iter().map(String::as_str))
+                .collect();
+            format!(
+                "\nto call their peers instead, repeat the call with `orgs={}`",
+                orgs.join(",")
+            )
+        } else {
+            String::new()
+        };
+        let returned: Vec<String> = wanted
+            .missing
+            .iter()
+            .map(|org| format!("{}-{org}.pb", proposed.file_stem()))
+            .collect();
+        let returned = returned.join(" --file ");
         let text = format!(
             "pending: a transaction that {does}\nendorsed by {}; missing endorsements from {}; send {name} to each of \
-             these organizations, which runs:\n  {endorse} -n NAMESPACE\nand returns an endorsed file; then submit all \
-             endorsed files here:\n  {endorse} --file ...{haste}",
+             these organizations, which runs:\n  {endorse} {name} -n NAMESPACE\nand returns an endorsed file; then submit all \
+             endorsed files here:\n  {endorse} {returned}{haste}{alternative}",
             comma_separated(&wanted.by),
             comma_separated(&wanted.missing),
         );
@@ -78,26 +100,24 @@ impl Pending {
         });
         Self {
             text,
-            rows: vec![row],
-            files: vec![proposed.file(&name)],
+            row,
+            file: proposed.file(&name),
+            wait: Wait::new(
+                comma_separated(&wanted.missing),
+                format!("endorse {name}"),
+                format!("{endorse} {name} -n NAMESPACE"),
+            ),
         }
     }
 
     /// A transaction of this party, endorsed by `by`, that somebody with an orderer must submit.
-    pub fn for_orderer(
+    fn for_orderer(
         channel: &Channel,
         proposed: &Proposed,
         envelope: &Envelope,
         by: &MemberSet,
     ) -> Self {
-        // Several organisations of one party approve at once, each with a file of its own.
-        let whose = match &proposed.kind {
-            TransactionKind::Approve(_) => {
-                format!("-{}", comma_separated(by))
-            }
-            _ => String::new(),
-        };
-        let name = format!("{}{whose}-ready.pb", proposed.file_stem());
+        let name = format!("{}-ready.pb", proposed.file_stem());
         let does = proposed.description();
         let text = format!(
             "pending: a transaction that {does}\nendorsed by {} and signed, but this party has no orderer in channel {}; \
@@ -113,40 +133,30 @@ impl Pending {
         });
         Self {
             text,
-            rows: vec![row],
-            files: vec![Blob {
+            row,
+            wait: Wait::new(
+                "a party with an orderer",
+                format!("submit {name}"),
+                update::command("submit", &channel.name, &name),
+            ),
+            file: Blob {
                 name,
                 bytes: envelope.encode_to_vec(),
-            }],
+            },
         }
-    }
-
-    /// Several as one. None if there is none.
-    pub fn merge(all: Vec<Self>) -> Option<Self> {
-        all.into_iter().reduce(|mut whole, next| {
-            whole.text = format!("{}\n{}", whole.text, next.text);
-            whole.rows.extend(next.rows);
-            whole.files.extend(next.files);
-            whole
-        })
     }
 
     /// The report with which the operation ends.
     pub fn report(self) -> Report {
-        let table = match self.rows.as_slice() {
-            [only] => only.to_string(),
-            all => json!(all).to_string(),
-        };
-        let names: Vec<&str> = self.files.iter().map(|it| it.name.as_str()).collect();
         let note = format!(
             "other parties must endorse or submit the transaction first; send them {}",
-            names.join(", ")
+            self.file.name
         );
         Report {
             text: self.text,
-            table,
+            table: self.row.to_string(),
             notes: vec![warning("endorsements", "", note)],
-            files: self.files,
+            files: vec![self.file],
         }
     }
 }
@@ -167,7 +177,7 @@ pub async fn request_endorsements(
             call.chaincode,
             comma_separated(&wanted.missing)
         );
-        let hint = "use a client that can reach their peers, or an endorsement policy that this party can satisfy alone";
+        let hint = "to send the data to their peers, name all endorsing organizations in `orgs`";
         return Err(refuse_with("transient", "/transient", message, hint));
     }
     let Some(agreed) = context
@@ -214,22 +224,4 @@ pub async fn sign_for_orderer(
     Ok(Some(Pending::for_orderer(
         channel, &proposed, &envelope, &by,
     )))
-}
-
-/// Submits a transaction and waits until it is committed; without an orderer, writes it into a file.
-pub async fn submit_or_export(
-    context: &OperationContext,
-    channel: &Channel,
-    call: &Call,
-    signer: &Identity,
-    peers: &[&Node],
-    says: &str,
-) -> Result<Option<Pending>, Diagnostics> {
-    if !context.can_submit(channel).await {
-        return sign_for_orderer(context, channel, (call, signer), peers, says).await;
-    }
-    context
-        .submit_and_wait(channel, call, signer, peers, says)
-        .await?;
-    Ok(None)
 }

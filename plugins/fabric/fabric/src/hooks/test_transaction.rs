@@ -343,6 +343,7 @@ impl ChannelTest<'_> {
         let prepared = proposal::prepare(call, signer, &context.stamp());
         let request = EndorseRequest {
             proposed_transaction: Some(prepared.signed.clone()),
+            ..EndorseRequest::default()
         };
         let response: EndorseResponse =
             match context.unary(peer, Method::GatewayEndorse, &request).await {

@@ -1,6 +1,7 @@
 //! The operation `bring-up`: joins all channels, and deploys all chaincodes.
 
 use chain_plugin_sdk::async_operation::{join, join_all};
+use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, Severity, warning};
 use serde_json::json;
 
@@ -8,8 +9,10 @@ use crate::client::context::{Channel, OperationContext};
 use crate::config::brokers;
 use crate::config::roster::Roster;
 use crate::config::votes;
+use crate::config::waits::{self, Until};
 use crate::docker;
 use crate::operations::addresses::preflight;
+use crate::operations::admission;
 use crate::operations::chaincode::{self, Deployed};
 use crate::operations::channel;
 use crate::operations::legacy;
@@ -57,8 +60,7 @@ async fn join_and_deploy(
     let mut closed = Vec::new();
     for channel in &context.channels {
         let Some(late) = late_organizations(context, roster, channel).await? else {
-            let (message, hint) = not_yet_member(channel);
-            notes.push(warning("org", "", message).hint(hint));
+            notes.push(wait_for_admission(context, channel).await?);
             lines.push(format!(
                 "channel {}: this party's peers will receive blocks after their organization becomes a member",
                 channel.name
@@ -138,10 +140,25 @@ async fn join_and_deploy(
     if lines.is_empty() {
         lines.push("the spec has no channel; add one with `--channel mychannel`".to_owned());
     }
-    Ok(Report {
+    let mut done = Report {
         notes,
         ..report(lines.join("\n"), &json!({"done": lines}))
-    })
+    };
+    for (channel, late) in context.channels.iter().zip(&inside) {
+        if late.may_be_pinned && !incomplete.contains(&channel.id) {
+            admission::complete(context, channel, &mut done).await?;
+        }
+        waits::prune(context, channel).await?;
+    }
+    if caller == Caller::Hook && !done.files.is_empty() {
+        (done.text, done.files) = (lines.join("\n"), Vec::new());
+        done.notes.push(warning(
+            "admission",
+            "",
+            "to create the update that completes the admission, run: kubectl chain run bring-up",
+        ));
+    }
+    Ok(done)
 }
 
 /// The organisations of this party that are newer than a channel. None if peers here refuse to tell, since their
@@ -165,19 +182,30 @@ async fn late_organizations(
     }
 }
 
-/// The warning and the hint for a channel whose members do not include this party yet.
-fn not_yet_member(channel: &Channel) -> (String, String) {
+/// Records that this party is not a member of a channel yet, and returns the warning.
+async fn wait_for_admission(
+    context: &OperationContext,
+    channel: &Channel,
+) -> Result<Diagnostic, Diagnostics> {
     let name = &channel.name;
-    (
-        format!(
-            "this party's peers have joined channel {name}, but their organizations are not members yet"
-        ),
-        format!(
-            "run `kubectl chain export` and send the file to a member, which runs `kubectl chain join -f FILE -n NAMESPACE` \
-             and `kubectl chain run channel-add-org {name} org=NAME -n NAMESPACE`; then run here: kubectl chain run \
-             bring-up"
-        ),
-    )
+    let org = context
+        .members(channel)
+        .next()
+        .map_or("NAME", |(org, _)| org.name());
+    let add = format!("kubectl chain run channel-add-org {name} org={org} -n NAMESPACE");
+    let wait = Wait::new(
+        "a member",
+        format!("join this party's bundle and add {org} to channel {name}"),
+        &add,
+    );
+    waits::set(context, channel, Until::Member, Some(wait)).await?;
+    let message = format!(
+        "this party's peers have joined channel {name}, but their organizations are not members yet"
+    );
+    Ok(warning("org", "", message).hint(format!(
+        "run `kubectl chain export` and send the file to a member, which runs `kubectl chain join -f FILE -n NAMESPACE` \
+         and `{add}`; then run here: kubectl chain run bring-up"
+    )))
 }
 
 /// Installs chaincode while peers join their channels, which it does not depend on. In 1.4 the code comes from the
@@ -228,8 +256,7 @@ async fn chaincodes(
             }
             Deployed::Pending(_) => {
                 let message = format!(
-                    "chaincode {name} is not deployed for this party yet; to create the files that other parties must endorse or \
-                     submit, run: kubectl chain run chaincode-deploy {name}"
+                    "chaincode {name} is not deployed for this party yet; to create the file that other parties must endorse, run: kubectl chain run chaincode-deploy {name}"
                 );
                 notes.push(warning("chaincode", "", message));
             }

@@ -1,8 +1,11 @@
 //! The chaincode lifecycle from package to committed definition, as far as this party can do it alone.
 
+mod commit;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{join, join_all};
+use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Diagnostics, Report, warning};
 use fabric_channel::policy::{MemberSet, parse_signature};
 use fabric_identity::identity::Identity;
@@ -22,16 +25,19 @@ use fabric_transaction::package::{self, Code, Connection, Image, Package};
 use fabric_transaction::proposal::lifecycle;
 use serde_json::json;
 
+pub use self::commit::commit;
 use crate::client::blocks;
 use crate::client::context::{Chaincode, Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
+use crate::client::hint;
 use crate::client::retry::NodeRetry;
 use crate::config::policy_check;
+use crate::config::waits::{self, Until};
 use crate::files::missing_endorsements::{self, Rule};
-use crate::files::pending::{self, Pending, Wanted};
-use crate::names::comma_separated;
+use crate::files::pending::Pending;
+use crate::files::receipts;
 use crate::operations::current_peers::CurrentPeers;
-use crate::operations::{new_servers, old_servers};
+use crate::operations::{admission, new_servers, old_servers};
 use crate::report::report;
 use crate::{data, docker};
 
@@ -100,7 +106,7 @@ pub enum Deployed {
     Committed(i64),
     /// Other organisations must approve it first.
     Waiting(Waiting),
-    /// Other parties must endorse or submit transactions of this party.
+    /// Other parties must endorse the commit from a file.
     Pending(Pending),
 }
 
@@ -109,19 +115,21 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
     let chaincode = context.chaincode(id)?;
     docker::check(&context.network, &chaincode.about.name)?;
     let deployed = deploy(context, chaincode).await?;
-    if matches!(deployed, Deployed::Committed(_)) {
-        old_servers::remove(context, chaincode).await?;
-    }
     let name = &chaincode.about.name;
     Ok(match deployed {
-        Deployed::Committed(sequence) => report(
-            format!(
-                "chaincode {name} {} is committed on {} with sequence {sequence}",
-                chaincode.about.version,
-                context.channel(&chaincode.about.channel)?.name
-            ),
-            &json!({"chaincode": name, "sequence": sequence, "committed": true}),
-        ),
+        Deployed::Committed(sequence) => {
+            let mut done = report(
+                format!(
+                    "chaincode {name} {} is committed on {} with sequence {sequence}",
+                    chaincode.about.version,
+                    context.channel(&chaincode.about.channel)?.name
+                ),
+                &json!({"chaincode": name, "sequence": sequence, "committed": true}),
+            );
+            admission::after_approval(context, chaincode, &mut done).await?;
+            old_servers::remove(context, chaincode).await?;
+            done
+        }
         Deployed::Waiting(waiting) => {
             let mut notes = vec![missing_approvals(chaincode, &waiting)];
             notes.extend(old_servers::still_running(context, chaincode));
@@ -147,14 +155,67 @@ pub fn missing_approvals(chaincode: &Chaincode, waiting: &Waiting) -> chain_plug
         waiting.all,
         waiting.missing.join(", ")
     );
-    let hint = format!(
-        "each missing organization must run: kubectl chain run chaincode-deploy {name} -n NAMESPACE"
-    );
-    warning("approvals", "", message).hint(hint)
+    warning("approvals", "", message).hint(format!(
+        "each missing organization needs the same definition in its spec, and runs: {}",
+        approval_command(chaincode)
+    ))
+}
+
+/// The command with which another party approves the definition in this party's spec.
+fn approval_command(chaincode: &Chaincode) -> String {
+    let about = &chaincode.about;
+    let settings = [
+        ("version", &about.version),
+        ("image", &about.image),
+        ("policy", &about.policy),
+    ];
+    let settings = settings.iter().filter(|(_, value)| !value.is_empty());
+    let settings: Vec<String> = settings
+        .map(|(key, value)| format!("{key}={}", hint::quote(value)))
+        .collect();
+    if about.source.is_some() {
+        return "kubectl chain apply -f chain.yaml --wait -n NAMESPACE".to_owned();
+    }
+    format!(
+        "kubectl chain run chaincode-upgrade {} {} -n NAMESPACE",
+        chaincode.qualified_name(),
+        settings.join(" ")
+    )
 }
 
 /// Does all steps that are left, until the chaincode is committed or other parties must act.
 pub async fn deploy(
+    context: &OperationContext,
+    chaincode: &Chaincode,
+) -> Result<Deployed, Diagnostics> {
+    let (about, channel) = (&chaincode.about, context.channel(&chaincode.about.channel)?);
+    let deployed = run_steps(context, chaincode).await?;
+    let wait = match &deployed {
+        Deployed::Committed(_) => None,
+        Deployed::Waiting(waiting) => {
+            let action = format!(
+                "approve chaincode {} {} on channel {}",
+                about.name, about.version, channel.name
+            );
+            Some(Wait::new(
+                waiting.missing.join(", "),
+                action,
+                approval_command(chaincode),
+            ))
+        }
+        Deployed::Pending(pending) => context.receipts.is_some().then(|| pending.wait.clone()),
+    };
+    waits::set(
+        context,
+        channel,
+        Until::Committed(chaincode.id.clone()),
+        wait,
+    )
+    .await?;
+    Ok(deployed)
+}
+
+async fn run_steps(
     context: &OperationContext,
     chaincode: &Chaincode,
 ) -> Result<Deployed, Diagnostics> {
@@ -175,17 +236,19 @@ pub async fn deploy(
             }
             Err(StateError::Final(diagnostics)) => return Err(diagnostics),
         };
-        match next(&spec_definition, &state).map_err(fault_at("chaincode", ""))? {
+        let step = next(&spec_definition, &state).map_err(fault_at("chaincode", ""))?;
+        let sequence = state.committed.map_or(0, |committed| committed.sequence);
+        if matches!(step, Step::Commit { .. } | Step::Wait(_)) {
+            receipts::add_approvals(context, channel, &chaincode.about.name, sequence + 1);
+        }
+        match step {
             Step::Install(all) => install(context, chaincode, &all).await?,
             Step::Approve {
                 definition,
                 organisations,
             } => {
                 new_servers::check(context, chaincode).await?;
-                let open = approve(context, channel, &peers, &definition, &organisations).await?;
-                if let Some(pending) = open {
-                    return Ok(Deployed::Pending(pending));
-                }
+                approve(context, channel, &peers, &definition, &organisations).await?;
             }
             Step::Commit {
                 definition,
@@ -200,7 +263,8 @@ pub async fn deploy(
             }
             Step::Wait(waiting) => return Ok(Deployed::Waiting(waiting)),
             Step::Done => {
-                let sequence = state.committed.map_or(0, |it| it.sequence);
+                receipts::add_approvals(context, channel, &chaincode.about.name, sequence);
+                receipts::add_commit(context, channel, &chaincode.about.name, sequence);
                 return Ok(Deployed::Committed(sequence));
             }
         }
@@ -468,15 +532,14 @@ pub async fn install_before_joining(
         .collect()
 }
 
-/// Approves a definition for organisations, each with its package. Without an orderer here the transactions are
-/// returned as files.
+/// Approves a definition for organisations, each with its package.
 pub async fn approve(
     context: &OperationContext,
     channel: &Channel,
     peers: &CurrentPeers<'_>,
     definition: &Definition,
     organisations: &[(String, Option<String>)],
-) -> Result<Option<Pending>, Diagnostics> {
+) -> Result<(), Diagnostics> {
     policy_check::check_satisfiable(context, channel, definition).await?;
     let mut work = Vec::new();
     for (msp_id, package_id) in organisations {
@@ -493,79 +556,12 @@ pub async fn approve(
             definition.name, definition.version, definition.sequence
         );
         work.push(async move {
-            pending::submit_or_export(context, channel, &call, admin, &[peer], &says).await
+            context
+                .submit_and_wait(channel, &call, admin, &[peer], &says)
+                .await
         });
     }
-    let all = join_all(work).await.into_iter();
-    let open = all.collect::<Result<Vec<_>, Diagnostics>>()?;
-    Ok(Pending::merge(open.into_iter().flatten().collect()))
-}
-
-/// Commits a definition, endorsed by organisations of this party, and by those of other parties that the channel's
-/// policy needs besides. A transaction that others must endorse or submit is returned as a file.
-pub async fn commit(
-    context: &OperationContext,
-    channel: &Channel,
-    current_peers: &CurrentPeers<'_>,
-    definition: &Definition,
-    (endorsers, other_approvers): (&[String], &[String]),
-) -> Result<Option<Pending>, Diagnostics> {
-    let mut peers = Vec::new();
-    let mut signer = None;
-    for msp_id in endorsers {
-        let (org, admin) = own_org(context, msp_id)?;
-        peers.extend(current_peers.of(org));
-        signer = signer.or(Some(admin));
-    }
-    let Some(signer) = signer else {
-        return Err(refuse(
-            "chaincode",
-            "",
-            "this party has no administrator who can commit the chaincode",
-        ));
-    };
-    let call = lifecycle::commit(&channel.name, &definition.commit_args());
-    let says = format!(
-        "committing chaincode {} {} (sequence {})",
-        definition.name, definition.version, definition.sequence
-    );
-    if !other_approvers.is_empty() {
-        let by: MemberSet = endorsers.iter().cloned().collect();
-        let others = other_approvers.iter().cloned().collect();
-        let root = blocks::configuration(context, channel).await?.group;
-        let missing = Rule::of_commit().missing(&root, &by, &others);
-        let Some(missing) = missing else {
-            let message = format!(
-                "chaincode {} is approved by {}, which does not satisfy the LifecycleEndorsement policy of channel {}",
-                definition.name,
-                comma_separated(by.union(&others)),
-                channel.name
-            );
-            let hint = format!(
-                "other organizations must also approve it by running: kubectl chain run chaincode-deploy {} -n NAMESPACE",
-                context.qualified_name(channel, &definition.name)
-            );
-            return Err(refuse_with("approvals", "", message, hint));
-        };
-        if !missing.is_empty() {
-            let wanted = Wanted {
-                by,
-                missing,
-                sequence: 0,
-            };
-            return pending::request_endorsements(
-                context,
-                channel,
-                (&call, signer),
-                &peers,
-                &says,
-                &wanted,
-            )
-            .await;
-        }
-    }
-    // Peers that did not endorse learn of it by gossip: the next call may go to any of them.
-    pending::submit_or_export(context, channel, &call, signer, &peers, &says).await
+    join_all(work).await.into_iter().collect()
 }
 
 #[cfg(test)]

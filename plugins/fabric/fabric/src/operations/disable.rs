@@ -14,7 +14,7 @@ use super::current_peers::CurrentPeers;
 use super::invoke::committed_definition;
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
-use crate::files::pending::{Pending, submit_or_export};
+use crate::files::receipts;
 use crate::report::report;
 
 /// The name of the operation.
@@ -54,25 +54,23 @@ pub async fn run(
             hint,
         ));
     }
-    Ok(match disable(context, channel, name).await? {
-        Some(pending) => pending.report(),
-        None => report(
-            format!(
-                "this party's peers do not run chaincode {name} on channel {}",
-                channel.name
-            ),
-            &json!({"chaincode": name, "disabled": true}),
+    disable(context, channel, name).await?;
+    Ok(report(
+        format!(
+            "this party's peers do not run chaincode {name} on channel {}",
+            channel.name
         ),
-    })
+        &json!({"chaincode": name, "disabled": true}),
+    ))
 }
 
-/// Disables a chaincode for this party's organizations. A party without an orderer gets the transactions as files.
+/// Disables a chaincode for this party's organizations.
 pub async fn disable(
     context: &OperationContext,
     channel: &Channel,
     name: &str,
-) -> Result<Option<Pending>, Diagnostics> {
-    let (peers, mut pending) = (CurrentPeers::find(context, channel).await?, Vec::new());
+) -> Result<(), Diagnostics> {
+    let peers = CurrentPeers::find(context, channel).await?;
     for (org, admin) in context.members(channel) {
         let Some(peer) = peers.of(org) else { continue };
         let enabled =
@@ -88,10 +86,13 @@ pub async fn disable(
         if let Some(definition) = context.retry(&peer.id, enabled).await? {
             let call = lifecycle::approve(&channel.name, &definition.approve_args(None));
             let says = format!("disabling chaincode {name} for {}", org.msp_id);
-            pending.extend(submit_or_export(context, channel, &call, admin, &[peer], &says).await?);
+            context
+                .submit_and_wait(channel, &call, admin, &[peer], &says)
+                .await?;
+            receipts::add_approvals(context, channel, name, definition.sequence);
         }
     }
-    Ok(Pending::merge(pending))
+    Ok(())
 }
 
 /// Returns whether the approval of a peer's organization names a package, or `None` if the peer has no approval.

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_channel::policy::MemberSet;
 use fabric_identity::identity::Identity;
+use fabric_proto::Message as _;
 use fabric_proto::common::Envelope;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
@@ -30,6 +31,7 @@ use crate::files::invocation::TransactionKind;
 use crate::files::missing_endorsements::{self, Rule, choose_endorsers};
 use crate::files::pending::{MAX_PROPOSAL_MINUTES, Pending, Wanted, limits_proposal_age};
 use crate::files::proposed::{self, Checked, Proposed};
+use crate::files::receipts;
 use crate::names::comma_separated;
 use crate::operations::chaincode::approvals;
 use crate::operations::invoke::{committed_definition, payload_text, responsive_peer};
@@ -221,7 +223,11 @@ pub async fn endorse(
     files: &[Blob],
 ) -> Result<Report, Diagnostics> {
     let channel = context.channel(id)?;
-    let mut proposed = proposed::read(channel, files)?;
+    if let Some((stem, report)) = receipts::accept(channel, files) {
+        receipts::add_endorsed(context, channel, stem);
+        return Ok(report);
+    }
+    let mut proposed = proposed::read(channel, &receipts::without_receipts(files))?;
     let root = blocks::configuration(context, channel).await?.group;
     let membership = Membership::of(&root, context.now_ms());
     let names: Vec<&str> = files.iter().map(|it| it.name.as_str()).collect();
@@ -233,7 +239,10 @@ pub async fn endorse(
     let creator = &checked.creator.msp_id;
     let (rule, others) =
         match proposal_state(context, channel, &proposed, creator, peer_query).await? {
-            ProposalState::Done(text) => return Ok(done_report(channel, &proposed, &text)),
+            ProposalState::Done(text) => {
+                receipts::add_endorsed(context, channel, &proposed.file_stem());
+                return Ok(done_report(channel, &proposed, &text));
+            }
             ProposalState::Open { rule, others } => (rule, others),
         };
     let chosen = choose_orgs(
@@ -252,14 +261,7 @@ pub async fn endorse(
     let signer = own.into_iter().find(|it| it.creator() == proposed.creator);
     match (missing, signer, checked.endorsed) {
         (Some(missing), Some(signer), Some(endorsed)) if missing.is_empty() => {
-            finish(
-                context,
-                channel,
-                &proposed,
-                (&endorsed, &checked.by),
-                (signer, peer_query),
-            )
-            .await
+            finish(context, channel, &proposed, &endorsed, (signer, peer_query)).await
         }
         (Some(missing), Some(_), _) => {
             let wanted = Wanted {
@@ -393,15 +395,14 @@ async fn finish(
     context: &OperationContext,
     channel: &Channel,
     proposed: &Proposed,
-    (endorsed, by): (&Endorsed, &MemberSet),
+    endorsed: &Endorsed,
     (signer, peer_query): (&Identity, PeerQuery<'_>),
 ) -> Result<Report, Diagnostics> {
     let envelope =
         assemble(&proposed.prepared, endorsed, signer).map_err(fault_at("transaction", ""))?;
-    if !context.can_submit(channel).await {
-        return Ok(Pending::for_orderer(channel, proposed, &envelope, by).report());
-    }
     let text = submit_transaction(context, channel, proposed, &envelope, peer_query).await?;
+    let name = format!("{}-ready.pb", proposed.file_stem());
+    receipts::add_submitted(context, channel, &name, envelope.encode_to_vec());
     Ok(done_report(channel, proposed, &text))
 }
 

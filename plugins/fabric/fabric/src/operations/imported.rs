@@ -44,7 +44,7 @@ pub async fn join(context: &OperationContext, channel: &Channel) -> Result<Joine
     let mut orderers = Vec::new();
     if !channel.is_external() {
         orderers = orderer_join::join_orderers(context, channel).await?;
-    } else if !peers.is_empty() || !context.submits_through_peers(channel) {
+    } else if !peers.is_empty() || !context.has_gateway(channel) {
         for (_, orderer) in context.orderers(channel) {
             follow(context, channel, orderer).await?;
             orderers.push(orderer.name.clone());

@@ -19,8 +19,10 @@ use crate::client::error::NodeError;
 use crate::client::retry::NodeRetry;
 use crate::files::missing_endorsements::Rule;
 use crate::files::pending::{self, Wanted};
+use crate::files::receipts;
 use crate::operations::current_peers::highest_peer;
 use crate::operations::inherited::has_only_instantiation;
+use crate::operations::members::{find_org, own_org};
 use crate::operations::undefined::wait_until_defined;
 use crate::report::report;
 
@@ -36,7 +38,7 @@ pub fn args() -> Value {
             "transient": {"type": "string", "description":
                 "transient data, in the format of Fabric's `--transient` flag: {\"KEY\":\"BASE64\"}"},
             "orgs": {"type": "string", "minLength": 1, "description":
-                "comma-separated organizations whose peers receive the call; the first one signs (default: all of this party)"},
+                "comma-separated organizations whose peers receive the call; the first one of this party signs (default: all of this party)"},
             "init": {"type": "boolean", "default": false, "description": "call the chaincode's initialization function"},
         },
     })
@@ -97,6 +99,9 @@ fn chosen_orgs<'a>(
     for name in said.split(',').map(str::trim) {
         let found = members.iter().find(|(org, _)| org.name() == name);
         let Some(found) = found else {
+            if other_party(context, channel, name).is_some() {
+                continue;
+            }
             let known: Vec<&str> = members.iter().map(|(org, _)| org.name()).collect();
             let message = format!(
                 "this party has no organization {name:?} with peers in channel {}",
@@ -112,7 +117,26 @@ fn chosen_orgs<'a>(
             chosen.push(*found);
         }
     }
+    if chosen.is_empty() {
+        return Err(refuse_with(
+            "orgs",
+            "/orgs",
+            "`orgs` has no organization of this party",
+            "add the organization that signs the call",
+        ));
+    }
     Ok(chosen)
+}
+
+/// Finds another party's organization, if a Gateway can call its peers.
+fn other_party<'a>(
+    context: &'a OperationContext,
+    channel: &Channel,
+    name: &str,
+) -> Option<&'a Org> {
+    find_org(context, name)
+        .ok()
+        .filter(|org| own_org(context, org).is_none() && context.has_gateway(channel))
 }
 
 /// A peer of each of these organisations, with its organisation.
@@ -152,6 +176,7 @@ async fn missing_endorsers(
     chaincode: &Chaincode,
     signer: &Identity,
     endorsers: &[(&Org, &Node)],
+    by: MemberSet,
 ) -> Result<Option<Wanted>, Diagnostics> {
     let Some((_, peer)) = endorsers.first() else {
         return Ok(None);
@@ -173,10 +198,6 @@ async fn missing_endorsers(
             Err(err) => retry.wait_or_fail(&channel.id, err).await?,
         }
     };
-    let by: MemberSet = endorsers
-        .iter()
-        .map(|(org, _)| org.msp_id.clone())
-        .collect();
     let Some((definition, members)) = found.filter(|(_, all)| !all.is_subset(&by)) else {
         return Ok(None);
     };
@@ -195,18 +216,22 @@ async fn missing_endorsers(
     }))
 }
 
-/// Refuses the argument `orgs` if it leaves out an organisation of this party whose endorsement is needed.
-fn check_own_endorsers(
+/// Refuses the argument `orgs` if it omits a required organization of this party, or names only some of the required other parties.
+fn check_named_endorsers(
     context: &OperationContext,
     channel: &Channel,
     name: &str,
     wanted: &Wanted,
 ) -> Result<(), Diagnostics> {
     let own = context.members(channel).map(|(org, _)| org);
-    let left: Vec<&str> = own
+    let mut left: Vec<&str> = own
         .filter(|org| wanted.missing.contains(&org.msp_id))
         .map(Org::name)
         .collect();
+    let is_own = |id: &String| context.members(channel).any(|(org, _)| org.msp_id == *id);
+    if left.is_empty() && !wanted.by.iter().all(is_own) {
+        left.extend(wanted.missing.iter().map(String::as_str));
+    }
     if left.is_empty() {
         return Ok(());
     }
@@ -241,9 +266,26 @@ pub async fn invoke(
     };
     let says = format!("invoking chaincode {name}");
     let endorsers = endorsers(context, channel, &asked).await;
-    let wanted = missing_endorsers(context, channel, chaincode, signer, &endorsers).await?;
+    let named = args
+        .get("orgs")
+        .and_then(Value::as_str)
+        .unwrap_or_default()
+        .split(',');
+    let others = named.filter_map(|name| other_party(context, channel, name.trim()));
+    let by: MemberSet = endorsers
+        .iter()
+        .map(|(org, _)| *org)
+        .chain(others)
+        .map(|org| org.msp_id.clone())
+        .collect();
+    let gateway_orgs: Vec<String> = if by.len() > endorsers.len() {
+        by.iter().cloned().collect()
+    } else {
+        Vec::new()
+    };
+    let wanted = missing_endorsers(context, channel, chaincode, signer, &endorsers, by).await?;
     if let Some(wanted) = &wanted {
-        check_own_endorsers(context, channel, name, wanted)?;
+        check_named_endorsers(context, channel, name, wanted)?;
     }
     let endorsers: Vec<&Node> = endorsers.into_iter().map(|(_, peer)| peer).collect();
     let made = (&call, signer);
@@ -265,6 +307,7 @@ pub async fn invoke(
         chaincode: id,
         signer,
         endorsers: &endorsers,
+        gateway_orgs: &gateway_orgs,
     };
     let done = context.call_once(at, &call, &says).await?;
     let place = done
@@ -285,6 +328,14 @@ pub async fn invoke(
         );
         warning("invoke", "", message).hint("to send another transaction, run the same command again")
     });
+    if gateway_orgs.is_empty() {
+        receipts::add_ready(
+            context,
+            channel,
+            &format!("{name}-invoke-{:.8}", done.transaction),
+            &result,
+        );
+    }
     Ok(Report {
         notes: resumed.into_iter().chain(write_error).collect(),
         ..report(

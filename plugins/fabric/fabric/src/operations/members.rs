@@ -4,27 +4,29 @@
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_channel::block::{ConfigBlock, decode_config_block};
 use fabric_channel::edit;
+use fabric_channel::json::group_json;
 use fabric_channel::model::{AnchorPeer, Organization};
 use fabric_channel::read::organization_group;
 use fabric_channel::tree::{APPLICATION, ORDERER};
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
-use fabric_service::{kind, port};
+use fabric_service::{extra, kind, port};
 use fabric_transaction::failure::Verdict;
 use serde_json::{Value, json};
 
-use crate::client::blocks;
 use crate::client::context::{Channel, OperationContext, Org};
 use crate::client::error::NodeError;
+use crate::client::{blocks, external};
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::current::Source;
-use crate::config::org_definition::read as read_definition;
+use crate::config::org_definition::OrgDefinition;
+use crate::config::pinned;
 use crate::config::roster::Roster;
 use crate::first_block;
 use crate::operations::amend::amend;
 use crate::operations::channel::{anchors, create_and_join};
 use crate::operations::inherited::is_inherited;
-use crate::operations::spec;
+use crate::operations::{admission, spec};
 use crate::report::report;
 
 fn schema(more: &Value, org: &str) -> Value {
@@ -67,7 +69,7 @@ fn is_ordering(args: &Value) -> bool {
 
 /// Finds an organisation of any party by its name or MSP id. The party before the name may be left out if that is
 /// unique.
-fn find_org<'a>(context: &'a OperationContext, name: &str) -> Result<&'a Org, Diagnostics> {
+pub fn find_org<'a>(context: &'a OperationContext, name: &str) -> Result<&'a Org, Diagnostics> {
     let id = format!("{}/{name}", kind::ORG);
     let found = context.orgs.iter().find(|it| it.id == id);
     found
@@ -115,8 +117,9 @@ pub async fn add(
 ) -> Result<Report, Diagnostics> {
     let channel = context.channel(id)?;
     let ordering = is_ordering(args);
+    let release = first_block::channel_release(context.network.release);
     let (definition, own) = match (text(args, "org"), files) {
-        (None, [file]) => (read_definition(file)?, None),
+        (None, [file]) => (OrgDefinition::read(file, release, ordering)?, None),
         (Some(name), []) => {
             let org = find_org(context, name)?;
             let found = if ordering {
@@ -124,7 +127,10 @@ pub async fn add(
             } else {
                 roster.member(&org.id)
             };
-            (found?.clone(), own_org(context, org))
+            (
+                OrgDefinition::new(found?, release, ordering)?,
+                own_org(context, org),
+            )
         }
         _ => {
             let message = "specify exactly one organization, by name or by definition file";
@@ -133,28 +139,28 @@ pub async fn add(
             return Err(refuse_with("org", "/org", message, hint));
         }
     };
-    let release = first_block::channel_release(context.network.release);
-    let changed = change::apply(context, channel, |group| {
-        if has_org(group, group_name(ordering), &definition.name) {
-            return Ok(());
-        }
-        let added = if ordering {
-            edit::add_orderer_organization(group, &definition)
-        } else {
-            edit::add_application_organization(group, release, &definition)
-        };
-        added.map_err(fault_at("org", "/org"))
-    })
-    .await?;
+    let changed = if ordering {
+        change::apply(context, channel, |root| {
+            definition.add_to(root, ORDERER);
+            Ok(())
+        })
+        .await?
+    } else {
+        admission::add(context, channel, &definition).await?
+    };
     let open = matches!(changed, ChangeOutcome::Pending(_));
     let mut done = change_report(channel, changed);
     if let (false, false, Some(org)) = (open, ordering, own) {
         join_and_record(context, channel, org, &mut done).await?;
     }
+    if !open && !ordering {
+        admission::complete(context, channel, &mut done).await?;
+    }
     Ok(done)
 }
 
-fn own_org<'a>(context: &OperationContext, org: &'a Org) -> Option<&'a Org> {
+/// Returns the organization if it belongs to this party.
+pub fn own_org<'a>(context: &OperationContext, org: &'a Org) -> Option<&'a Org> {
     let subject = context.network.subject(&org.id).ok()?;
     (!subject.foreign).then_some(org)
 }
@@ -198,6 +204,8 @@ pub struct LateOrganizations {
     pub inside: Vec<String>,
     /// Ids of those that are no members yet, since others must sign the change.
     pub outside: Vec<String>,
+    /// Whether an admission may be incomplete.
+    pub may_be_pinned: bool,
     /// The number of the config block with the last addition of this run.
     added_in: u64,
 }
@@ -212,13 +220,16 @@ pub async fn add_late_organizations(
     let first = decode_config_block(&channel.first).ok();
     // In 1.4 there is a transaction instead.
     let is_old = context.network.release.system_channel();
+    let is_pinned = |block: &ConfigBlock| !pinned::names(&block.group).is_empty();
     if channel.is_external() {
+        late.may_be_pinned = is_pinned(&external::config_block(context, channel).await?);
         return Ok(late);
     }
     let current = match Source::find(context, channel).await {
         Some(source) if source.height > 1 => source.config().await,
         _ => None,
     };
+    late.may_be_pinned = current.as_ref().is_some_and(is_pinned);
     let known: Vec<&ConfigBlock> = first.iter().chain(&current).collect();
     if known.is_empty() && (is_old || !is_inherited(channel)) {
         return Ok(late);
@@ -235,15 +246,9 @@ pub async fn add_late_organizations(
         {
             continue;
         }
-        let definition = roster.member(&org.id)?;
-        let changed = change::apply(context, channel, |group| {
-            if has_org(group, APPLICATION, &definition.name) {
-                return Ok(());
-            }
-            edit::add_application_organization(group, release, definition)
-                .map_err(fault_at("org", "/org"))
-        })
-        .await?;
+        let definition = OrgDefinition::new(roster.member(&org.id)?, release, false)?;
+        let changed = admission::add(context, channel, &definition).await?;
+        late.may_be_pinned = true;
         if matches!(changed, ChangeOutcome::Applied(_)) {
             late.added_in =
                 blocks::number_of(&blocks::configuration(context, channel).await?.block);
@@ -495,16 +500,31 @@ pub fn export_definition(
         .find(|it| it.id == id)
         .ok_or_else(|| refuse("org", "", format!("{id} not found")))?;
     let definition: &Organization = roster.member(id)?;
-    let mut bytes = serde_json::to_vec_pretty(definition).map_err(fault_at("org", ""))?;
-    bytes.push(b'\n');
-    let name = format!("{}.json", name_of(id));
+    let ordering = !extra::of::<extra::Org>(context.network.subject(id)?)?.application;
+    let model = if ordering {
+        roster.ordering(id)?
+    } else {
+        definition
+    };
+    let group = OrgDefinition::new(
+        model,
+        first_block::channel_release(context.network.release),
+        ordering,
+    )?
+    .group;
+    let standard = group_json(&group).map_err(fault_at("org", ""))?;
+    let file = |suffix: &str, json: &Value| Blob {
+        name: format!("{}{suffix}.json", name_of(id)),
+        bytes: format!("{json:#}\n").into_bytes(),
+    };
+    let (native, standard) = (file("", &json!(definition)), file("-configtx", &standard));
     let text = format!(
-        "{}: the file contains certificates and addresses, but no private key; to add the organization, a channel \
-         member runs:\n  kubectl chain run channel-add-org CHANNEL --file {name} -n NAMESPACE",
-        org.msp_id
+        "{}: the files contain certificates and addresses, but no private key; {} has the format of `configtxgen -printOrg`\n\
+         to add the organization, a channel member runs:\n  kubectl chain run channel-add-org CHANNEL --file {} -n NAMESPACE",
+        org.msp_id, standard.name, native.name
     );
     Ok(Report {
-        files: vec![Blob { name, bytes }],
+        files: vec![native, standard],
         ..report(text, &json!({"org": name_of(id), "mspId": org.msp_id}))
     })
 }

@@ -89,7 +89,7 @@ pub fn still_running(context: &OperationContext, chaincode: &Chaincode) -> Optio
         "chaincode {name}: the old servers keep running until the new definition is committed: {}",
         names.join(", ")
     );
-    let command = hint::command(&context.network, &format!("run chaincode-deploy {name}"));
+    let command = hint::command(&context.network, "run bring-up");
     let hint = format!("after the other organizations have approved, run: {command}");
     (!names.is_empty()).then(|| warning("chaincode", "", message).hint(hint))
 }

@@ -241,7 +241,12 @@ impl Revocation {
         }
         let mut names: Vec<String> = self.targets.iter().map(|it| it.name.clone()).collect();
         names.dedup();
-        let mut text = format!("{} revoked", comma_separated(&names));
+        let state = if pending.is_empty() {
+            "revoked"
+        } else {
+            "is not revoked in all channels yet"
+        };
+        let mut text = format!("{} {state}", comma_separated(&names));
         if !done.is_empty() {
             let channels = comma_separated(&done);
             text = format!("{text}: orderers and peers of {channels} now reject its signatures");

@@ -12,9 +12,12 @@ use serde_json::json;
 
 use crate::client::blocks;
 use crate::client::context::{Channel, OperationContext};
-use crate::config::change::{self, Signatures, file, indented, submit};
+use crate::client::hint;
+use crate::config::change::{self, Signatures, indented, submit};
 use crate::config::describe;
 use crate::files::proposed::{FileKind, file_kind};
+use crate::files::receipts;
+use crate::files::update::{UpdateFile, next_step};
 use crate::names::comma_separated;
 use crate::operations::transactions;
 use crate::report::report;
@@ -51,15 +54,30 @@ pub async fn sign(
         let text = format!("{what}\nno signature from this party is needed; {left}");
         return Ok(report(text, &table));
     }
-    let name = format!("{}-update-{}.pb", channel.name, signed.added.join("-"));
+    let file = UpdateFile::new(
+        &channel.name,
+        block.config.sequence,
+        &envelope,
+        &signed.added,
+    );
+    // This command is also how a signer reads the update, so it never submits.
+    let next = if signed.missing.as_ref().is_some_and(MemberSet::is_empty)
+        && context.can_submit(channel).await
+    {
+        let command = format!("run channel-submit {} --file {}", channel.name, file.name);
+        format!(
+            "{left}; if you agree with the changes, run:\n  {}",
+            hint::command(&context.network, &command)
+        )
+    } else {
+        next_step(&channel.name, &file.name, signed.missing.as_ref())
+    };
     let text = format!(
-        "{what}\nsigned by {}; {left}\nsend {name} back, or submit it from a party that has an orderer:\n  kubectl \
-         chain run channel-submit {} --file {name} -n NAMESPACE",
-        comma_separated(&signed.added),
-        channel.name
+        "{what}\nsigned by {}; {next}",
+        comma_separated(&signed.added)
     );
     Ok(Report {
-        files: vec![file(&channel.name, &name, &envelope)],
+        files: file.into_blobs(),
         ..report(text, &table)
     })
 }
@@ -72,6 +90,10 @@ pub async fn submit_files(
     files: &[Blob],
 ) -> Result<Report, Diagnostics> {
     let channel = context.channel(id)?;
+    if let Some((_, report)) = receipts::accept(channel, files) {
+        return Ok(report);
+    }
+    let files = &receipts::without_receipts(files);
     if files
         .iter()
         .any(|it| file_kind(it) == FileKind::Transaction)
@@ -303,6 +325,13 @@ mod tests {
         let mut after = before.clone();
         edit::set_batch_timeout(&mut after, "1s").unwrap();
         compute_update("mychannel", &before, &after).unwrap()
+    }
+
+    fn file(channel: &str, name: &str, envelope: &ConfigUpdateEnvelope) -> Blob {
+        Blob {
+            name: name.to_owned(),
+            bytes: UpdateFile::new(channel, 0, envelope, &[]).bytes,
+        }
     }
 
     fn signed(by: &'static str) -> Blob {

@@ -10,13 +10,14 @@ use serde_json::{Value, json};
 use crate::client::context::{Chaincode, Channel, OperationContext};
 use crate::client::hint;
 use crate::client::retry::NodeRetry;
+use crate::files::receipts;
 use crate::names;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::chaincode::{self, StateError, missing_approvals, spec_definition, state};
 use crate::operations::current_peers::CurrentPeers;
 use crate::operations::endorse::peer_query;
 use crate::operations::invoke::committed_definition;
-use crate::operations::{legacy, new_servers, old_servers, spec};
+use crate::operations::{admission, legacy, new_servers, old_servers, spec};
 use crate::report::report;
 
 /// The package of each organisation, as files, and its id. Organisations with the same package share a file.
@@ -137,11 +138,7 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
             organisations,
         } => {
             new_servers::check(context, chaincode).await?;
-            let open =
-                chaincode::approve(context, channel, &peers, &definition, &organisations).await?;
-            if let Some(pending) = open {
-                return Ok(pending.report());
-            }
+            chaincode::approve(context, channel, &peers, &definition, &organisations).await?;
             by = organisations.into_iter().map(|(org, _)| org).collect();
         }
         _ => {}
@@ -152,10 +149,13 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
     } else {
         format!("is approved by {}", by.join(", "))
     };
-    Ok(report(
+    receipts::add_approvals(context, channel, name, sequence);
+    let mut done = report(
         format!("chaincode {name} {version} (sequence {sequence}) {who}"),
         &json!({"chaincode": name, "version": version, "sequence": sequence, "approvedNow": by}),
-    ))
+    );
+    admission::after_approval(context, chaincode, &mut done).await?;
+    Ok(done)
 }
 
 /// Commits the definition, when enough organisations have approved it.
@@ -183,6 +183,7 @@ pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diag
         Step::Done => {}
     }
     old_servers::remove(context, chaincode).await?;
+    receipts::add_commit(context, channel, name, goal.sequence);
     let (sequence, version) = (goal.sequence, &goal.version);
     let word = if now {
         "is committed"
@@ -324,10 +325,7 @@ async fn upgrade_report(
     let outcome = if is_committed {
         format!("is committed on {}", channel.name)
     } else {
-        let command = hint::command(
-            &context.network,
-            &format!("run chaincode-deploy {}", chaincode.qualified_name()),
-        );
+        let command = hint::command(&context.network, "run bring-up");
         format!("is not committed yet; to continue, run: {command}")
     };
     Ok(report(

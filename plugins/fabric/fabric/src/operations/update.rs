@@ -15,9 +15,11 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::client::context::OperationContext;
+use crate::client::hint;
 use crate::config::bft_batches::Batches;
 use crate::config::change::{self, change_report};
 use crate::config::consenters::BFT;
+use crate::config::pinned;
 
 /// The settings to change; all others stay as they are.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
@@ -177,6 +179,8 @@ pub fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), 
     for part in groups {
         group = group.groups.get_mut(*part).ok_or_else(absent)?;
     }
+    // Otherwise the end of an admission would undo this change.
+    group.policies.remove(&format!("{last}{}", pinned::SUFFIX));
     if text.is_empty() {
         group.policies.remove(last);
         return Ok(());
@@ -191,18 +195,17 @@ pub fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), 
     Ok(())
 }
 
-/// Returns whether [`set_policy`] would change nothing.
+/// Returns whether [`set_policy`] would change nothing. A pinned policy counts with its original rule.
 pub fn has_policy(root: &ConfigGroup, name: &str, text: &str) -> bool {
+    let root = &pinned::unpinned(root);
     let mut changed = root.clone();
     set_policy(&mut changed, name, text).is_ok() && changed == *root
 }
 
 /// Returns the arguments of `kubectl chain` that set policies, quoted for a shell.
 pub fn policies_command(channel: &str, policies: &BTreeMap<String, String>) -> String {
-    let policies = serde_json::json!(policies)
-        .to_string()
-        .replace('\'', r"'\''");
-    format!("run channel-update {channel} 'policies={policies}'")
+    let argument = format!("policies={}", serde_json::json!(policies));
+    format!("run channel-update {channel} {}", hint::quote(&argument))
 }
 
 #[cfg(test)]

@@ -44,7 +44,10 @@ fn what_another_party_must_approve_is_told_by_name() {
             && notes[0].contains("missing: Org2MSP"),
         "{notes:?}"
     );
-    assert!(notes[0].contains("chaincode-deploy basic"), "{notes:?}");
+    assert!(
+        notes[0].contains("chaincode-upgrade basic version=1.0"),
+        "{notes:?}"
+    );
     assert!(ledger.audit.raised.is_empty());
     let blocks = ledger.blocks();
     run_operation(&mut network, &mut ledger, "bring-up", "chain", &none);

@@ -106,7 +106,7 @@ impl SpecChange {
             }
             match disable::disable(context, channel, name).await {
                 Err(_) if self.arguments.recovering || self.arguments.allow_quorum_loss => {}
-                result => return result.map(drop),
+                result => return result,
             }
         }
         let command = self.command(&format!(

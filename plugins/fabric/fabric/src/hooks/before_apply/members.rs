@@ -163,7 +163,9 @@ impl SpecChange {
                 &self.command(operation),
             )
         };
-        if !change::can_sign(context, channel, &config, &wanted)? || !has_orderer {
+        if !change::can_sign(context, channel, &config, &wanted)?
+            || !context.can_submit(&staying).await
+        {
             return needs_others();
         }
         self.lines

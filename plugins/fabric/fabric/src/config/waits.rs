@@ -1,0 +1,169 @@
+//! Records what this party's changes need from other parties, for `status`. The ledger shows when a wait is over.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::quorum::Wait;
+use fabric_channel::update::review;
+use fabric_proto::Message as _;
+use fabric_proto::configuration::ConfigUpdate;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use crate::client::context::{Channel, OperationContext};
+use crate::config::change::PendingChange;
+use crate::config::current::Source;
+use crate::config::{pinned, votes};
+use crate::files::update::command;
+use crate::names::comma_separated;
+use crate::operations::chaincode::spec_definition;
+use crate::operations::invoke::committed_definition;
+
+/// After this time, an update that nobody submitted counts as abandoned.
+const UPDATE_LIFETIME_MS: u64 = 14 * 24 * 3_600_000;
+
+/// The waits of one channel. A repeated command replaces its earlier entry.
+pub type Waits = BTreeMap<String, Entry>;
+
+/// A stored wait.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    wait: Wait,
+    until: Until,
+}
+
+/// The event that ends a wait.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Until {
+    /// This party's organizations are members.
+    Member,
+    /// No policy is pinned.
+    Admitted,
+    /// The spec's definition of the chaincode with this ID is committed.
+    Committed(String),
+    /// This base64-encoded update is applied or outdated, or this time has passed.
+    Updated(String, u64),
+}
+
+/// Stores a wait, or removes it if `wait` is `None`.
+pub async fn set(
+    context: &OperationContext,
+    channel: &Channel,
+    until: Until,
+    wait: Option<Wait>,
+) -> Result<(), Diagnostics> {
+    let key = match &until {
+        Until::Member => "member".to_owned(),
+        Until::Admitted => "admission".to_owned(),
+        Until::Committed(id) => id.clone(),
+        Until::Updated(update, _) => STANDARD.encode(Sha256::digest(update)),
+    };
+    votes::update(context, channel, |state| {
+        state.waits.remove(&key);
+        state
+            .waits
+            .extend(wait.map(|wait| (key, Entry { wait, until })));
+    })
+    .await
+}
+
+/// Stores the wait for an update, if the user receives its file.
+pub async fn record(
+    context: &OperationContext,
+    channel: &Channel,
+    pending: &PendingChange,
+    update: &ConfigUpdate,
+) -> Result<(), Diagnostics> {
+    let Some(missing) = pending
+        .missing
+        .as_ref()
+        .filter(|_| context.receipts.is_some())
+    else {
+        return Ok(());
+    };
+    let (party, verb) = if missing.is_empty() {
+        ("a party with an orderer".to_owned(), "submit")
+    } else {
+        (comma_separated(missing), "sign")
+    };
+    let (name, file) = (&channel.name, &pending.file.name);
+    let wait = Wait::new(
+        party,
+        format!("{verb} the update {file} of channel {name}"),
+        command(verb, name, file),
+    );
+    let until = Until::Updated(
+        STANDARD.encode(update.encode_to_vec()),
+        context.now_ms().saturating_add(UPDATE_LIFETIME_MS),
+    );
+    prune(context, channel).await?;
+    set(context, channel, until, Some(wait)).await
+}
+
+/// Deletes the waits that are over.
+pub async fn prune(context: &OperationContext, channel: &Channel) -> Result<(), Diagnostics> {
+    let waits = unfinished(context, channel).await;
+    votes::update(context, channel, |state| state.waits = waits).await
+}
+
+/// Returns the waits of all channels. If the context has keys, the nodes are asked which waits are over.
+pub async fn list(context: &OperationContext) -> Vec<Wait> {
+    let mut waits = Vec::new();
+    for channel in &context.channels {
+        waits.extend(
+            unfinished(context, channel)
+                .await
+                .into_values()
+                .map(|entry| entry.wait),
+        );
+    }
+    waits
+}
+
+async fn unfinished(context: &OperationContext, channel: &Channel) -> Waits {
+    let stored = context
+        .votes
+        .borrow()
+        .get(&channel.id)
+        .map(|state| state.waits.clone());
+    let mut waits = Waits::new();
+    for (key, entry) in stored.unwrap_or_default() {
+        if is_over(context, channel, &entry.until).await != Some(true) {
+            waits.insert(key, entry);
+        }
+    }
+    waits
+}
+
+/// Returns `None` if no node can be asked.
+async fn is_over(context: &OperationContext, channel: &Channel, until: &Until) -> Option<bool> {
+    let config = async || Source::find(context, channel).await?.config().await;
+    Some(match until {
+        Until::Member => {
+            let members = pinned::members(&config().await?.group);
+            context
+                .members(channel)
+                .all(|(org, _)| members.contains(&org.msp_id))
+        }
+        Until::Admitted => pinned::names(&config().await?.group).is_empty(),
+        Until::Updated(_, expiry_ms) if context.now_ms() > *expiry_ms => true,
+        Until::Updated(update, _) => {
+            let update = ConfigUpdate::decode(STANDARD.decode(update).ok()?.as_slice()).ok()?;
+            review(&config().await?.config, &update).is_err()
+        }
+        Until::Committed(id) => {
+            let Ok(wanted) = context.chaincode(id).and_then(spec_definition) else {
+                return Some(true);
+            };
+            let peer = Source::peer(context, channel).await?;
+            let (committed, _) =
+                committed_definition(context, channel, &wanted.name, (peer.node, peer.admin))
+                    .await
+                    .ok()??;
+            wanted.differences_of_content(&committed).is_empty()
+        }
+    })
+}
