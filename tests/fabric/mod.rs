@@ -17,6 +17,7 @@ mod renewed;
 mod repaired;
 mod rolled_back;
 mod stopped;
+mod two_companies;
 mod upgraded;
 mod watched;
 
