@@ -150,7 +150,6 @@ fn command_for(
         command = command.mut_subcommand(verb, |sub| spec_flags::augment(sub, catalog, stack));
     }
     command = command
-        .mut_subcommands(crate::cli::overrides::with_flag)
         .mut_subcommands(crate::cli::force_unlock::with_flag)
         .mut_subcommands(crate::cli::accept_plugin::with_flag);
     if program::is_renamed() {

@@ -9,7 +9,6 @@ pub mod files;
 pub(crate) mod force_unlock;
 pub mod format;
 pub mod number;
-pub(crate) mod overrides;
 pub mod passphrase;
 pub(crate) mod positionals;
 pub mod selector;

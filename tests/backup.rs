@@ -6,6 +6,7 @@ mod consistency;
 mod encryption;
 mod formats;
 mod nodes;
+mod parties;
 mod schedules;
 mod sparse;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
-use clap::Args;
+use clap::{Arg, ArgAction, Args};
 
 use super::Context;
 use crate::cli::change::DryRun;
@@ -33,6 +33,8 @@ const NO_TERMINAL: &str = "cannot ask for confirmation: standard input is not a 
 
   # Permanently delete the keys and volumes of the removed add-on explorer
   kubectl chain delete test-chain addon/explorer --purge")]
+#[command(arg = Arg::new("allow-quorum-loss").long("allow-quorum-loss").action(ArgAction::SetTrue)
+    .help("Delete the chain even if other parties lose quorum"))]
 pub struct Delete {
     /// Name of the chain
     #[arg(value_name = "NAME")]
@@ -77,7 +79,7 @@ impl Delete {
         };
         let plan = Box::pin(context.engine.plan_deletion(request)).await;
         let mut plan = plan.map_err(|error| self.with_hint(error))?;
-        let checks_quorum = !crate::cli::overrides::is_set(&context.matches);
+        let checks_quorum = !context.has_flag("allow-quorum-loss");
         if checks_quorum {
             Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
         }

@@ -78,6 +78,13 @@ pub struct Context {
 }
 
 impl Context {
+    /// Returns whether a flag is set that has no field, because a new field would break users of the command's struct.
+    fn has_flag(&self, id: &str) -> bool {
+        self.matches
+            .subcommand()
+            .is_some_and(|(_, flags)| matches!(flags.try_get_one(id), Ok(Some(true))))
+    }
+
     /// Warns about each add-on that the command omits because its build is not accepted.
     fn warn_of_unavailable(&self, chain: &ChainContext, effect: &str) {
         for warning in chain.unavailable_addons(effect) {

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use chain_engine::restore::Request;
 use chain_process::suggestion::suggest;
-use clap::Args;
+use clap::{Arg, ArgAction, Args};
 
 use super::Context;
+use crate::cli::signal;
 use crate::cli::unlock::UnlockArgs;
-use crate::cli::{overrides, signal};
 
 /// Restore a chain from a backup
 ///
@@ -31,6 +31,8 @@ use crate::cli::{overrides, signal};
 
   # Restore to another cluster, using a private key from age-keygen
   kubectl chain restore test-chain.age -i key.txt --context west -n blocks")]
+#[command(arg = Arg::new("allow-data-loss").long("allow-data-loss").action(ArgAction::SetTrue)
+    .help("Start the voters even if other parties have newer blocks, which are then lost"))]
 pub struct Restore {
     /// The backup file, or `s3://BUCKET/KEY`
     #[arg(value_name = "FILE")]
@@ -82,7 +84,7 @@ impl Restore {
             accept_plugins: self.accept_plugin,
         };
         let mut plan = context.engine.plan_restore(request).await?;
-        if overrides::is_set(&context.matches) {
+        if context.has_flag("allow-data-loss") {
             plan.allow_data_loss();
         }
         let interrupt = signal::listen(

@@ -16,7 +16,7 @@ fn copy_order(stderr: &str) -> Vec<&str> {
 }
 
 /// The StatefulSets that have a pod.
-async fn running(operator: &Operator) -> Vec<String> {
+pub async fn running(operator: &Operator) -> Vec<String> {
     let sets = operator.of_chain("apps", "StatefulSet").await.into_iter();
     let running = sets.filter(|(_, set)| set["spec"]["replicas"] == 1);
     running.map(|(name, _)| name).collect()

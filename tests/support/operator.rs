@@ -68,6 +68,7 @@ impl Operator {
             .current_dir(self.home.path())
             .env("KUBECONFIG", &self.kubeconfig)
             .env("HOME", self.home.path())
+            .env("CHAIN_TEST_TURN_MS", "0")
             // The hosts of tests are made up: glibc asks no name server for them.
             .env("RES_OPTIONS", "attempts:0")
             .env_remove("XDG_CACHE_HOME")

@@ -1,0 +1,168 @@
+//! One party's commands neither halt nor fork a network that it shares.
+
+use std::time::Duration;
+
+use chain_cluster::ClusterStore;
+use chain_model::state::Store as _;
+use chain_rehearsal::TextAssertions as _;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+
+use super::consistency::running;
+use super::nodes::{Node, Results};
+use super::{Operator, plane, volumes, write_data, write_keys};
+
+/// Party alpha with three of four validators at block 9. Party beta has the fourth validator.
+struct Alpha {
+    user: Operator,
+    results: Results,
+    beta_enode: String,
+    _routes: JoinSet<()>,
+}
+
+impl Alpha {
+    async fn new(test: &str) -> Self {
+        let (user, beta) = (
+            Operator::new(plane(), &format!("{test}-a")).await,
+            Operator::new(plane(), &format!("{test}-b")).await,
+        );
+        let flags = "--stack quorum --consensus qbft --expose-type ClusterIP";
+        user.run(&format!("create q {flags} --nodes 3"));
+        beta.write_file(
+            "alpha.yaml",
+            &user.run("export q --party alpha --reach cluster"),
+        );
+        beta.run(&format!("join -f alpha.yaml {flags} --nodes 1"));
+        user.write_file(
+            "beta.yaml",
+            &beta.run("export q --party beta --reach cluster"),
+        );
+        user.run("join -f beta.yaml");
+        user.run("wait q --for=condition=NodesReady");
+        write_keys(&user);
+        write_data(&volumes(plane()), &user).await;
+
+        let store = ClusterStore::new(&user.admin, "q", "", &user.admin.namespace);
+        let head = store.load_head().await.unwrap().unwrap().head;
+        let store = store.with_uid(&head.uid);
+        let revision = store.read_revision(head.revision).await.unwrap();
+        let facts = store.read_public(&revision.public).await.unwrap().facts;
+        let validators: Vec<&Value> = facts
+            .values()
+            .filter_map(|facts| facts.get("client")?.get("nodeAddress"))
+            .collect();
+        assert_eq!(validators.len(), 4);
+        let results =
+            Results::new(json!({"istanbul_getValidators": validators, "admin_peers": []}).into());
+        let (pods, mut routes) = (
+            plane().pods_folder().join(&user.admin.namespace),
+            JoinSet::new(),
+        );
+        for index in 0..3 {
+            let node =
+                Node::with_results(&pods.join(format!("q-node{index}-0")), 9, results.clone())
+                    .await;
+            routes.spawn(async move {
+                loop {
+                    // The folder of a pod disappears with the pod.
+                    node.try_connect().ok();
+                    tokio::time::sleep(Duration::from_millis(50)).await;
+                }
+            });
+        }
+        let key = facts["node/beta/node0"]["client"]["nodeId"]
+            .as_str()
+            .unwrap();
+        Self {
+            user,
+            results,
+            beta_enode: format!("enode://{key}@beta.example:30303"),
+            _routes: routes,
+        }
+    }
+
+    /// Connects beta's node with this height, or disconnects it.
+    fn set_beta(&self, height: Option<u64>) {
+        let peer = height
+            .map(|_| json!({"enode": self.beta_enode, "protocols": {"eth": {"head": "0x1"}}}));
+        let mut results = self.results.lock().unwrap();
+        results["admin_peers"] = peer.into_iter().collect();
+        results["eth_getBlockByHash"] = json!({"number": format!("{:#x}", height.unwrap_or(0))});
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_name_the_absent_validator_of_another_party() {
+    let alpha = Alpha::new("absent").await;
+    let user = &alpha.user;
+    for line in [
+        "stop node0",
+        "stop q --all",
+        "restart node0",
+        "apply q --client-verbosity 2",
+        "backup q -o q.age -R backup.pub",
+        "delete q -y",
+    ] {
+        let error = user.fails(line);
+        assert!(
+            error.contains("beta-node0 of party beta is down"),
+            "{line}: {error}"
+        );
+    }
+    assert_eq!(running(user).await.len(), 3);
+    assert_eq!(
+        user.run("status q -o jsonpath={.otherParties.members[0].state}"),
+        "unknown"
+    );
+    alpha.set_beta(Some(9));
+    user.run("stop node0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
+    let alpha = Alpha::new("ahead").await;
+    let user = &alpha.user;
+    user.run("stop q --all --allow-quorum-loss");
+    user.run("backup q -o q.age -R backup.pub");
+    user.fails("delete q -y --purge")
+        .assert_contains("the other parties would lose quorum");
+    user.run("delete q -y --purge --allow-quorum-loss");
+
+    let restore = "restore q.age -i key.txt";
+    let mut killed = user.start(restore, &[]);
+    while running(user).await.is_empty() {
+        assert_eq!(killed.try_wait().unwrap(), None);
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    user.output("doctor q --fix --force-unlock")
+        .1
+        .assert_contains("kubectl chain restore FILE");
+    for line in ["start q --all", "start node0", "repair node0 -y"] {
+        user.fails(line).assert_contains("could fork the ledger");
+    }
+    user.write_file("all.yaml", "spec: {stopped: false}");
+    user.write_file("q.yaml", &user.run("get q -o yaml"));
+    user.run("apply -f q.yaml -f all.yaml");
+    user.run("wait q --for=jsonpath={.ready}=1");
+    for (height, reason) in [(None, "is down"), (Some(12), "is ahead")] {
+        alpha.set_beta(height);
+        user.fails(&format!("{restore} --timeout 2s"))
+            .assert_contains(&format!("beta-node0 of party beta {reason}"));
+        assert_eq!(running(user).await, ["q-node2"]);
+    }
+
+    alpha.set_beta(Some(9));
+    user.run(restore);
+    assert!(
+        running(user).await.is_empty(),
+        "the chain was stopped in the backup"
+    );
+
+    alpha.set_beta(Some(12));
+    user.run("delete q -y --purge --allow-quorum-loss");
+    user.run(&format!("{restore} --allow-data-loss"));
+    user.run("start q --all");
+    assert_eq!(running(user).await.len(), 3);
+}
