@@ -72,6 +72,9 @@ impl Doctor {
             probe: !self.no_probe,
             fix: self.fix,
         };
+        if self.no_probe {
+            context.printer.note("the nodes are not queried, so block production, forks and other parties are not checked");
+        }
         let matches = context.matches.subcommand();
         let profile =
             matches.and_then(|(_, flags)| flags.try_get_one::<String>("profile").ok()?.cloned());

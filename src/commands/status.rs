@@ -27,9 +27,9 @@ use chain_runtime::SharedPlugin;
 /// Show the status of chains and their nodes
 ///
 /// Compares the stored state of each chain with the cluster. Exits with 1 if a
-/// node is not ready, an object is missing, or a change was interrupted. With
-/// --probe, it also exits with 1 if a node does not respond or the network cannot
-/// commit transactions.
+/// node is not ready, an object is missing, a change was interrupted, or too many
+/// voters are stopped. With --probe, it also exits with 1 if a node does not respond
+/// or the network cannot commit transactions.
 ///
 /// The status also shows how many voters may fail, and whether the chain survives
 /// the loss of a Kubernetes node or zone. It lists the nodes of other parties, and

@@ -173,7 +173,10 @@ async fn chains_are_listed_selected_and_described() {
     assert_eq!(tool.run("get chain/prod -o jsonpath={.spec.nodes}"), "3");
     let names = tool.run("status -l env=prod -o jsonpath={.items[*].name}");
     assert_eq!(names, "prod");
-    assert_eq!(tool.run("wait -l env"), "chain/prod condition met\n");
+    assert_eq!(
+        tool.run("wait -l env --for=condition=NodesReady"),
+        "chain/prod condition met\n"
+    );
     tool.fails("status -l env=none", 1)
         .assert_contains("label selector");
     assert_eq!(
@@ -251,7 +254,12 @@ async fn scale_changes_an_existing_chain_and_get_watches_it() {
     tool.fails("wait a", 1);
     tool.fails("wait a --for=create --timeout=0", 1);
     tool.run(&format!("create a {SMALL}"));
-    assert_eq!(tool.run("wait chain/a"), "chain/a condition met\n");
+    assert_eq!(
+        tool.run("wait chain/a --for=condition=NodesReady"),
+        "chain/a condition met\n"
+    );
+    // The simulated pods are ready, but no node responds.
+    tool.fails("wait a --timeout=0", 1).assert_contains("node0");
 
     let mut watch = std::process::Command::new(env!("CARGO_BIN_EXE_kubectl-chain"))
         .args(["get", "-w", "-n", &admin.namespace])

@@ -135,3 +135,41 @@ async fn the_chain_itself_says_who_votes() {
     said.assert_contains("2 validators, 2 must run; this leaves 1: node0\n");
     one.run("apply v --nodes 2");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_agree_about_a_lost_quorum_and_a_bad_image() {
+    let user = Operator::new(plane(), "agree").await;
+    user.run("create t --stack quorum --consensus qbft --nodes 4 --expose-type ClusterIP --wait");
+    let (code, _, notes) = user.output("apply t --nodes 2 --dry-run");
+    assert_eq!(code, Some(0), "{notes}");
+    for text in [
+        "plan: remove",
+        "this command would fail",
+        "would lose quorum",
+    ] {
+        notes.assert_contains(text);
+    }
+
+    user.run("stop node0 node1 --allow-quorum-loss");
+    for line in ["status t", "doctor t --no-probe", "wait t --timeout=0"] {
+        let (code, stdout, stderr) = user.output(line);
+        assert_eq!(code, Some(1), "{line}");
+        (stdout + &stderr).assert_contains("no quorum: 3 of 4 validators must run");
+    }
+    user.run("start t --all --wait");
+
+    let mut apply = user.start("apply t --client-image nosuch:1", &[]);
+    while !user.output("status t").1.contains("nosuch:1") {
+        assert_eq!(apply.try_wait().unwrap(), None);
+    }
+    let interrupt = std::process::Command::new("sh")
+        .args(["-c", &format!("kill -INT {}", apply.id())])
+        .status();
+    assert!(interrupt.unwrap().success());
+    apply.wait().unwrap();
+    for line in ["status t", "doctor t --no-probe"] {
+        let report = user.output(line).1;
+        report.assert_contains("kubectl chain rollback t");
+        report.assert_lacks("kubectl chain apply");
+    }
+}

@@ -94,7 +94,7 @@ async fn a_terminating_pod_is_no_running_voter() {
     let (code, stdout, _) = one.output("doctor t");
     assert_eq!(code, Some(1), "{stdout}");
     stdout.assert_contains("no quorum: 3 of 4 validators must run; stopped: node0, node3");
-    one.run("doctor t --no-probe");
+    one.fails("doctor t --no-probe");
     one.run("stop t --all");
     let (code, stdout, _) = one.output("status t --probe");
     assert_eq!(code, Some(1), "{stdout}");

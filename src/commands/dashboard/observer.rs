@@ -20,11 +20,11 @@ use super::turns::{PAUSE, Turns, pause_for};
 use crate::commands::Context;
 use chain_cluster::Connection;
 use chain_cluster::changes::{Change, watch_changes};
-use chain_cluster::status::{ChainStatus, ScheduleStatus};
-use chain_engine::finding::{Code, Finding};
+use chain_cluster::status::{ChainStatus, FaultTolerance, ScheduleStatus};
+use chain_engine::finding::Code;
 use chain_engine::network_graph::{NetworkGraph, Observations, SeenTransaction};
-use chain_engine::network_view::{Member, OtherParties};
-use chain_engine::operate::observed_chain::ObservedChain;
+use chain_engine::network_view::Member;
+use chain_engine::operate::observed_chain::{ObservedChain, Survey};
 use chain_engine::status::{SeenChains, Selection};
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::suggest;
@@ -41,8 +41,8 @@ const SHARE: u32 = 25;
 /// Time until nodes are asked again that could not be asked.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
-/// The time between two queries about other parties.
-const PARTIES_PAUSE: Duration = Duration::from_secs(10);
+/// The time between two surveys of a network with other parties.
+const SURVEY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Observes the chains of a namespace.
 pub struct Observer<'a> {
@@ -75,8 +75,9 @@ struct Observed {
     /// The endpoints, or why they are unknown. None until `nodes` is read.
     endpoints: Option<Result<Vec<ShownEndpoint>, String>>,
     turns: Turns,
-    /// When the nodes were asked about other parties, and the result.
-    parties: Option<(Instant, OtherParties, Vec<Finding>)>,
+    survey: Survey,
+    /// None if the status is newer than the survey.
+    surveyed_at: Option<Instant>,
     /// Why they cannot be asked, and when to try again.
     refused: Option<(Instant, String)>,
 }
@@ -100,6 +101,7 @@ struct ShownChain {
     node_count: usize,
     /// The nodes of other parties.
     members: Vec<Member>,
+    tolerance: Option<FaultTolerance>,
     schedules: Vec<ScheduleStatus>,
     events: Vec<ShownEvent>,
     endpoints: Vec<ShownEndpoint>,
@@ -196,6 +198,9 @@ impl<'a> Observer<'a> {
                 let homes =
                     homes.map(|(home, head)| (head.chain.clone(), (home.clone(), head.clone())));
                 *self.homes.lock().unwrap_or_else(PoisonError::into_inner) = homes.collect();
+                for observed in self.chains.values_mut() {
+                    observed.surveyed_at = None;
+                }
                 self.status = Some(seen);
                 self.problem = None;
             }
@@ -241,18 +246,17 @@ impl<'a> Observer<'a> {
             let transactions =
                 known.and_then(|known| Some(known.nodes.as_ref()?.transactions().to_vec()));
             // Without a ready node, the last answer is outdated.
-            let parties = known
+            let survey = known
                 .filter(|_| chain.ready > 0)
-                .and_then(|known| known.parties.clone());
-            let (members, findings) = parties
-                .map(|(_, parties, findings)| (parties.members, findings))
+                .map(|known| known.survey.clone())
                 .unwrap_or_default();
             let command = suggest!("connect", chain.name).in_namespace(&chain.namespace);
             let node_count = chain.nodes.iter().filter(|node| !node.is_addon).count();
             let mut graph = graph(chain, head.map(|(_, head)| head), observed);
             // The table of members shows which of them are unknown.
             graph.faults.extend(
-                findings
+                survey
+                    .findings
                     .into_iter()
                     .filter(|finding| finding.code != Code::CheckFailed),
             );
@@ -263,7 +267,8 @@ impl<'a> Observer<'a> {
                 transactions: transactions.unwrap_or_default(),
                 graph,
                 node_count,
-                members,
+                members: survey.parties.members,
+                tolerance: survey.tolerance,
                 schedules: chain.schedules.clone(),
                 events: self.events.of(chain, &names),
             });
@@ -355,15 +360,13 @@ impl Observed {
             }
         }
         let Some(nodes) = &mut self.nodes else { return };
+        let is_shared = !self.survey.parties.members.is_empty();
         if self
-            .parties
-            .as_ref()
-            .is_none_or(|(asked_at, ..)| asked_at.elapsed() >= PARTIES_PAUSE)
+            .surveyed_at
+            .is_none_or(|time| is_shared && time.elapsed() >= SURVEY_PAUSE)
         {
-            let (parties, findings) = Box::pin(nodes.other_parties(chain))
-                .await
-                .unwrap_or_default();
-            self.parties = Some((Instant::now(), parties, findings));
+            self.survey = Box::pin(nodes.survey(chain)).await.unwrap_or_default();
+            self.surveyed_at = Some(Instant::now());
         }
         let (asked, connections) = self.turns.next(&nodes.askable(chain), Instant::now());
         if asked.is_empty() {

@@ -25,7 +25,7 @@ use crate::change::{ChangeError, Options, Request};
 use crate::network_view::{Liveness, NetworkView, OtherParties, PartiesByChain};
 use crate::operate::OperationEvent;
 use crate::operate::network_hooks::NetworkHooks;
-use crate::status::network::other_parties;
+use crate::status::network::{other_parties, recorded_quorum_faults};
 use crate::status::{SeenChains, Selection};
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
@@ -49,20 +49,14 @@ impl Engine {
         chain: &ChainContext,
         status: &ChainStatus,
     ) -> Result<(Option<FaultTolerance>, OtherParties)> {
-        let mut layout = Layout::of_hosts(chain, true)
+        let layout = Layout::of_hosts(chain, true)
             .await?
             .with_members(chain, status);
         let ready: Vec<String> = layout.members.keys().cloned().collect();
         let view = NetworkHooks::new(chain)?
             .detailed_view(&ready, true)
             .await?;
-        let down = view
-            .parties
-            .members
-            .iter()
-            .filter(|member| member.state == Liveness::Down);
-        layout.down.extend(down.map(|member| member.id.clone()));
-        Ok((layout.tolerance(&view.needs), view.parties))
+        Ok((layout.tolerance_in(&view), view.parties))
     }
 
     /// Like [`Engine::status`], with the fault tolerance that follows from the stored voters. A user who lacks the plugins of a
@@ -118,6 +112,7 @@ impl Engine {
                 };
                 let (chain, hosts, mut view) = found?;
                 if status.ready > 0 {
+                    status.faults.extend(recorded_quorum_faults(&chain, &view));
                     status.fault_tolerance =
                         hosts.with_members(&chain, status).tolerance(&view.needs);
                 }
@@ -126,7 +121,7 @@ impl Engine {
                     && let Ok(hooks) = NetworkHooks::new(&chain)
                     && let Ok((live, _)) = Box::pin(other_parties(&hooks, status, true)).await
                 {
-                    view.parties.waits = live.waits;
+                    view.parties.waits = live.parties.waits;
                 }
                 Some((
                     (status.namespace.clone(), status.name.clone()),
@@ -185,7 +180,7 @@ impl Engine {
                 let mut layout = Layout::of_hosts(chain, false)
                     .await?
                     .with_members(chain, &status);
-                let needs = layout.needs(chain, true).await?;
+                let needs = layout.view(chain, true).await?.needs;
                 layout
                     .add_constraints(&live_nodes::read(chain, &|_| true).await?, &needs)
                     .await?;
@@ -219,6 +214,18 @@ impl Engine {
     }
 }
 
+/// Returns the failures that a chain survives according to a view.
+pub(crate) async fn tolerance(
+    chain: &ChainContext,
+    status: &ChainStatus,
+    view: &NetworkView,
+) -> Result<Option<FaultTolerance>> {
+    Ok(Layout::of_hosts(chain, true)
+        .await?
+        .with_members(chain, status)
+        .tolerance_in(view))
+}
+
 /// Returns the warnings about lost fault tolerance.
 pub(crate) async fn check(
     chain: &ChainContext,
@@ -230,15 +237,20 @@ pub(crate) async fn check(
     let mut layout = Layout::of_hosts(chain, false)
         .await?
         .with_members(chain, status);
-    let needs = layout.needs(chain, probe).await?;
+    let view = layout.view(chain, probe).await?;
+    // A probe reports a lost quorum itself.
+    let mut findings = if probe {
+        Vec::new()
+    } else {
+        recorded_quorum_faults(chain, &view)
+    };
+    let needs = view.needs;
     let mut stopped = chain.stopped()?;
     // A paused node has its own finding.
     for id in chain.head.journal().nodes() {
         stopped.remove(id);
     }
-    let mut findings: Vec<Finding> = advice::stopped_nodes(&layout, &needs, &stopped, name, home)
-        .into_iter()
-        .collect();
+    findings.extend(advice::stopped_nodes(&layout, &needs, &stopped, name, home));
     if advice::has_critical_domain(&layout, &needs) {
         layout.add_constraints(nodes, &needs).await?;
         findings.extend(advice::placement(&layout, &needs, name, home, false));
@@ -316,11 +328,19 @@ impl Layout {
         self
     }
 
-    async fn needs(&self, chain: &ChainContext, probe: bool) -> Result<Needs> {
+    fn tolerance_in(mut self, view: &NetworkView) -> Option<FaultTolerance> {
+        let down = view
+            .parties
+            .members
+            .iter()
+            .filter(|member| member.state == Liveness::Down);
+        self.down.extend(down.map(|member| member.id.clone()));
+        self.tolerance(&view.needs)
+    }
+
+    async fn view(&self, chain: &ChainContext, probe: bool) -> Result<NetworkView> {
         let ready: Vec<String> = self.members.keys().filter(|_| probe).cloned().collect();
-        Ok(Box::pin(NetworkHooks::new(chain)?.view(&ready))
-            .await?
-            .needs)
+        Ok(Box::pin(NetworkHooks::new(chain)?.view(&ready)).await?)
     }
 
     /// Adds what decides where each pod can move.

@@ -126,7 +126,7 @@ impl Engine {
                 condition,
                 timeout: request.timeout,
             };
-            Box::pin(self.wait(chain.clusters.of("")?, &request, progress)).await?;
+            Box::pin(self.wait_with(chain.clusters.of("")?, &request, false, progress)).await?;
         }
         Ok(outcome)
     }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 pub use self::condition::Condition;
-use crate::operate::health;
-use crate::status::{SeenChains, Selection, StatusError, StatusEvent, can_be_probed};
+use crate::operate::{OperationError, health};
+use crate::status::{ChainStatus, SeenChains, Selection, StatusError, StatusEvent, can_be_probed};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress};
 use chain_cluster::Connection;
@@ -39,6 +39,17 @@ impl Engine {
         &self,
         connection: &Connection,
         request: &Request,
+        progress: &Progress,
+    ) -> crate::Result<BTreeSet<String>> {
+        self.wait_with(connection, request, true, progress).await
+    }
+
+    /// Like [`Engine::wait`]. Without `needs_responses`, a network whose nodes cannot be reached causes only a warning.
+    pub(crate) async fn wait_with(
+        &self,
+        connection: &Connection,
+        request: &Request,
+        needs_responses: bool,
         progress: &Progress,
     ) -> crate::Result<BTreeSet<String>> {
         let (selection, condition, timeout) =
@@ -86,9 +97,43 @@ impl Engine {
             for (home, head) in seen.heads.iter().filter(|(_, head)| can_be_probed(head)) {
                 let chain = ChainContext::current(self, home, &head.chain).await?;
                 Box::pin(health::wait(&chain, remaining(), progress)).await?;
+                let status = seen
+                    .chains
+                    .iter()
+                    .find(|status| status.name == head.chain && status.namespace == home.namespace);
+                if let Some(status) = status.filter(|_| needs_responses) {
+                    Box::pin(self.wait_for_probe(&chain, status, start + timeout, progress))
+                        .await?;
+                }
             }
         }
         Ok(names)
+    }
+
+    /// Waits until `status --probe` would succeed.
+    async fn wait_for_probe(
+        &self,
+        chain: &ChainContext,
+        status: &ChainStatus,
+        deadline: Instant,
+        progress: &Progress,
+    ) -> crate::Result<()> {
+        let mut reported = BTreeSet::new();
+        loop {
+            let probe = self.probe(chain, status, &Progress::default()).await?;
+            let problems = [probe.network_faults, probe.node_faults].concat();
+            let Some(first) = problems.first() else {
+                return Ok(());
+            };
+            if Instant::now() >= deadline {
+                let chain = status.name.clone();
+                return Err(OperationError::Unhealthy { chain, problems }.into());
+            }
+            if reported.insert(first.message.clone()) {
+                progress.emit(StatusEvent::Waiting(&first.message));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 }
 

@@ -122,6 +122,33 @@ function showMembers(members) {
   );
 }
 
+/**
+ * Says whether enough nodes work to commit transactions, and which failures the chain survives.
+ * @param {Chain} chain
+ */
+function verdict({ tolerance, nodes, nodeCount, members }) {
+  const own = nodes.slice(0, nodeCount);
+  if (own.every((node) => !["ready", "silent"].includes(node.health))) {
+    return "Cannot commit: no node is ready";
+  }
+  if (tolerance?.unavailable) {
+    return `Cannot commit: too few nodes are ready for ${tolerance.unavailable.join(", ")}`;
+  }
+  const unseen = [
+    ...own.filter((node) => node.health === "silent"),
+    ...members.filter((member) => member.votes && member.state === "unknown"),
+  ];
+  if (!tolerance || unseen.length > 0) {
+    return `Unknown whether the chain can commit${unseen[0] ? `: ${unseen[0].name} cannot be observed` : ""}`;
+  }
+  const losses = [
+    tolerance.voters > 0 && `${tolerance.voters} ${tolerance.voters === 1 ? "voter" : "voters"}`,
+    tolerance.kubernetesNode.survives && "any Kubernetes node",
+    tolerance.zone?.survives && "any zone",
+  ].filter(Boolean);
+  return `Enough nodes to commit · ${losses.length > 0 ? `survives the loss of ${losses.join(" or ")}` : "one failure can halt the chain"}`;
+}
+
 function show() {
   if (!known) {
     return;
@@ -131,6 +158,7 @@ function show() {
   write(byId("notice"), problem ?? (chain ? "" : "No chains found in this namespace."));
   toggle(byId("notice"), problem !== null || !chain);
   toggle(byId("chain"), chain !== undefined);
+  write(byId("verdict"), chain && problem === null ? verdict(chain) : "");
   showChains(chains);
   showFaults(chain?.faults ?? []);
   showSchedules(chain?.schedules ?? []);

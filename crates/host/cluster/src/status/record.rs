@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize as _;
+use serde_json::Value;
 
 use super::ScheduleState;
 use super::namespace_objects::{NamespaceObjects, Presence};
@@ -102,6 +103,11 @@ impl RecordedChain<'_> {
             .faults
             .extend(Finding::of_lost_volumes(head, self.home));
         let is_scaled = self.nodes(chain, revision, now, &at);
+        if now == ChangeState::Interrupted
+            && let Some(revision) = revision
+        {
+            self.undo_bad_image(chain, revision);
+        }
         // The fault of an interrupted run has a command already.
         let apply = match (now, head.rollback_target()) {
             (ChangeState::Idle, revision @ Some(_)) if !is_scaled => Remedy::Rollback { revision },
@@ -268,6 +274,31 @@ impl RecordedChain<'_> {
         .collect()
     }
 
+    /// Replaces the advice to finish an interrupted change if one of its images cannot be pulled.
+    fn undo_bad_image(&self, chain: &mut ChainStatus, revision: &Revision) {
+        // A change that corrects the image has not reached such a node yet, and must be finished.
+        let has_bad_image = chain.nodes.iter().any(|node| {
+            self.rollback_advice(node, Some(revision)).is_some()
+                && node
+                    .why
+                    .as_deref()
+                    .is_some_and(|why| names_image(why, &revision.spec))
+        });
+        let unfinished = chain
+            .faults
+            .iter_mut()
+            .find(|fault| fault.code == Code::RevisionUnfinished && fault.remedy == Remedy::APPLY);
+        if let Some(fault) = unfinished.filter(|_| has_bad_image && self.head.applied > 0) {
+            let lead = "an image cannot be pulled; to undo the change, run".to_owned();
+            *fault = self.error(
+                Code::RevisionUnfinished,
+                fault.message.clone(),
+                Some(lead),
+                Remedy::Rollback { revision: None },
+            );
+        }
+    }
+
     /// Advises a rollback for a node that is not ready, if the last change has failed or set an image that cannot be pulled.
     fn rollback_advice(
         &self,
@@ -286,6 +317,16 @@ impl RecordedChain<'_> {
         let follows_change = self.head.revision > 1 && ["apply", "set"].contains(&command);
         (follows_change && readiness::is_image_pull_error(&reason))
             .then_some("if the last change set this image, run")
+    }
+}
+
+/// Returns whether a message of the kubelet quotes an image from a spec.
+fn names_image(message: &str, spec: &Value) -> bool {
+    match spec {
+        Value::String(text) => text.contains([':', '/']) && message.contains(&format!("{text}\"")),
+        Value::Array(items) => items.iter().any(|item| names_image(message, item)),
+        Value::Object(fields) => fields.values().any(|field| names_image(message, field)),
+        _ => false,
     }
 }
 

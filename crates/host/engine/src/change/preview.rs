@@ -6,8 +6,8 @@ use chain_cluster::apply::{self, Outcome};
 use chain_cluster::prune;
 use chain_model::state::ObjectId;
 
-use super::Plan;
-use crate::Result;
+use super::{ChangeEvent, Plan};
+use crate::{Error, Progress, Result};
 use chain_cluster::object_api::identify;
 
 /// Who compares the objects of a dry run with the live objects.
@@ -33,6 +33,23 @@ pub struct Preview {
 }
 
 impl Plan {
+    /// Reports the summary of an unchecked plan, and returns its [refusals](Self::refusals).
+    pub async fn report_dry_run(&mut self, progress: &Progress) -> Vec<Error> {
+        let mut parts = std::mem::take(&mut self.parts);
+        for part in &mut parts {
+            // Without the live objects, the summary omits the restarts.
+            let live = apply::list(&part.connection, &self.apply_plan(part))
+                .await
+                .ok();
+            part.listed = live.map(|live| (live, std::time::Instant::now()));
+        }
+        self.parts = parts;
+        if let Some(summary) = self.summary() {
+            progress.emit(ChangeEvent::Planned(&summary));
+        }
+        self.refusals(progress).await
+    }
+
     /// Returns what would happen to each object.
     pub async fn preview(&self, comparison: Comparison) -> Result<Preview> {
         let (prepared, absent) = (&self.prepared, &self.preflight.absent);

@@ -16,6 +16,19 @@ pub(super) fn put_first(findings: &mut [Finding]) {
             !is_cause(finding) && finding.code != Code::VolumeFull,
         )
     });
+    let is_undone = |finding: &&Finding| {
+        finding.code == Code::RevisionUnfinished
+            && matches!(finding.remedy, Remedy::Rollback { .. })
+    };
+    if let Some(cause) = findings.iter().find(is_undone).cloned() {
+        // The objects that the change has not reached differ from it, and must not be updated.
+        for finding in findings
+            .iter_mut()
+            .filter(|finding| finding.code == Code::Drift)
+        {
+            (finding.hint, finding.remedy) = (cause.hint.clone(), cause.remedy.clone());
+        }
+    }
     let has = |code| {
         findings
             .iter()

@@ -14,13 +14,25 @@ use crate::network_view::OtherParties;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
-use chain_cluster::status::ChainStatus;
+use chain_cluster::status::{ChainStatus, FaultTolerance};
 use chain_model::finding::Finding;
 use chain_model::state::Head;
 use chain_operate::observe::{is_observed, observe_with_transactions};
 use chain_operate::operate::{OperateError, OperationScope};
 use chain_operate::secrets::Consents;
 use chain_render::connect::{ConnectError, describe};
+
+/// The state of a network as a whole.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Survey {
+    /// The failures that the chain survives, if its plugins name voters.
+    pub tolerance: Option<FaultTolerance>,
+    /// What is known about other parties.
+    pub parties: OtherParties,
+    /// The problems of other parties.
+    pub findings: Vec<Finding>,
+}
 
 /// A chain, and what its nodes have reported so far.
 pub struct ObservedChain {
@@ -139,13 +151,17 @@ impl ObservedChain {
         Ok(described.await?.answer.endpoints)
     }
 
-    /// Asks the nodes about other parties, and returns the findings about those parties too. Reads no Secret.
-    pub async fn other_parties(
-        &self,
-        status: &ChainStatus,
-    ) -> Result<(OtherParties, Vec<Finding>)> {
-        crate::status::network::other_parties(&NetworkHooks::new(&self.stored)?, status, false)
-            .await
+    /// Determines the fault tolerance. Asks the nodes only if the chain has other parties, and reads no Secret.
+    pub async fn survey(&self, status: &ChainStatus) -> Result<Survey> {
+        let (view, findings) =
+            crate::status::network::other_parties(&NetworkHooks::new(&self.stored)?, status, false)
+                .await?;
+        let tolerance = crate::placement::tolerance(&self.stored, status, &view).await?;
+        Ok(Survey {
+            tolerance,
+            parties: view.parties,
+            findings,
+        })
     }
 
     fn scope(&self) -> OperationScope<'_> {

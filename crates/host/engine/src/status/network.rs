@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::network_graph::id_of;
-use crate::network_view::OtherParties;
+use crate::network_view::NetworkView;
 use crate::operate::health;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
@@ -11,6 +11,7 @@ use chain_cluster::reasons::list;
 use chain_cluster::status::ChainStatus;
 use chain_model::finding::{Code, Finding, Remedy};
 use chain_operate::operate::{REPAIR, about, hooks};
+use chain_plugin_sdk::quorum::Group;
 use chain_runtime::contract::Severity;
 
 /// Returns the faults and the warnings about the network.
@@ -38,7 +39,14 @@ pub(super) async fn check(
             .resolved_by(remedy, chain, home);
         return Ok((vec![fault], Vec::new()));
     }
-    let mut faults = stopped_quorums(stored, network, &running).await?;
+    let mut faults = Vec::new();
+    if stored.nodes().count() > running.len() {
+        faults = stopped_quorums(
+            stored,
+            &network.quorums(&Vec::from_iter(running.clone())).await?,
+            &running,
+        );
+    }
     for node in status.nodes.iter().filter(|node| node.is_crashing()) {
         let mut repairs = hooks(&stored.services, REPAIR);
         let is_reported = !stored.head.lost_volumes(&id_of(node)).is_empty();
@@ -80,15 +88,15 @@ pub(super) async fn check(
     Ok((faults, warnings))
 }
 
-/// Asks the ready nodes about other parties, if there are any.
+/// Asks the ready nodes about other parties, if there are any. Returns the view, and the findings about those parties.
 pub(crate) async fn other_parties(
     network: &NetworkHooks<'_>,
     status: &ChainStatus,
     reads_keys: bool,
-) -> crate::Result<(OtherParties, Vec<Finding>)> {
+) -> crate::Result<(NetworkView, Vec<Finding>)> {
     let recorded = network.view(&[]).await?;
     if !recorded.is_shared && !recorded.has_details() {
-        return Ok((OtherParties::default(), Vec::new()));
+        return Ok((recorded, Vec::new()));
     }
     let nodes = |is_ready: bool| {
         status
@@ -101,26 +109,36 @@ pub(crate) async fn other_parties(
         .detailed_view(&nodes(true).collect::<Vec<_>>(), reads_keys)
         .await?;
     let findings = view.findings(&nodes(false).collect());
-    Ok((view.parties, findings))
+    Ok((view, findings))
+}
+
+/// Like [`stopped_quorums`], from the stored voters. Those may be outdated if other parties vote too. A stopped chain needs no
+/// quorum, and nodes that a command has paused have their own findings.
+pub(crate) fn recorded_quorum_faults(stored: &ChainContext, view: &NetworkView) -> Vec<Finding> {
+    let running = stored.running().unwrap_or_default();
+    let journal = stored.head.journal();
+    if view.is_shared
+        || running.is_empty()
+        || journal.nodes().next().is_some()
+        || journal.is_restoring(Some(&stored.revision))
+    {
+        return Vec::new();
+    }
+    stopped_quorums(stored, &view.needs.quorums, &running)
 }
 
 /// One fault for each consensus that lacks a quorum because voters were stopped on purpose.
-async fn stopped_quorums(
+fn stopped_quorums(
     stored: &ChainContext,
-    network: &NetworkHooks<'_>,
+    quorums: &[Group],
     running: &BTreeSet<String>,
-) -> crate::Result<Vec<Finding>> {
+) -> Vec<Finding> {
     let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
     let stopped: Vec<_> = stored
         .nodes()
         .filter(|node| !running.contains(&node.id))
         .collect();
-    if stopped.is_empty() {
-        return Ok(Vec::new());
-    }
-    let running: Vec<String> = running.iter().cloned().collect();
-    let quorums = network.quorums(&running).await?.into_iter();
-    let faults = quorums.filter_map(|quorum| {
+    let faults = quorums.iter().filter_map(|quorum| {
         let voters = stopped
             .iter()
             .filter(|node| quorum.voters.contains(&node.id));
@@ -132,7 +150,7 @@ async fn stopped_quorums(
             .filter(|id| stored.nodes().all(|node| node.id != **id));
         let is_lost = quorum.total().saturating_sub(off + quorum.weight(away)) < quorum.threshold();
         (!names.is_empty() && is_lost).then(|| {
-            let required = chain_render::quorum::requirement(&quorum, &quorum.voters);
+            let required = chain_render::quorum::requirement(quorum, &quorum.voters);
             let message = format!("no quorum: {required} must run; stopped: {}", list(&names));
             let nodes = names.iter().map(|name| (*name).to_owned()).collect();
             Code::NoQuorum
@@ -140,5 +158,5 @@ async fn stopped_quorums(
                 .resolved_by(Remedy::Start { nodes }, chain, home)
         })
     });
-    Ok(faults.collect())
+    faults.collect()
 }
