@@ -111,7 +111,12 @@ impl Join {
         if let Some(file) = locked_file(&chain, &settings, context).await? {
             if let Some(stack) = &file.spec.stack {
                 let release = file.spec.release.as_ref();
-                adopt_stack(&mut bundle, stack, release, &mut context.engine.catalog);
+                adopt_stack(
+                    &mut bundle,
+                    (stack, false),
+                    release,
+                    &mut context.engine.catalog,
+                );
             }
             settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
             return run_stored(file, &settings, context).await;
@@ -130,9 +135,15 @@ impl Join {
                 &context.engine.catalog,
             )?;
         }
+        let is_typed = flags.stack.is_some();
         let stack = flags.stack.get_or_insert(bundle.spec.stack.clone());
         let catalog = &mut context.engine.catalog;
-        if adopt_stack(&mut bundle, stack, flags.release.as_ref(), catalog) {
+        if adopt_stack(
+            &mut bundle,
+            (stack, is_typed),
+            flags.release.as_ref(),
+            catalog,
+        ) {
             flags.release.get_or_insert(bundle.spec.release.clone());
         }
         settings.options.verb = Verb::Create;
@@ -169,11 +180,11 @@ async fn locked_file(
 /// the bundle belongs to our stack afterwards. An unknown stack is reported when the spec is resolved.
 fn adopt_stack(
     bundle: &mut Bundle,
-    stack: &str,
+    (stack, is_typed): (&str, bool),
     release: Option<&String>,
     catalog: &mut Catalog,
 ) -> bool {
-    let ours = if is_file_name(stack) {
+    let ours = if is_typed && is_file_name(stack) {
         catalog.find(stack)
     } else {
         catalog.stack(stack)

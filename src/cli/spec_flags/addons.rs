@@ -59,12 +59,15 @@ impl AddonFlags {
 }
 
 /// Returns the name of an entry. An unknown plugin is reported later, when the spec is resolved.
-fn name_of(entry: &Addon, catalog: &mut Catalog) -> anyhow::Result<String> {
+fn name_of(
+    entry: &Addon,
+    find: impl FnOnce(&str) -> Result<chain_runtime::SharedPlugin, PluginError>,
+) -> anyhow::Result<String> {
     let plugin = entry.plugin().unwrap_or_default();
     if entry.name.is_some() {
         return Ok(entry.name_with(plugin));
     }
-    match catalog.find(plugin) {
+    match find(plugin) {
         Ok(found) => Ok(entry.name_with(found.name())),
         Err(PluginError::Unknown { .. }) => Ok(entry.name_with(plugin)),
         Err(error) => Err(error.into()),
@@ -73,7 +76,9 @@ fn name_of(entry: &Addon, catalog: &mut Catalog) -> anyhow::Result<String> {
 
 fn names(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Result<Vec<String>> {
     let entries = spec.addons.iter();
-    entries.map(|entry| name_of(entry, catalog)).collect()
+    entries
+        .map(|entry| name_of(entry, |plugin| catalog.find_for(spec, plugin)))
+        .collect()
 }
 
 fn position(spec: &ChainSpec, name: &str, catalog: &mut Catalog) -> anyhow::Result<usize> {
@@ -105,7 +110,7 @@ fn add(spec: &mut ChainSpec, text: &str, catalog: &mut Catalog) -> anyhow::Resul
         plugin: Some(plugin.to_owned()),
         ..Addon::default()
     };
-    let name = name_of(&new, catalog)?;
+    let name = name_of(&new, |plugin| catalog.find(plugin))?;
     let index = names(spec, catalog)?.iter().position(|it| *it == name);
     if let Some(existing) = index.and_then(|index| spec.addons.get_mut(index)) {
         (existing.name, existing.plugin) = (Some(name), new.plugin);
@@ -129,10 +134,10 @@ fn set_option(
         .context("expected NAME.OPTION=VALUE\nhint: to remove a value, use --unset NAME.OPTION")?;
     let folder = loaded.folder();
     let index = position(&loaded.file.spec, name, catalog)?;
-    let Some(entry) = loaded.file.spec.addons.get_mut(index) else {
-        return Ok(None);
-    };
-    let Ok(plugin) = catalog.find(entry.plugin().unwrap_or_default()) else {
+    let spec = &mut loaded.file.spec;
+    let plugin = spec.addons.get(index).and_then(Addon::plugin);
+    let plugin = catalog.find_for(spec, plugin.unwrap_or_default());
+    let (Ok(plugin), Some(entry)) = (plugin, spec.addons.get_mut(index)) else {
         return Ok(None);
     };
     let options = || properties(&plugin.descriptor.options);

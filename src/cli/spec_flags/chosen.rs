@@ -48,7 +48,7 @@ pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Resul
             .context("this build has no stack; pass one with --stack ./stack.wasm")?,
     };
     let plugin = if is_file_name(&name) {
-        catalog.find(&name)?
+        catalog.find_for(spec, &name)?
     } else {
         let found = outside::stack(&name, &spec.plugins, catalog);
         if let Err(PluginError::UnknownStack { .. }) = &found
@@ -100,7 +100,7 @@ pub(super) fn plugin_of(
     }
     let name = plugin_name(spec, stack, role, catalog)?;
     if let Some(name) = name {
-        return match catalog.find(&name) {
+        return match catalog.find_for(spec, &name) {
             Ok(plugin) => Ok(Some(plugin.descriptor.clone())),
             Err(PluginError::Unknown { .. }) => Ok(None),
             Err(fault) => Err(fault.into()),

@@ -26,7 +26,7 @@ pub(super) fn from_environment(
         .unwrap_or_default();
     for role in roles {
         let name = plugin_name(spec, stack, &role, catalog).ok().flatten();
-        let Some(plugin) = name.and_then(|name| catalog.find(&name).ok()) else {
+        let Some(plugin) = name.and_then(|name| catalog.find_for(spec, &name).ok()) else {
             continue;
         };
         for (option, _) in

@@ -172,7 +172,7 @@ fn lacks_plugins(spec: &ChainSpec, catalog: &mut Catalog) -> bool {
         .filter_map(|addon| addon.plugin().map(str::to_owned));
     let names = services.chain(addons).chain(spec.stack.clone());
     let unknown = names.filter(|name| {
-        name != "none" && catalog.find(name).is_err() && catalog.stack(name).is_err()
+        name != "none" && catalog.find_for(spec, name).is_err() && catalog.stack(name).is_err()
     });
     unknown.count() > 0 || spec.plugins.iter().any(|pin| catalog.build(pin).is_none())
 }

@@ -7,8 +7,8 @@
 mod beside;
 pub mod layout;
 
-use std::collections::{BTreeMap, HashMap};
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use chain_plugin_sdk::descriptor::{Format, Phase};
@@ -188,6 +188,7 @@ pub fn convert(
             bytes: raw.text.into_bytes(),
         })
         .collect();
+    let words = (!plugin.is_built_in()).then(|| words(&blobs));
     blobs.extend(listing);
     let refused = |source| ConvertError::Plugin {
         file: file.clone(),
@@ -207,11 +208,12 @@ pub fn convert(
         ConvertedFile::Bundle(Box::new(serde_json::from_value(tree).map_err(no_chain)?))
     } else {
         let spec = tree.as_object_mut().and_then(|file| file.remove("spec"));
-        let spec = spec
+        let mut spec = spec
             .map(ChainSpec::from_json)
             .transpose()
             .map_err(no_chain)?
             .unwrap_or_default();
+        spec.attribute_to_user(|text| words.as_ref().is_none_or(|words| is_named(text, words)));
         ConvertedFile::Chain(Box::new(LoadedSpec {
             file: ChainFile {
                 spec,
@@ -231,6 +233,36 @@ pub fn convert(
         notes,
         plugin: plugin.name().to_owned(),
     })
+}
+
+/// Returns the words of the user's files that could be paths.
+fn words(files: &[Blob]) -> BTreeSet<PathBuf> {
+    let texts = files
+        .iter()
+        .filter_map(|file| str::from_utf8(&file.bytes).ok());
+    let lines = texts
+        .flat_map(str::lines)
+        .filter_map(|line| line.split('#').next());
+    let words = lines
+        .flat_map(|line| line.split(": "))
+        .flat_map(|part| part.split(['"', '\'', ',', '=', '[', ']', '{', '}']));
+    words
+        .filter(|word| word.contains(char::is_alphanumeric))
+        .map(|word| Path::new(".").join(word.trim().trim_start_matches("- ")))
+        .collect()
+}
+
+/// Returns whether `path` is one of `words`, or is inside a folder that is one of them.
+fn is_named(path: &str, words: &BTreeSet<PathBuf>) -> bool {
+    let path = Path::new(".").join(path);
+    let depth = path
+        .components()
+        .rev()
+        .take_while(|part| matches!(part, Component::Normal(_)))
+        .count();
+    path.ancestors()
+        .take(depth + 1)
+        .any(|named| words.contains(named))
 }
 
 /// Has the plugin write `subjects` of a chain, with their public facts, as files of another tool.
@@ -276,4 +308,31 @@ pub fn write(
     sandbox
         .convert_write(&known.name, &topology(resolved, subjects))
         .map_err(refused)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_converter_can_only_repeat_the_paths_of_the_users_file() {
+        let bytes = b"keys: ./my keys # or /etc\nroot: /\nlist:\n  - ../genesis.json\n".to_vec();
+        let words = words(&[Blob {
+            name: String::new(),
+            bytes,
+        }]);
+        for path in ["my keys", "./my keys/node0/key", "../genesis.json"] {
+            assert!(is_named(path, &words), "{path}");
+        }
+        for path in [
+            "note.txt",
+            "/etc/hosts",
+            "my keys/../note.txt",
+            "../note.txt",
+            "~/keys",
+            "-",
+        ] {
+            assert!(!is_named(path, &words), "{path}");
+        }
+    }
 }

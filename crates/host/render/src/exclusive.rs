@@ -202,6 +202,14 @@ impl Resolved {
             }) {
                 return;
             }
+            let safe = services.iter().try_fold(value.clone(), |value, service| {
+                let property = chain_model::object::get(
+                    &service.plugin.descriptor.options,
+                    &["properties", option],
+                );
+                crate::options::without_path(property.unwrap_or_default(), &value)
+            });
+            let Some(value) = safe else { return };
             let resolved = services
                 .into_iter()
                 .map(|service| &mut service.options.public);

@@ -20,10 +20,11 @@ use serde_json::{Map, Value};
 
 use self::violations::violations;
 use chain_model::spec::redact::hide_attached_value;
+use chain_model::spec::{LoadedSpec, UserInput};
 use chain_runtime::nearest;
 
 pub use chain_operate::service::{Options, Secret};
-pub(crate) use file::{locate, read_base64, read_text};
+pub(crate) use file::{read_base64, read_text};
 pub use typed::from_text;
 pub use violations::describe_violation;
 
@@ -82,7 +83,11 @@ pub(crate) fn rename(schema: &Value, options: &mut Map<String, Value>) {
         for (alias, suffix) in
             aliases(property).flat_map(|alias| suffixes.iter().map(move |suffix| (alias, suffix)))
         {
-            if let Some(value) = options.remove(&format!("{alias}{suffix}")) {
+            let former = format!("{alias}{suffix}");
+            // Otherwise the default of one option could become the path of another.
+            if chain_model::object::get(schema, &["properties", &former, "default"]).is_none()
+                && let Some(value) = options.remove(&former)
+            {
                 options.entry(format!("{name}{suffix}")).or_insert(value);
             }
         }
@@ -119,11 +124,24 @@ pub fn properties(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
         .flatten()
 }
 
-/// Checks `given` against `schema`. Relative files count from `folder`.
+/// Checks `given`, which must come from the user, against `schema`. Relative files count from `folder`.
 pub fn check(
     schema: &Value,
     given: &Map<String, Value>,
     folder: &Path,
+) -> Result<Options, Vec<OptionFault>> {
+    let source = LoadedSpec {
+        path: Some(folder.join("chain.yaml")),
+        ..LoadedSpec::default()
+    };
+    check_in(schema, given, &source)
+}
+
+/// Like [`check`], for options of `loaded`, which knows their origin.
+pub(crate) fn check_in(
+    schema: &Value,
+    given: &Map<String, Value>,
+    loaded: &LoadedSpec,
 ) -> Result<Options, Vec<OptionFault>> {
     let mut options = Options {
         given: given.keys().cloned().collect(),
@@ -134,7 +152,7 @@ pub fn check(
         .map(|(name, schema)| (name.as_str(), schema))
         .collect();
     for (name, value) in given {
-        match parse_option(name, value, &known, folder) {
+        match parse_option(name, value, &known, loaded) {
             Ok(ParsedOption::Public(mut value)) => {
                 let property = known.get(name.as_str()).copied().unwrap_or(&Value::Null);
                 typed::unquote(schema, property, &mut value);
@@ -198,7 +216,36 @@ pub fn unchanged_defaults(schema: &Value, given: &Map<String, Value>) -> Option<
 /// The options that have a default, with it. A secret has none.
 fn defaults(schema: &Value) -> impl Iterator<Item = (String, Value)> {
     let public = properties(schema).filter(|(_, property)| !is_secret(property));
-    public.filter_map(|(name, property)| Some((name.clone(), property.get("default")?.clone())))
+    public.filter_map(|(name, property)| {
+        Some((
+            name.clone(),
+            without_path(property, property.get("default")?)?,
+        ))
+    })
+}
+
+/// Returns a value that a plugin has chosen for an option, in a form that no later command can take for a path. A text is the
+/// content of a file, and cannot stand for a folder.
+pub(crate) fn without_path(property: &Value, value: &Value) -> Option<Value> {
+    match value {
+        Value::String(text) if text.is_empty() => Some(value.clone()),
+        Value::String(_) | Value::Array(_) if is_folder(property) => None,
+        Value::String(text) if is_file(property) => {
+            Some(file::with_line_break(text.clone()).into())
+        }
+        _ => Some(value.clone()),
+    }
+}
+
+fn user_input<'a>(
+    loaded: &LoadedSpec,
+    name: &str,
+    text: &'a str,
+) -> Result<UserInput<'a>, OptionFault> {
+    loaded.user_input(name, text).ok_or_else(|| {
+        let message = format!("option `{name}`: `{:.200}` comes from stored state or a plugin, but only your flags or chain file can name a local file or variable", text.escape_debug().to_string());
+        fault(format!("/{name}"), message)
+    })
 }
 
 /// Whether a property's schema says that its value is the path of a file.
@@ -224,7 +271,7 @@ fn read_key_folder(
     name: &str,
     value: &Value,
     property: &Value,
-    folder: &Path,
+    loaded: &LoadedSpec,
 ) -> Result<String, OptionFault> {
     let refuse = |why: String| fault(format!("/{name}"), format!("option `{name}`: {why}"));
     let path = value
@@ -233,7 +280,7 @@ fn read_key_folder(
     let path = path.ok_or_else(|| refuse("expected a path".to_owned()))?;
     let patterns = property.get(KEY_FILES).cloned().unwrap_or_default();
     let patterns: Vec<String> = serde_json::from_value(patterns).unwrap_or_default();
-    match crate::local_folder::read_keys(&locate(path, folder), &patterns) {
+    match crate::local_folder::read_keys(&user_input(loaded, name, path)?.path(), &patterns) {
         Ok(files) => Ok(Value::from_iter(files).to_string()),
         Err(error) => Err(OptionFault {
             hint: error.hint(),
@@ -252,12 +299,12 @@ fn parse_option(
     name: &str,
     value: &Value,
     known: &BTreeMap<&str, &Value>,
-    folder: &Path,
+    loaded: &LoadedSpec,
 ) -> Result<ParsedOption, OptionFault> {
     let pointer = format!("/{name}");
     if let Some(property) = known.get(name) {
         if is_key_folder(property) {
-            let files = read_key_folder(name, value, property, folder)?;
+            let files = read_key_folder(name, value, property, loaded)?;
             return Ok(ParsedOption::Secret(name.to_owned(), files));
         }
         if is_secret(property) {
@@ -277,7 +324,14 @@ fn parse_option(
                     .map_err(|cause| fault(&pointer, format!("option `{name}`: {cause}")))?;
                 return Ok(ParsedOption::Public(value.clone()));
             }
-            let text = read(path, folder, name, property)?;
+            let input = user_input(loaded, name, path);
+            // Earlier releases stored a default as it was declared.
+            if (input.is_err() || path.is_empty()) && property.get("default") == Some(value) {
+                return Ok(ParsedOption::Public(
+                    without_path(property, value).unwrap_or_default(),
+                ));
+            }
+            let text = read(&input?, name, property)?;
             return Ok(ParsedOption::Public(file::with_line_break(text).into()));
         }
         return Ok(ParsedOption::Public(value.clone()));
@@ -292,17 +346,18 @@ fn parse_option(
         let source = value
             .as_str()
             .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a string")))?;
+        let input = user_input(loaded, name, source)?;
         let schema = known.get(property).copied().unwrap_or(&Value::Null);
         let is_encoded = schema
             .get("contentEncoding")
             .is_some_and(|it| it == "base64");
         let text = if from_file && is_encoded {
-            let bytes = file::read(source, folder, file::MAX_BYTES);
+            let bytes = file::read(&input, file::MAX_BYTES);
             BASE64.encode(bytes.map_err(|cause| cannot_read(source, name, &cause))?)
         } else if from_file {
-            read(source, folder, name, schema)?
+            read(&input, name, schema)?
         } else {
-            std::env::var(source).map_err(|_| {
+            input.variable().ok_or_else(|| {
                 fault(
                     &pointer,
                     format!("option `{name}`: environment variable `{source}` is not set"),
@@ -334,9 +389,9 @@ fn cannot_read(path: &str, name: &str, cause: &std::io::Error) -> OptionFault {
     fault(format!("/{name}"), message)
 }
 
-fn read(path: &str, folder: &Path, name: &str, property: &Value) -> Result<String, OptionFault> {
-    let limit = bulk::size_limit(property);
-    let text = file::read(path, folder, limit).and_then(file::decode);
+fn read(input: &UserInput<'_>, name: &str, property: &Value) -> Result<String, OptionFault> {
+    let (path, limit) = (input.text(), bulk::size_limit(property));
+    let text = file::read(input, limit).and_then(file::decode);
     let text = text.map_err(|cause| cannot_read(path, name, &cause))?;
     if text.trim().is_empty() && property.get("x-chain-allow-empty") != Some(&Value::Bool(true)) {
         let message = format!("option `{name}`: `{path}` is empty");

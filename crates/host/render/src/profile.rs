@@ -178,14 +178,15 @@ pub fn fill(
             }
         }
     }
-    loaded.file.spec = tree.into_spec().map_err(invalid)?;
+    let filled = tree.into_spec().map_err(invalid)?;
+    loaded.file.spec.replace_keeping_origins(filled);
     Ok(())
 }
 
 /// Returns the stack plugin that a spec selects.
 pub(crate) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> Option<SharedPlugin> {
     match &spec.stack {
-        Some(name) if is_file_name(name) => catalog.find(name).ok(),
+        Some(name) if is_file_name(name) => catalog.find_for(spec, name).ok(),
         Some(name) => catalog.stack(name).ok(),
         None => catalog.stacks().next().cloned(),
     }

@@ -195,7 +195,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     values::check(&loaded)?;
     let mut spec = loaded.file.spec.clone();
     let stack = match &spec.stack {
-        Some(name) if is_file_name(name) => catalog.find(name)?,
+        Some(name) if is_file_name(name) => catalog.find_for(&spec, name)?,
         Some(name) => outside::stack(name, &spec.plugins, catalog).map_err(|fault| {
             // The message has its hint in the last line.
             loaded.refuse("/spec/stack", fault.to_string(), None)
@@ -424,7 +424,7 @@ pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> Str
 pub fn yield_keys(spec: &mut ChainSpec, catalog: &mut Catalog) {
     let stack = spec.stack.as_ref().map(|name| {
         if is_file_name(name) {
-            catalog.find(name)
+            catalog.find_for(spec, name)
         } else {
             catalog.stack(name)
         }

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use chain_model::spec::ChainSpec;
 use chain_plugin_sdk::descriptor::Descriptor;
 
 use super::builtin;
@@ -126,11 +127,24 @@ impl Catalog {
     }
 
     /// Finds a plugin by name or alias, or adds it by the path of a `.wasm` file or a template folder.
+    ///
+    /// `name` must come from the command line. For any other name, use [`Self::find_for`].
     pub fn find(&mut self, name: &str) -> Result<SharedPlugin, PluginError> {
         if is_file_name(name) || name.starts_with(['.', '/']) {
             return self.add_file(Path::new(name));
         }
         self.known(name)
+    }
+
+    /// Like [`Self::find`], but opens a path only if the user has written it in `spec`.
+    pub fn find_for(&mut self, spec: &ChainSpec, name: &str) -> Result<SharedPlugin, PluginError> {
+        if !name.contains(['.', '/', '\\']) || spec.user_names_plugin(name) {
+            return self.find(name);
+        }
+        let loaded = self
+            .all()
+            .find(|plugin| plugin.is_from_file() && plugin.origin == name);
+        loaded.cloned().map_or_else(|| self.known(name), Ok)
     }
 
     /// A plugin by name or alias.

@@ -63,6 +63,9 @@ pub fn restore_paths(uid: &str, loaded: &mut LoadedSpec) -> serde_json::Result<V
             restored.push(path.to_owned());
         }
     }
-    loaded.file.spec = chain_model::spec::ChainSpec::from_json(spec)?;
+    loaded
+        .file
+        .spec
+        .replace_keeping_origins(chain_model::spec::ChainSpec::from_json(spec)?);
     Ok(restored)
 }

@@ -16,6 +16,7 @@ pub mod labels;
 pub mod load;
 pub mod locate;
 pub mod names;
+mod origin;
 mod placement;
 mod platform;
 mod raw;
@@ -35,5 +36,6 @@ pub use chain_spec::{
 };
 pub use load::{LoadedSpec, SpecError};
 pub use locate::Source;
+pub use origin::UserInput;
 pub use platform::{Platform, RouteType, Routes};
 pub use raw::RawFile;

@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
 use super::ChainSpec;
+use super::origin::ForeignTexts;
 
 /// The keys. Every new key of the host belongs here.
 pub const KEYS: [&str; 6] = [
@@ -24,12 +25,13 @@ pub const KEYS: [&str; 6] = [
 /// The prefix of the names that always belong to the host.
 pub const PREFIX: &str = "chain.dev/";
 
-/// What is known about the owner of each key.
+/// What is known about the owner of each key, and about the origin of each value.
 #[derive(Debug, Clone, Default)]
 pub struct SharedKeys {
     /// The values that were read as the host's settings, as they were written.
     undecided: BTreeMap<String, Value>,
     of_stack: BTreeSet<String>,
+    pub(super) foreign: ForeignTexts,
 }
 
 /// Two specs with the same settings are equal, however they were written.
@@ -62,8 +64,11 @@ pub(super) fn with_spec_keys(file: &Node, is_kept: impl Fn(&str) -> bool) -> Nod
 }
 
 impl ChainSpec {
-    /// Reads a spec whose stack may use some of the host's keys. Fails if any other key is invalid.
+    /// Reads a spec from stored state or from a plugin, so none of its values can name a local file.
+    ///
+    /// The stack may use some of the host's keys. Fails if any other key is invalid.
     pub fn from_json(mut spec: Value) -> Result<Self, serde_json::Error> {
+        let foreign = ForeignTexts::of(&spec);
         let mut short = Vec::new();
         if let Some(fields) = spec.as_object_mut() {
             for key in KEYS {
@@ -82,6 +87,7 @@ impl ChainSpec {
         }
         let mut parsed: Self = serde_json::from_value(spec)?;
         parsed.note_short_keys(short);
+        parsed.shared.foreign = foreign;
         Ok(parsed)
     }
 

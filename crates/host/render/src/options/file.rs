@@ -2,40 +2,32 @@
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_model::spec::UserInput;
 use chain_model::spec::text::decode_unicode;
 
 /// Maximum size of a file: that of a `ConfigMap` or Secret.
 pub(super) const MAX_BYTES: usize = 1 << 20;
 
 /// Reads a text file that replaces its path in the spec. The result contains a line break, unlike any path.
-pub(crate) fn read_text(path: &Path) -> io::Result<String> {
-    decode(read_limited(File::open(path)?, MAX_BYTES)?).map(with_line_break)
+pub(crate) fn read_text(input: &UserInput<'_>) -> io::Result<String> {
+    decode(read_limited(File::open(input.path())?, MAX_BYTES)?).map(with_line_break)
 }
 
 /// Like [`read_text`], but encodes any bytes as base64.
-pub(crate) fn read_base64(path: &Path) -> io::Result<String> {
-    let bytes = read_limited(File::open(path)?, MAX_BYTES)?;
+pub(crate) fn read_base64(input: &UserInput<'_>) -> io::Result<String> {
+    let bytes = read_limited(File::open(input.path())?, MAX_BYTES)?;
     Ok(with_line_break(BASE64.encode(bytes)))
 }
 
-/// Resolves `~/`, which a shell does not expand in `--flag name=~/path`, and paths that are relative to `folder`.
-pub(crate) fn locate(path: &str, folder: &Path) -> PathBuf {
-    match (path.strip_prefix("~/"), std::env::home_dir()) {
-        (Some(rest), Some(home)) => home.join(rest),
-        _ => folder.join(path),
-    }
-}
-
-/// Reads `path`, relative to `folder`, or standard input for `-`.
-pub(super) fn read(path: &str, folder: &Path, limit: usize) -> io::Result<Vec<u8>> {
-    if path == "-" {
+/// Reads a file, or standard input for `-`.
+pub(super) fn read(input: &UserInput<'_>, limit: usize) -> io::Result<Vec<u8>> {
+    if input.text() == "-" {
         read_limited(io::stdin(), limit)
     } else {
-        read_limited(File::open(folder.join(path))?, limit)
+        read_limited(File::open(input.path())?, limit)
     }
 }
 

@@ -47,7 +47,8 @@ impl SpecTree {
             let services = spec.services.get(&role.name).cloned();
             let services = services.unwrap_or_else(|| Services::One(Box::default()));
             if let [service] = services.instances().as_mut_slice()
-                && let Ok(plugin) = catalog.find(service.plugin.as_ref().unwrap_or(&role.default))
+                && let Ok(plugin) =
+                    catalog.find_for(&spec, service.plugin.as_ref().unwrap_or(&role.default))
             {
                 rename(&plugin.descriptor.options, &mut service.options);
                 spec.services

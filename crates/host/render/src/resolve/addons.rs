@@ -82,7 +82,7 @@ fn find_plugin(
             .refuse(pointer, "an add-on needs a `plugin`", hint)
             .into());
     };
-    match catalog.find(name) {
+    match catalog.find_for(&loaded.file.spec, name) {
         Err(PluginError::Unknown { .. }) => {}
         found => return Ok(found?),
     }

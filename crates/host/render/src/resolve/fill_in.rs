@@ -71,6 +71,11 @@ pub(super) fn fill_in(
             for (key, service) in &mut entry.services {
                 // The node may have another plugin in this role than the chain, with secrets of its own.
                 let resolved = overrides.get(&(index, key.clone()));
+                if let Some((name, resolved)) = service.plugin.as_mut().zip(resolved)
+                    && name.contains(['.', '/', '\\'])
+                {
+                    resolved.plugin.name().clone_into(name);
+                }
                 let schema = resolved.map(|it| it.plugin.descriptor.options.clone());
                 options::rename(schema.as_ref().unwrap_or_default(), &mut service.options);
                 let secret: Vec<String> = schema

@@ -9,7 +9,7 @@ use chain_plugin_sdk::folder::{Folder, KindPaths, PathKey};
 use serde_json::{Map, Value, json};
 
 use crate::local_folder::{PackedFolder, pack, pack_go};
-use crate::options::{is_folder, is_key_folder, locate, properties, read_base64, read_text};
+use crate::options::{is_folder, is_key_folder, properties, read_base64, read_text};
 
 /// The keyword of a stack's schema that lists, for each kind, the keys whose files are not text.
 const BINARY: &str = "x-chain-binary";
@@ -149,20 +149,20 @@ impl SpecFolders {
             }
         };
         // Otherwise a plugin, or anyone who can edit the stored spec, could make this command upload the user's files.
-        if !loaded.is_given(pointer) {
-            return Err(refuse(PATH_NOT_ALLOWED.to_owned(), None));
-        }
-        let local = locate(path, &loaded.folder());
+        let input = loaded
+            .user_input(key, path)
+            .filter(|_| loaded.is_given(pointer));
+        let input = input.ok_or_else(|| refuse(PATH_NOT_ALLOWED.to_owned(), None))?;
         if declared.folder {
             let read = if is_listed { pack_go } else { pack };
-            let (folder, packed) = read(&local, declared)
+            let (folder, packed) = read(&input.path(), declared)
                 .map_err(|error| refuse(format!("cannot pack `{path}`: {error}"), error.hint()))?;
             *value = json!(folder);
             self.packed.insert(folder.digest.clone(), packed);
             self.digests.insert(folder.digest);
         } else {
             let read = if is_listed { read_base64 } else { read_text };
-            let text = read(&local)
+            let text = read(&input)
                 .map_err(|cause| refuse(format!("cannot read `{path}`: {cause}"), None))?;
             *value = text.into();
         }

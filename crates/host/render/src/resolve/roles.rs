@@ -121,6 +121,30 @@ pub(super) fn instances(
         .collect()
 }
 
+/// Earlier releases stored the path of a node's own plugin. Returns the recorded build that the path must have meant.
+fn recorded_for_path(
+    spec: &chain_model::spec::ChainSpec,
+    catalog: &Catalog,
+    role: &Role,
+    path: &str,
+) -> Option<SharedPlugin> {
+    let stem = std::path::Path::new(path).file_stem()?;
+    if stem == path || spec.user_names_plugin(path) {
+        return None;
+    }
+    let recorded = spec
+        .plugins
+        .iter()
+        .filter_map(|pin| catalog.known(&pin.name).ok());
+    let mut builds: Vec<_> = recorded
+        .filter(|build| build.descriptor.role == role.name)
+        .collect();
+    if builds.len() > 1 {
+        builds.retain(|build| stem == build.name());
+    }
+    builds.pop()
+}
+
 /// The plugin for a role: the one that the spec names, or the default. It must be made for this stack, role and release.
 pub(super) fn plugin_for(
     loaded: &LoadedSpec,
@@ -149,7 +173,11 @@ pub(super) fn plugin_for(
             )
             .into());
     }
-    let plugin = match catalog.find(&name) {
+    let spec = &loaded.file.spec;
+    let found = catalog
+        .find_for(spec, &name)
+        .or_else(|error| recorded_for_path(spec, catalog, role, &name).ok_or(error));
+    let plugin = match found {
         Ok(plugin) => plugin,
         Err(PluginError::Unknown { .. }) => {
             let listed = loaded.file.spec.plugins.iter().find(|it| it.name == name);

@@ -1,7 +1,6 @@
 //! A service: the plugin of a role with its options and images, for the chain or for one node.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use serde_json::Map;
 
@@ -47,9 +46,8 @@ pub(super) fn service(
     spec: &ChainSpec,
 ) -> Result<ResolvedService, ResolveError> {
     let descriptor = &plugin.descriptor;
-    let folder: PathBuf = loaded.folder();
     let unchanged = options::unchanged_defaults(&descriptor.options, &given.options);
-    let checked = || options::check(&descriptor.options, &given.options, &folder);
+    let checked = || options::check_in(&descriptor.options, &given.options, loaded);
     let mut options = unchanged
         .filter(|_| plugin.is_built_in())
         .map_or_else(checked, Ok)

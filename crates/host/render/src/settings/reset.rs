@@ -25,12 +25,13 @@ pub fn reset_replaced(
     });
     let prefix = stored.images.prefix.unwrap_or_default();
     let (mut replaced, mut warnings) = (BTreeMap::new(), Vec::new());
+    let requested = spec.clone();
     entries::edit(spec, |entry| {
         if let Some(Some(old)) = before.get(&entry.key)
             && let Some(Ok(new)) = entry
                 .plugin
                 .filter(|new| new != old)
-                .map(|new| catalog.find(new))
+                .map(|new| catalog.find_for(&requested, new))
             && new.name() != old
         {
             // A plugin that is no longer installed can still be replaced.
