@@ -97,6 +97,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     engine.command = matches.subcommand_name().unwrap_or_default().to_owned();
     engine.when_busy = crate::cli::force_unlock::when_busy(&matches);
     engine.acceptance.names = crate::cli::accept_plugin::names(&matches);
+    engine.acceptance.is_temporary = crate::cli::accept_plugin::is_preview(&matches);
     let reviewer = printer.clone();
     engine.acceptance.reviewer = Some(Box::new(move |offer| {
         ui::plugin_review::review(offer, &reviewer)

@@ -64,3 +64,15 @@ pub(crate) fn names(matches: &ArgMatches) -> Vec<String> {
             .collect(),
     }
 }
+
+/// Returns whether the command only previews a change.
+pub(crate) fn is_preview(matches: &ArgMatches) -> bool {
+    let value = |id: &str| matches.try_get_raw(id).ok()??.next_back()?.to_str();
+    match matches.subcommand() {
+        Some((name, inner)) => name == "diff" || is_preview(inner),
+        None => {
+            !matches!(value("dry_run"), None | Some("none" | "false"))
+                || value("output") == Some("spec")
+        }
+    }
+}

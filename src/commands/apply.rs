@@ -92,9 +92,9 @@ impl Apply {
             .map(|revision| revision.file.spec.plugins)
             .unwrap_or_default();
         settings.options.accept_plugins.retain(|name| {
-            !pins
-                .iter()
-                .any(|pin| pin.name == *name && catalog.build(pin).is_some())
+            !pins.iter().any(|pin| {
+                name.split('@').next() == Some(pin.name.as_str()) && catalog.build(pin).is_some()
+            })
         });
         let options = Options {
             wait: true,

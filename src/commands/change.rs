@@ -123,7 +123,7 @@ pub async fn resolve(
             result => result?,
         }
     }
-    loaded.accepted_plugins = options.accept_plugins.iter().cloned().collect();
+    loaded.accepted_plugins = engine.catalog.accepted_names(&options.accept_plugins);
     let needs_cluster = settings.dry_run != DryRun::Client && settings.output != Some(Output::Spec);
     let source = match &settings.folder {
         Some(folder) => Source::Folder(folder),

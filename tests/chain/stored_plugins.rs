@@ -149,3 +149,38 @@ async fn a_build_above_the_limit_needs_a_source() {
     user.fails("stop demo --all")
         .assert_contains("plugin install oci://registry.example/large:1");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_preview_stores_no_grant_and_a_name_never_downgrades() {
+    let author = Operator::new(plane(), "stored-older").await;
+    install_cache(&author, &VERSION_2);
+    author.run("create demo --stack quorum --nodes 1 --addon cache --wait");
+    let user = teammate(&author);
+    for preview in [
+        "apply demo --dry-run=server",
+        "apply demo -o spec",
+        "diff demo",
+        "stop demo --all --dry-run",
+    ] {
+        user.run(&format!("{preview} --accept-plugin cache"));
+    }
+    user.fails("apply demo")
+        .assert_contains("have not accepted");
+    let same_build = author.home.path().join("cache");
+    user.fails(&format!(
+        "apply demo --dry-run=server --addon {}",
+        same_build.display()
+    ))
+    .assert_contains("kind:batch/Job");
+
+    for operator in [&user, &author] {
+        install_cache(operator, &[]);
+        operator
+            .fails("apply demo --accept-plugin cache")
+            .assert_contains("--accept-plugin cache@0.1.0");
+        operator.fails("apply demo --accept-plugin cache@0.0.9");
+    }
+    assert_eq!(stored_addon(&user)["image"], "example/cache:2");
+    user.run("apply demo --accept-plugin cache@0.1.0");
+    assert_eq!(stored_addon(&user)["image"], "example/cache:1");
+}

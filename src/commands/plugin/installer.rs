@@ -119,8 +119,13 @@ impl<'c> Installer<'c> {
         };
         printer.line(&format!("plugin/{name} {done}"))?;
         if direction.is_some() && !is_known {
+            let suffix = if direction == Some(Direction::Downgrade) {
+                format!("@{version}")
+            } else {
+                String::new()
+            };
             printer.note(&format!(
-                "existing chains keep their build of {name} until you apply them with `--accept-plugin {name}`"
+                "existing chains keep their build of {name} until you apply them with `--accept-plugin {name}{suffix}`"
             ));
         }
         Ok(())

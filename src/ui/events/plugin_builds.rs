@@ -1,7 +1,7 @@
 //! Reports that the default build of a plugin differs from the build that a chain records.
 
 use chain_model::spec::OutsidePlugin;
-use chain_runtime::recorded::{Direction, describe};
+use chain_runtime::recorded::{Direction, describe, switch_word};
 
 use crate::ui::{Level, Message, Printer};
 
@@ -23,7 +23,10 @@ pub(super) fn show(
         }
     } else {
         let text = format!("chain `{chain}` uses plugin `{name}` {from}; {to} is installed");
-        let hint = format!("to {verb} the chain, add `--accept-plugin {name}`");
+        let hint = format!(
+            "to {verb} the chain, add `--accept-plugin {}`",
+            switch_word(used, other)
+        );
         printer.message(&Message::new(Level::Info, text).hint(Some(hint)));
     }
 }

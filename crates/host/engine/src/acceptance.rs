@@ -15,7 +15,8 @@ use chain_process::log_target::PLUGIN;
 use chain_render::Resolved;
 use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
 use chain_runtime::recorded::{
-    Direction, describe, first_word, install_command, record_of, stored_address,
+    Direction, describe, first_word, install_command, may_switch, record_of, stored_address,
+    switch_word,
 };
 use chain_runtime::{Catalog, Plugin};
 
@@ -44,6 +45,8 @@ pub struct Acceptance {
     pub reviewer: Option<Reviewer>,
     /// What the `CronJob` of a schedule approves, for this process only.
     pub approval: Approval,
+    /// Accept builds for this process only, and save neither builds nor grants. Set it for a dry run.
+    pub is_temporary: bool,
     /// The digests that the reviewer has declined.
     declined: Mutex<BTreeSet<String>>,
 }
@@ -140,7 +143,13 @@ impl Acceptance {
             let is_available = catalog
                 .build(record)
                 .is_some_and(|build| approved.is_none() || build.accepted_permissions().is_some());
-            if is_available || !(is_named || approved.is_some() || is_needed(name)) {
+            // Beside an older local build, the name alone selects neither build.
+            let is_ambiguous = self.names.contains(name)
+                && local.is_some_and(|local| {
+                    !may_switch(record, local, &catalog.accepted_names(&self.names), &[])
+                });
+            if is_available || !(is_named || approved.is_some() || is_ambiguous || is_needed(name))
+            {
                 continue;
             }
             let Some(mut plugin) = source.read(record).await? else {
@@ -148,24 +157,28 @@ impl Acceptance {
             };
             if let Some(permissions) = approved {
                 catalog.add_accepted(plugin, permissions.clone());
-            } else if self.ask(&Offer {
-                plugin: &plugin,
-                record,
-                is_named,
-            }) {
-                match save(&plugin, record) {
-                    Ok(path) => plugin.origin = path,
-                    Err(error) => {
+            } else if !is_ambiguous
+                && self.ask(&Offer {
+                    plugin: &plugin,
+                    record,
+                    is_named,
+                })
+            {
+                match (!self.is_temporary).then(|| save(&plugin, record)) {
+                    None => {}
+                    Some(Ok(path)) => plugin.origin = path,
+                    Some(Err(error)) => {
                         tracing::info!(target: PLUGIN, "{name} is accepted for this command only: {error}");
                     }
                 }
                 let permissions = grants::asked(&plugin);
                 catalog.add_accepted(plugin, permissions);
             } else {
-                declined.0.push((
-                    record.clone(),
-                    alternatives(record, local.map(|local| record_of(local))),
-                ));
+                let mut hints = alternatives(record, local.map(|local| record_of(local)));
+                hints.extend(is_ambiguous.then(|| {
+                    format!("remove `--accept-plugin {name}`, which does not select an older build")
+                }));
+                declined.0.push((record.clone(), hints));
             }
         }
         Ok(declined)
@@ -195,8 +208,9 @@ fn alternatives(record: &OutsidePlugin, local: Option<OutsidePlugin>) -> Vec<Str
     let switch = local.map(|local| {
         let verb = Direction::of_builds(record, &local).verb();
         format!(
-            "to {verb} to your build {}, pass `--accept-plugin {name}` to create or apply",
-            describe(&local)
+            "to {verb} to your build {}, pass `--accept-plugin {}` to create or apply",
+            describe(&local),
+            switch_word(record, &local)
         )
     });
     install.into_iter().chain(switch).collect()

@@ -101,7 +101,7 @@ impl Engine {
     ) -> Result<ResolvedRequest> {
         let Request { mut spec, options } = request;
         spec.accepted_plugins
-            .extend(options.accept_plugins.iter().cloned());
+            .extend(self.catalog.accepted_names(&options.accept_plugins));
         let mut catalog = self.catalog.clone();
         let declined =
             Box::pin(self.provide_builds(&mut catalog, Source::Cluster, &mut spec, skips_addons))

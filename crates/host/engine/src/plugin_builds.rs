@@ -10,7 +10,9 @@ use chain_process::suggestion::suggest;
 use chain_render::Resolved;
 use chain_render::resolve::DEFAULT_NAME;
 use chain_runtime::Catalog;
-use chain_runtime::recorded::{Direction, builds_of, describe, install_command, record_of};
+use chain_runtime::recorded::{
+    Direction, builds_of, describe, install_command, may_switch, record_of,
+};
 
 use crate::Engine;
 use crate::acceptance::{Builds, Declined, flag};
@@ -220,7 +222,10 @@ pub async fn select(
             let Some(default) = catalog.default_build(&used.name) else {
                 continue;
             };
-            let (other, is_accepted) = (&record_of(default), accepted.contains(&used.name));
+            let (other, is_accepted) = (
+                &record_of(default),
+                may_switch(used, default, accepted, pins),
+            );
             if other.digest != used.digest
                 && (is_accepted || default.is_installed() && catalog.build(used).is_some())
             {
@@ -306,7 +311,12 @@ fn check_pin(
 pub fn check_accepted(accepted: &[String], resolved: &Resolved) -> Result<(), PluginBuildError> {
     let services = || resolved.all().chain(resolved.overrides.values());
     let is_unused = |name: &&String| {
-        !services().any(|service| name.split('@').next() == Some(service.plugin.name()))
+        let (name, build) = name.split_once('@').unwrap_or((name.as_str(), ""));
+        let is_version = !build.is_empty() && !build.contains(':');
+        !services().any(|service| {
+            service.plugin.name() == name
+                && (!is_version || service.plugin.descriptor.version == build)
+        })
     };
     let unused = accepted.iter().find(is_unused);
     unused.map_or(Ok(()), |name| Err(PluginBuildError::Unused(name.clone())))

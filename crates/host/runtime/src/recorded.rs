@@ -1,6 +1,7 @@
 //! The builds of third-party plugins that chains and their files record, and how messages describe them.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
 use super::component::Plugin;
 use chain_model::spec::OutsidePlugin;
@@ -120,6 +121,30 @@ impl Direction {
             Self::Switch => "switch",
         }
     }
+}
+
+/// Returns the value of `--accept-plugin` that switches a chain to the build `to`. A downgrade needs the version.
+pub fn switch_word(from: &OutsidePlugin, to: &OutsidePlugin) -> String {
+    match (Direction::of_builds(from, to), &to.version) {
+        (Direction::Downgrade, Some(version)) => format!("{}@{version}", to.name),
+        _ => to.name.clone(),
+    }
+}
+
+/// Returns whether the user has accepted `plugin` in place of the `recorded` build. The user must also have chosen an older
+/// build: by its path, its version, or its digest in `pins`.
+pub fn may_switch(
+    recorded: &OutsidePlugin,
+    plugin: &Plugin,
+    accepted: &BTreeSet<String>,
+    pins: &[OutsidePlugin],
+) -> bool {
+    accepted.contains(plugin.name())
+        && (plugin.is_from_file()
+            || accepted.contains(&switch_word(recorded, &record_of(plugin)))
+            || pins
+                .iter()
+                .any(|pin| pin.digest.as_ref() == Some(&plugin.digest)))
 }
 
 /// The command that installs a recorded build and verifies its signer. The record may come from someone else, so a source that is

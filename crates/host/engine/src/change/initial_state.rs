@@ -181,23 +181,18 @@ impl ResolvedRequest {
         let revision = store.read_revision(head.revision).await?;
         let mut file = file_of(primary, head, &revision).await?;
         file.spec.stopped = None;
+        let accepted = engine.catalog.accepted_names(&self.options.accept_plugins);
         let resolve_file = |file, flags| {
-            let accepted_plugins = self.options.accept_plugins.iter().cloned().collect();
             let loaded = LoadedSpec {
                 file,
                 flags,
-                accepted_plugins,
+                accepted_plugins: accepted.clone(),
                 ..LoadedSpec::default()
             };
             resolve(engine, loaded, engine.catalog.clone())
         };
         let builds = crate::acceptance::Builds::Cluster(Box::new(store.clone()));
-        let is_needed = |name: &str| {
-            self.options
-                .accept_plugins
-                .iter()
-                .all(|accepted| accepted != name)
-        };
+        let is_needed = |name: &str| !accepted.contains(name);
         let declined = engine
             .acceptance
             .review(&engine.catalog, &builds, &file.spec.plugins, &is_needed)

@@ -139,7 +139,7 @@ pub(super) async fn plugins(
     let (mut catalog, mut loaded) = (engine.catalog.clone(), LoadedSpec::default());
     loaded
         .accepted_plugins
-        .extend(request.accept_plugins.iter().cloned());
+        .extend(catalog.accepted_names(&request.accept_plugins));
     let is_needed = |name: &str| !loaded.accepted_plugins.contains(name);
     let declined = engine
         .acceptance

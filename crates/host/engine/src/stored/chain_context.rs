@@ -192,7 +192,9 @@ impl ChainContext {
         )?;
         check_record(&resolved, &revision)?;
         given_by_path::warn_of_overrides(&resolved, progress);
-        given_by_path::keep_copies(&resolved, progress);
+        if !engine.acceptance.is_temporary {
+            given_by_path::keep_copies(&resolved, progress);
+        }
         let runtime = engine.runtime()?;
         let foreign = parties::subjects(&public.parties);
         let with_defaults = chain_render::chain_update::keep_previous(&resolved, &revision);

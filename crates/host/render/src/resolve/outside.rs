@@ -10,8 +10,8 @@ use chain_model::spec::OutsidePlugin;
 use chain_model::state::Revision;
 use chain_process::suggestion::suggest;
 use chain_runtime::recorded::{
-    Direction, builds_of, describe, first_word, install_command, listed_builds, record_of,
-    was_built_in,
+    Direction, builds_of, describe, first_word, install_command, listed_builds, may_switch,
+    record_of, switch_word, was_built_in,
 };
 use chain_runtime::{Catalog, Plugin, PluginError, SharedPlugin};
 
@@ -46,6 +46,15 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
             check(plugin, pin, holder, &accepted)?;
         }
     }
+    // A pin chooses a version, so the chain may be downgraded to it.
+    let pinned = resolved
+        .spec
+        .plugins
+        .iter()
+        .filter(|used| pins.iter().any(|pin| pin.digest == used.digest));
+    let versions =
+        pinned.filter_map(|used| Some(format!("{}@{}", used.name, used.version.as_ref()?)));
+    resolved.accepted_plugins.extend(versions);
     if file_pins.is_none() {
         // The pins come from a revision of this chain. A rollback returns to the builds of that revision.
         let names = pins.into_iter().map(|pin| pin.name);
@@ -92,11 +101,16 @@ fn check(
     accepted: &BTreeSet<String>,
 ) -> Result<(), PluginError> {
     let is_same = recorded.digest.iter().all(|it| *it == plugin.digest);
-    if is_same || accepted.contains(plugin.name()) {
+    if is_same || may_switch(recorded, plugin, accepted, &[]) {
         return Ok(());
     }
     let hint = if plugin.is_from_file() {
         format!("to use the recorded build, do not pass {}", plugin.origin)
+    } else if accepted.contains(plugin.name()) {
+        format!(
+            "to keep the recorded build, remove `--accept-plugin {}`",
+            plugin.name()
+        )
     } else {
         let install = install_command(recorded);
         format!("to install the recorded build, run: {install}")
@@ -125,7 +139,8 @@ fn other_build(
         ),
         recorded_hint,
         accept_hint: format!(
-            "to {verb} to {origin}, pass `--accept-plugin {name}` to create or apply"
+            "to {verb} to {origin}, pass `--accept-plugin {}` to create or apply",
+            switch_word(recorded, &available)
         ),
     }
 }

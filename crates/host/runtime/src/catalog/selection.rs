@@ -71,6 +71,15 @@ impl Catalog {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns the values of `--accept-plugin`, and the name of each default build that one of them selects as `NAME@VERSION`.
+    pub fn accepted_names(&self, words: &[String]) -> BTreeSet<String> {
+        let selected = words.iter().filter_map(|word| {
+            let (name, version) = word.split_once('@')?;
+            (self.default_build(name)?.descriptor.version == version).then(|| name.to_owned())
+        });
+        selected.chain(words.iter().cloned()).collect()
+    }
+
     /// The build that a new chain gets for this name.
     pub fn default_build(&self, name: &str) -> Option<&SharedPlugin> {
         let displaced = self.displaced.get(name);
