@@ -17,6 +17,7 @@ mod schema;
 mod signatures;
 mod stacks;
 mod templates;
+mod undeclared;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -214,6 +214,7 @@ async fn execute(
         DryRun::None => {
             let can_connect = connect::is_provided(request.resolved.all());
             let plan = request.plan(engine, progress).await?;
+            crate::ui::plugin_review::confirm_effects(plan.prepared(), printer)?;
             if let Err(error) = local_folders::remember(&plan.prepared().head.uid, plan.resolved())
             {
                 printer.warning(&format!(

@@ -2,6 +2,8 @@
 
 use chain_engine::acceptance::Offer;
 use chain_engine::grants;
+use chain_render::chain_update::Prepared;
+use chain_render::undeclared;
 use chain_runtime::Plugin;
 
 use super::{Printer, question, sanitize};
@@ -53,20 +55,32 @@ pub fn review(offer: &Offer<'_>, printer: &Printer) -> bool {
         printer,
     );
     show_access(plugin, printer);
-    let ask = || {
-        question::ask(
-            printer,
-            &format!(
-                "The chain stores this build of {name}. Run it, and grant its requests? [y/N]"
-            ),
-            "",
-        )
-    };
-    let is_accepted = offer.is_named
-        || (question::is_interactive(printer)
-            && ask().is_ok_and(|answer| ["y", "yes"].contains(&answer.to_lowercase().as_str())));
+    let text = format!("The chain stores this build of {name}. Run it, and grant its requests?");
+    let is_accepted =
+        offer.is_named || (question::is_interactive(printer) && agrees(&text, printer));
     if is_accepted {
         printer.note(&format!("plugin/{name} accepted"));
     }
     is_accepted
+}
+
+/// At a terminal, asks before a change with effects that the user has not granted. The plan has already listed them.
+pub(crate) fn confirm_effects(prepared: &Prepared, printer: &Printer) -> anyhow::Result<()> {
+    let mut notes = prepared.outcome.notes.iter();
+    if prepared.changed
+        && notes.any(|(_, note)| note.code == undeclared::CODE)
+        && question::is_interactive(printer)
+        && !agrees(
+            "A plugin does more than you have accepted. Continue?",
+            printer,
+        )
+    {
+        anyhow::bail!("the chain was not changed");
+    }
+    Ok(())
+}
+
+fn agrees(text: &str, printer: &Printer) -> bool {
+    question::ask(printer, &format!("{text} [y/N]"), "")
+        .is_ok_and(|answer| ["y", "yes"].contains(&answer.to_lowercase().as_str()))
 }

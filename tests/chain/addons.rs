@@ -52,6 +52,17 @@ async fn an_addon_comes_and_goes_without_changing_a_node() {
     let services = specs(&user, "", "Service").await;
     assert_eq!(services["demo-partner"]["ports"][0]["port"], 8080);
 
+    let (_, script, warnings) = user.output("connect demo -o env");
+    script.assert_contains("export ETH_RPC_URL=");
+    script.assert_contains("export CHAIN_PLUGIN_GATEWAY_URL=");
+    script.assert_lacks("export GATEWAY_");
+    warnings.assert_contains("env:PARTNER_GATEWAY_URL");
+    user.run("connect demo -- env").assert_lacks("\nGATEWAY_");
+    user.run(&format!("plugin install {GATEWAY} -y"));
+    user.run("plugin grant gateway env:PARTNER_GATEWAY_API_KEY");
+    user.run("connect demo -o env")
+        .assert_contains("export PARTNER_GATEWAY_API_KEY=");
+
     let key = || {
         let settings: Value = serde_json::from_str(&user.run("connect demo -o json")).unwrap();
         let variables = &settings["variables"];

@@ -178,6 +178,16 @@ impl<'c> Installer<'c> {
         if missing.is_empty() && !takes_over {
             return Ok(missing);
         }
+        // The plugin also works without its variables, so a script need not confirm them.
+        let only_variables = missing
+            .iter()
+            .all(|permission| permission.starts_with(chain_render::connect::variables::PERMISSION));
+        if only_variables && !takes_over && !question::is_interactive(printer) {
+            printer.note(&format!(
+                "the variables of {name} are not accepted; to accept them, add -y"
+            ));
+            return Ok(BTreeSet::new());
+        }
         let question = if missing.is_empty() {
             format!("Install {name}?")
         } else {

@@ -123,6 +123,18 @@ impl Engine {
         arguments: &Arguments,
         progress: &Progress,
     ) -> Result<Answer> {
+        let described = self.describe(chain, arguments).await?;
+        for (plugin, note) in &described.notes {
+            progress.emit(Event::PluginNote { plugin, note });
+        }
+        Ok(described.answer)
+    }
+
+    async fn describe(
+        &self,
+        chain: &ChainContext,
+        arguments: &Arguments,
+    ) -> Result<hook::Described> {
         check_hook(chain)?;
         let mut topology = Cow::Borrowed(&chain.topology);
         let wants_addresses = hooks(&chain.services, CONNECT)
@@ -146,12 +158,9 @@ impl Engine {
             unlisted: Vec::new(),
         };
         let (services, runtime) = (&chain.services, &chain.runtime);
-        let described = hook::describe_with(services, &scope, runtime, arguments, Some(&keys));
-        let described = described.await.map_err(ConnectError::from)?;
-        for (plugin, note) in &described.notes {
-            progress.emit(Event::PluginNote { plugin, note });
-        }
-        Ok(described.answer)
+        let described =
+            hook::describe_for_workstation(services, &scope, runtime, arguments, Some(&keys));
+        Ok(described.await.map_err(ConnectError::from)?)
     }
 
     /// Adds or replaces an entry of `spec.connectSecrets`, and applies the chain. No node restarts.
@@ -167,9 +176,14 @@ impl Engine {
             return Err(ConnectError::SecretName { name, reason }.into());
         }
         let arguments = secret::arguments(&chain.head.chain, name, &entry);
-        let answer = self
-            .connection_settings(chain, &arguments, progress)
-            .await?;
+        let hook::Described { answer, notes } = self.describe(chain, &arguments).await?;
+        // The plan reports the variables of a Secret, which keep their names.
+        for (plugin, note) in notes
+            .iter()
+            .filter(|(_, note)| note.code != chain_render::undeclared::CODE)
+        {
+            progress.emit(Event::PluginNote { plugin, note });
+        }
         let command = format!("connect --secret {name}");
         exclusive(async {
             let mut file = self.own(chain, &command, progress).await?.file().await?;

@@ -89,7 +89,7 @@ pub fn read(resolved: &Resolved, flags: &[String]) -> Result<Grants> {
     Ok(granted)
 }
 
-/// What a plugin asks its user for: exceptions from the allow-list, and secrets of other roles.
+/// What a plugin asks its user for: exceptions from the allow-list, secrets of other roles, and variables.
 pub fn asked(plugin: &Plugin) -> BTreeSet<String> {
     let descriptor = &plugin.descriptor;
     let takes = descriptor.takes.iter();
@@ -99,6 +99,7 @@ pub fn asked(plugin: &Plugin) -> BTreeSet<String> {
         .iter()
         .cloned()
         .chain(takes)
+        .chain(chain_render::connect::variables::of_template(plugin))
         .collect()
 }
 

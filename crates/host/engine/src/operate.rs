@@ -1,6 +1,7 @@
 //! Runs the operations of plugins: those that a user requests, and the hooks that the engine calls.
 
 pub mod cluster_executor;
+mod file_names;
 pub mod health;
 pub mod hooks;
 pub mod network_hooks;

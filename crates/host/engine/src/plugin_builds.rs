@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use chain_cluster::{ClusterStore, ConnectFlags, Connection};
+use chain_model::spec::names::{MAX_CHAIN_NAME, invalid_label};
 use chain_model::spec::{LoadedSpec, OutsidePlugin};
 use chain_model::state::directory::DirectoryStore;
 use chain_model::state::{Revision, Store};
@@ -244,7 +245,8 @@ pub async fn select(
 
 async fn read_folder(folder: &Folder, chain: &str) -> Option<Stored> {
     let state = folder.output().state(chain);
-    if !state.is_dir() {
+    // The name may come from a bundle or a converter, and is not validated yet.
+    if invalid_label(chain, MAX_CHAIN_NAME).is_some() || !state.is_dir() {
         return None;
     }
     let store = DirectoryStore::open(&state, chain).ok()?;

@@ -321,6 +321,8 @@ pub async fn prepare_from<S: Store>(
     let connect_secrets = Box::pin(rendering).await?;
     let describing = addons::connect::bindable_settings(store, resolved, &outcome, &head, settings);
     let for_addons = Box::pin(describing).await.map_err(PipelineError::from)?;
+    let undeclared = crate::undeclared::warnings(resolved, &outcome, settings.granted);
+    outcome.notes.extend(undeclared);
     let (mut shape, mut parts) = shape(resolved, &mut outcome, &identity);
     addons::layout::add(&mut shape, &mut parts, resolved, &for_addons);
     shape.connect_secrets = connect_secrets.objects;

@@ -4,6 +4,7 @@ mod keys;
 mod prefix;
 pub mod secret;
 mod validate;
+pub mod variables;
 
 use std::path::Path;
 
@@ -14,6 +15,7 @@ pub use self::keys::KeySource;
 use self::keys::LoadedKeys;
 use self::prefix::Prefix;
 pub use self::validate::{ENV_FILE, InvalidAnswer};
+use self::variables::Receiver;
 use super::metrics::Notes;
 use super::operate::{CONNECT, OperateError, OperationCall, OperationScope, hooks, run_operation};
 use super::refusing::NOT_ASKED;
@@ -86,6 +88,36 @@ pub async fn describe_with<S: Store>(
     arguments: &Arguments,
     keys: Option<&KeySource<'_, S>>,
 ) -> Result<Described, ConnectError> {
+    call_hooks(services, scope, runtime, arguments, keys, Receiver::Pod).await
+}
+
+/// Like [`describe_with`], for programs on this computer. The variables that the user has not accepted get a safe prefix.
+pub async fn describe_for_workstation<S: Store>(
+    services: &[ResolvedService],
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+    arguments: &Arguments,
+    keys: Option<&KeySource<'_, S>>,
+) -> Result<Described, ConnectError> {
+    call_hooks(
+        services,
+        scope,
+        runtime,
+        arguments,
+        keys,
+        Receiver::Workstation,
+    )
+    .await
+}
+
+async fn call_hooks<S: Store>(
+    services: &[ResolvedService],
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+    arguments: &Arguments,
+    keys: Option<&KeySource<'_, S>>,
+    receiver: Receiver,
+) -> Result<Described, ConnectError> {
     let keys = keys.filter(|_| arguments.credentials);
     let mut all = Described::default();
     for (service, operation) in hooks(services, CONNECT) {
@@ -125,6 +157,17 @@ pub async fn describe_with<S: Store>(
         let mut answer = validate::parse(&report.table).map_err(invalid)?;
         validate::protect(&mut answer, loaded.secrets.values()).map_err(invalid)?;
         prefix.apply(&mut answer);
+        if !service.plugin.is_built_in() {
+            // An invalid or reserved name is an error, also if the prefix would hide it.
+            validate::check(&answer, &scope.topology.subjects).map_err(invalid)?;
+            let granted = scope.granted.get(plugin);
+            all.notes.extend(variables::restrict(
+                &mut answer,
+                &service.plugin,
+                granted,
+                receiver,
+            ));
+        }
         all.answer.endpoints.extend(answer.endpoints);
         all.answer.variables.extend(answer.variables);
         all.answer.files.extend(answer.files);

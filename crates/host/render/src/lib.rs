@@ -41,6 +41,7 @@ pub mod settings;
 pub mod shape;
 pub mod stopped;
 mod stored_builds;
+pub mod undeclared;
 mod unused;
 mod user_text;
 

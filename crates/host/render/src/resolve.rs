@@ -4,6 +4,8 @@ mod addons;
 mod clusters;
 mod fill_in;
 mod kinds;
+#[cfg(test)]
+mod origin_tests;
 pub mod outside;
 mod paths;
 mod roles;

@@ -71,6 +71,20 @@ pub(crate) fn precompiled(component: &[u8]) -> Option<(Code, &str)> {
     Some((code, str::from_utf8(bundle).ok()?))
 }
 
+/// Returns the names of the variables in the section `connect` of a template plugin.
+pub fn connect_variables(plugin: &crate::Plugin) -> Vec<String> {
+    let names = || {
+        let component = plugin.component().ok()??;
+        let bundle: serde_json::Value =
+            serde_json::from_slice(section::read(&component, SECTION).ok()??).ok()?;
+        let maps = ["/connect/variables", "/connect/credentials"]
+            .into_iter()
+            .filter_map(|pointer| bundle.pointer(pointer)?.as_object());
+        Some(maps.flat_map(|map| map.keys().cloned()).collect())
+    };
+    names().unwrap_or_default()
+}
+
 fn invalid(path: &Path, message: impl Into<String>) -> PluginError {
     PluginError::Template {
         location: path.display().to_string(),

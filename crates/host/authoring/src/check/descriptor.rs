@@ -10,7 +10,7 @@ use chain_render::run_state::covers;
 use chain_runtime::limits::{MAX_CALL_TIME, MAX_MEMORY};
 
 /// Permissions that the host knows, see `manifest::gate`.
-const PERMISSIONS: [&str; 19] = [
+const PERMISSIONS: [&str; 24] = [
     "root",
     "privileged",
     "escalation",
@@ -30,9 +30,14 @@ const PERMISSIONS: [&str; 19] = [
     "externalName",
     "probeHost",
     "dataSource",
+    "loadBalancer",
+    "nodePort",
+    "ingress",
+    "cloudRole",
+    "keep",
 ];
 /// Permissions with a parameter after a colon, such as `exec:CONTAINER`.
-const PARAMETRIZED: [&str; 7] = [
+const PARAMETRIZED: [&str; 9] = [
     "exec",
     "capability",
     "sysctl",
@@ -40,6 +45,8 @@ const PARAMETRIZED: [&str; 7] = [
     "kind",
     "secretType",
     "field",
+    "env",
+    "image",
 ];
 
 /// Phases, their kinds, and what they need.

@@ -257,6 +257,7 @@ async fn rehearse(
     let mut vaults = Vec::new();
     let mut seen = SeenParts::default();
     let mut leaks = 0;
+    let mut effects = BTreeSet::new();
     for (threads, call_order, variant) in variants {
         let run_inputs = run_inputs(&resolved, 7, CREATED_MS, threads, call_order);
         let outcome = run(
@@ -271,6 +272,9 @@ async fn rehearse(
             None => {
                 features::check(subject, &resolved, &outcome.public, check);
                 first = Some(made);
+                let notes =
+                    chain_render::undeclared::warnings(&resolved, &outcome, &BTreeMap::new());
+                effects = permissions::check_effects(subject, notes, check);
                 seen = objects::check_parts(subject, &outcome, check);
                 leaks = leaks::check(subject, &resolved, &outcome, &run_inputs.seed, check);
                 role::check(subject, &resolved, &outcome, runtime, check)?;
@@ -288,7 +292,8 @@ async fn rehearse(
     let mut used_permissions = None;
     if seen.mistakes == 0 && leaks == 0 {
         second_run::check(subject, runtime, &resolved, &vaults, &seen, check).await?;
-        used_permissions = Some(permissions::used(subject, runtime, &resolved).await?);
+        effects.extend(permissions::used(subject, runtime, &resolved).await?);
+        used_permissions = Some(effects);
     }
     let calls = first.map_or(0, |made| {
         made.keys()

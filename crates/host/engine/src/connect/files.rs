@@ -1,5 +1,6 @@
 //! Writes the files of the connection settings into a folder.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use chain_plugin_sdk::connect::Answer;
@@ -13,6 +14,9 @@ use chain_render::output_dir::{OutputDir, OutputFile};
 
 /// The first line of [`ENV_FILE`]. It marks a folder whose files may be replaced.
 const MARKER: &str = "# Written by kubectl chain connect.\n";
+
+/// The start of the second line, which lists the files that may be replaced. Earlier releases did not write it.
+const FILES: &str = "# Files:";
 
 /// Returns the variables as commands for a POSIX shell.
 pub fn env_script(answer: &Answer) -> String {
@@ -65,7 +69,7 @@ impl Folder {
     /// Writes the files and the shell script. Private files get mode 0600, and a new folder is hidden from Git.
     ///
     /// # Errors
-    /// Also if a file exists with other content, unless an earlier call wrote to this folder.
+    /// Also if a file exists with other content, unless an earlier call wrote that file.
     pub fn write(&self, answer: &Answer) -> Result<()> {
         let file = |path: &str, text: &str, secret: bool| OutputFile {
             path: path.to_owned(),
@@ -73,20 +77,45 @@ impl Folder {
             secret,
             link: None,
         };
-        let script = format!("{MARKER}{}", env_script(answer));
+        let previous = std::fs::read_to_string(self.env_file()).unwrap_or_default();
+        let paths = || {
+            answer
+                .files
+                .iter()
+                .map(|given| given.path.as_str())
+                .chain([ENV_FILE])
+        };
+        let own: BTreeSet<&str> = match previous
+            .strip_prefix(MARKER)
+            .map(|rest| rest.strip_prefix(FILES))
+        {
+            Some(Some(rest)) => rest
+                .lines()
+                .take(1)
+                .flat_map(str::split_whitespace)
+                .collect(),
+            Some(None) => paths().collect(),
+            None => BTreeSet::new(),
+        };
+        let listed: BTreeSet<&str> = paths().chain(own.iter().copied()).collect();
+        let script = format!(
+            "{MARKER}{FILES} {}\n{}",
+            Vec::from_iter(listed).join(" "),
+            env_script(answer)
+        );
         let mut files = vec![file(ENV_FILE, &script, true)];
         if self.temporary.is_none() && !self.path.exists() {
             files.push(file(".gitignore", "*\n", false));
         }
         let given = answer.files.iter();
         files.extend(given.map(|given| file(&given.path, &given.text, given.private)));
-        let previous = std::fs::read_to_string(self.env_file());
-        if !previous.is_ok_and(|text| text.starts_with(MARKER)) {
-            for file in &files {
-                let path = self.path.join(&file.path);
-                if path.symlink_metadata().is_ok() && std::fs::read(&path).ok() != file.bytes {
-                    return Err(ConnectError::ForeignFile(path).into());
-                }
+        for file in files
+            .iter()
+            .filter(|file| !own.contains(file.path.as_str()))
+        {
+            let path = self.path.join(&file.path);
+            if path.symlink_metadata().is_ok() && std::fs::read(&path).ok() != file.bytes {
+                return Err(ConnectError::ForeignFile(path).into());
             }
         }
         OutputDir::new(&self.path, false).write(&files)?;
@@ -145,5 +174,27 @@ mod tests {
         let error = folder.write(&answer("other")).unwrap_err();
         assert!(error.to_string().contains("msp/key exists"), "{error}");
         assert_eq!(key(), "renewed");
+    }
+
+    #[test]
+    fn a_later_call_replaces_only_its_own_files() {
+        let folder = Folder::temporary().unwrap();
+        let write = |path: &str, text: &str| {
+            folder.write(&Answer {
+                files: vec![File::new(path, text)],
+                ..Answer::default()
+            })
+        };
+        for (path, text) in [(ENV_FILE, MARKER), ("ca.pem", "old"), ("Makefile", "mine")] {
+            std::fs::write(folder.path().join(path), text).unwrap();
+        }
+        for (path, text) in [("ca.pem", "1"), ("other.pem", "1"), ("ca.pem", "2")] {
+            write(path, text).unwrap();
+        }
+        assert!(write("Makefile", "theirs").is_err());
+        assert_eq!(
+            std::fs::read(folder.path().join("Makefile")).unwrap(),
+            b"mine"
+        );
     }
 }

@@ -7,6 +7,7 @@ use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use super::cluster_executor::{Amend, Amendment};
+use super::file_names::FileNames;
 use super::network_hooks::NetworkHooks;
 use super::{OperationError, OperationEvent, ServiceOperation};
 use crate::Error;
@@ -158,12 +159,13 @@ impl Engine {
         }
         let mut executor = network.executor(progress, Some(&amender));
         executor.terminal = request.terminal;
+        let names = FileNames::of(&request);
         let call = request.into_call(&chain.services, draw()?.seed, secrets);
         let report = run_operation(call, &scope, &chain.runtime, &executor).await?;
         if let Err(error) = Box::pin(amender.update_budgets()).await {
             progress.emit(OperationEvent::BudgetsOutdated(&error));
         }
-        Ok(report)
+        Ok(names.restrict(report))
     }
 
     /// Resolves the default plugins of a stack, for [`operate_offline`](Self::operate_offline).
@@ -179,8 +181,9 @@ impl Engine {
     pub async fn operate_offline(&self, stack: &Resolved, request: Request<'_>) -> Result<Report> {
         let services: Vec<ResolvedService> = stack.all().cloned().collect();
         let entropy = draw()?;
+        let names = FileNames::of(&request);
         let call = request.into_call(&services, entropy.seed, Secrets::default());
-        Ok(run_offline(call, stack, entropy.now_ms, &self.runtime()?).await?)
+        Ok(names.restrict(run_offline(call, stack, entropy.now_ms, &self.runtime()?).await?))
     }
 }
 

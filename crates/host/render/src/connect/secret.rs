@@ -119,9 +119,15 @@ pub(crate) async fn render<S: Store>(
         };
         let is_recorded = existing.get(name) == Some(entry);
         match described {
-            Ok(described) => rendered
-                .objects
-                .push(object(resolved, name, &described.answer)),
+            Ok(described) => {
+                rendered
+                    .objects
+                    .push(object(resolved, name, &described.answer));
+                let notes = described.notes.into_iter();
+                outcome
+                    .notes
+                    .extend(notes.filter(|(_, note)| note.code == crate::undeclared::CODE));
+            }
             // A chain must remain operable, for example by `stop` and `doctor`, if its keys are lost or may not be read.
             Err(ConnectError::Keys(error)) if is_recorded => {
                 let id = object(resolved, name, &Answer::default()).id();

@@ -67,6 +67,12 @@ impl<'a> FragmentsByObject<'a> {
                     }
                 }
             }
+            // Only the user can exempt an object from `--remove-addon`.
+            if layout.addon(&parsed.part.owner).is_some()
+                && let Some(Value::Object(annotations)) = body.pointer_mut("/metadata/annotations")
+            {
+                annotations.remove(chain_model::state::labels::KEEP);
+            }
             let mut required = Vec::new();
             allow_list::requirements(text(&body, &["kind"]), &body, &mut required);
             allow_list::check_fragment(layout, parsed.plugin(), &display_name, required, problems);

@@ -30,7 +30,7 @@ mod openshift;
 mod parsed;
 mod patch;
 mod pod;
-mod pod_templates;
+pub(crate) mod pod_templates;
 mod problem;
 mod requests;
 mod routes;

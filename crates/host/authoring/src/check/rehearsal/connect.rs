@@ -50,7 +50,11 @@ pub async fn check(
             ..Arguments::default()
         };
         let described = describe_with(&services, &scope, runtime, &arguments, Some(&keys));
-        let problem = match described.await.map(|it| it.answer.endpoints) {
+        let endpoints = described.await.map(|described| {
+            super::permissions::check_effects(subject, described.notes, check);
+            described.answer.endpoints
+        });
+        let problem = match endpoints {
             Ok(endpoints) if endpoints == *first.get_or_insert_with(|| endpoints.clone()) => {
                 continue;
             }

@@ -8,11 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{CREATED_MS, RehearsalError, all_permissions, run_inputs, second_run};
 use crate::check::{Check, CheckedPlugin};
 use chain_model::state::memory::MemoryStore;
-use chain_render::Resolved;
 use chain_render::chain_update::{ChainUpdateError, Verb, prepare};
+use chain_render::connect::variables;
 use chain_render::manifest::Problem;
 use chain_render::run::CallOrder;
+use chain_render::{Resolved, undeclared};
 use chain_runtime::Runtime;
+use chain_runtime::contract::Diagnostic;
 
 const HINT: &str = "remove the permission if it is unused; if only an option or a rare operation needs it, ignore this warning, \
  or pass -f FILE to rehearse with that option";
@@ -45,6 +47,41 @@ pub async fn used(
     Ok(refused.collect())
 }
 
+/// Warns of the effects in `notes` whose permissions the plugin does not request. Returns the permissions of all its effects.
+pub fn check_effects(
+    subject: &CheckedPlugin<'_>,
+    notes: Vec<(String, Diagnostic)>,
+    check: &mut Check,
+) -> BTreeSet<String> {
+    let (descriptor, variables) = (subject.descriptor(), variables::of_template(subject.plugin));
+    let mut needed = BTreeSet::new();
+    for (plugin, note) in notes {
+        if plugin != descriptor.name || note.code != undeclared::CODE {
+            continue;
+        }
+        let is_requested =
+            descriptor.permissions.contains(&note.path) || variables.contains(&note.path);
+        if !is_requested
+            && check
+                .findings
+                .iter()
+                .all(|finding| finding.message != note.message)
+        {
+            let hint = if note.path.starts_with("image:") {
+                "declare the image under `images`, so that users can see and replace it".to_owned()
+            } else {
+                format!(
+                    "add `{}` to `permissions`, so that users accept it with the plugin",
+                    note.path
+                )
+            };
+            check.warn("/permissions", note.message, Some(&hint));
+        }
+        needed.insert(note.path);
+    }
+    needed
+}
+
 /// Warns of permissions that neither a rehearsed chain nor an operation uses.
 pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut Check) {
     let it = subject.descriptor();
@@ -55,7 +92,13 @@ pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut C
             operations.any(|operation| operation.exec.iter().any(|it| it == name))
         };
         let is_inherited = !subject.plugin.declared().permissions.contains(permission);
-        if is_inherited || used.contains(permission) || container.is_some_and(reached) {
+        // The variables of a hook can depend on the user, whom a rehearsal does not vary.
+        let is_variable = permission.starts_with(variables::PERMISSION);
+        if is_inherited
+            || is_variable
+            || used.contains(permission)
+            || container.is_some_and(reached)
+        {
             continue;
         }
         let message = match container {

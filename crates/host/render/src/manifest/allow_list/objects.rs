@@ -26,6 +26,9 @@ pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
         Some(kind) if !INSPECTED_KINDS.contains(&kind) => Some(
             "allows everything that the controller of this kind can do, which may include reading keys and redirecting traffic",
         ),
+        _ if permission.starts_with(crate::connect::variables::PERMISSION) => {
+            Some("`connect` sets this variable for your programs")
+        }
         _ if permission == "rbac" => {
             Some("allows any Role that you can create, including one that reads all keys")
         }

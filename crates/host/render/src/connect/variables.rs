@@ -1,0 +1,75 @@
+//! Keeps a third-party plugin from setting variables that the user has not accepted. Any name may control some program.
+
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::connect::Answer;
+use chain_runtime::{Plugin, template};
+
+use crate::metrics::Notes;
+use crate::undeclared::warning;
+
+/// The start of the permission to set one variable.
+pub const PERMISSION: &str = "env:";
+/// No other program reads variables with this prefix, so they need no permission.
+pub const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
+
+/// Who receives the settings.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Receiver {
+    Workstation,
+    /// The keys of a Secret must not depend on the grants of the last user who applied the chain.
+    Pod,
+}
+
+fn permission(name: &str) -> Option<String> {
+    (!name.starts_with(SAFE_PREFIX)).then(|| format!("{PERMISSION}{name}"))
+}
+
+/// Returns the permissions that a template plugin requests through its section `connect`.
+pub fn of_template(plugin: &Plugin) -> Vec<String> {
+    let names = template::connect_variables(plugin);
+    names.iter().filter_map(|name| permission(name)).collect()
+}
+
+/// Returns a warning for each variable without a grant. For a workstation, also gives the variable the safe prefix.
+pub(super) fn restrict(
+    answer: &mut Answer,
+    plugin: &Plugin,
+    granted: Option<&BTreeSet<String>>,
+    receiver: Receiver,
+) -> Notes {
+    let mut notes = Notes::new();
+    let missing = |name: &str| {
+        permission(name).filter(|needed| !granted.is_some_and(|all| all.contains(needed)))
+    };
+    if receiver == Receiver::Pod {
+        // `envFrom` also turns the key of a file into a variable.
+        let keys = answer
+            .files
+            .iter()
+            .map(|file| super::secret::file_key(&file.path));
+        let names = answer
+            .variables
+            .iter()
+            .map(|variable| variable.name.clone());
+        for name in names.chain(keys.filter(|key| !key.contains('.'))) {
+            let effect = format!("sets the variable {name} in pods that use a connection Secret");
+            notes.extend(missing(&name).map(|needed| warning(plugin, needed, &effect)));
+        }
+        return notes;
+    }
+    for name in answer
+        .variables
+        .iter_mut()
+        .map(|variable| &mut variable.name)
+    {
+        if let Some(needed) = missing(name) {
+            let effect = format!(
+                "you have not accepted the variable {name}, so it is named {SAFE_PREFIX}{name}"
+            );
+            notes.push(warning(plugin, needed, &effect));
+            name.insert_str(0, SAFE_PREFIX);
+        }
+    }
+    notes
+}

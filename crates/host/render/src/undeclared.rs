@@ -1,0 +1,224 @@
+//! Finds what a third-party plugin does beyond what the user saw when accepting it.
+//!
+//! Earlier releases needed no permission for these effects, so a missing grant is a warning before the first write.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_model::object::{get, list, text};
+use chain_model::state::labels::KEEP;
+use chain_process::suggestion::suggest;
+use chain_runtime::contract::{Diagnostic, Place, Severity};
+use chain_runtime::{Plugin, is_file_name};
+use serde_json::Value;
+
+use crate::manifest::pod_templates;
+use crate::run::{RenderedPart, node_of};
+use crate::{Outcome, Resolved, ResolvedService};
+
+/// The code of the warnings. Their `path` is the missing permission.
+pub const CODE: &str = "not-granted";
+
+/// Parts of the labels and annotations that give a pod an identity outside the cluster.
+const IDENTITY_KEYS: [&str; 7] = [
+    "amazonaws.com/",
+    "azure.workload.identity/",
+    "aadpodidbinding",
+    "gke.io/",
+    "iam.cloud.google.com/",
+    "alibabacloud.com/",
+    "vault.hashicorp.com/",
+];
+
+/// Returns the warning about an `effect` that needs `permission`.
+pub(crate) fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Diagnostic) {
+    let source = if is_file_name(&plugin.origin) {
+        &plugin.origin
+    } else {
+        plugin.name()
+    };
+    let grant = suggest!("plugin", "grant", source, permission.as_str());
+    let note = Diagnostic {
+        severity: Severity::Warning,
+        code: CODE.to_owned(),
+        message: format!("{:.400}", effect.replace(char::is_control, " ")),
+        hint: Some(format!("to accept it, run: {grant}")),
+        path: permission,
+    };
+    (plugin.name().to_owned(), note)
+}
+
+/// Returns a warning, with the plugin's name, for each rendered effect that the user has neither granted nor asked for.
+pub fn warnings(
+    resolved: &Resolved,
+    outcome: &Outcome,
+    granted: &BTreeMap<String, BTreeSet<String>>,
+) -> Vec<(String, Diagnostic)> {
+    if resolved.spec.plugins.is_empty() {
+        return Vec::new();
+    }
+    let expected = expected_texts(resolved);
+    let mut found = BTreeMap::new();
+    for part in &outcome.parts {
+        let Some(service) =
+            renderer(resolved, outcome, part).filter(|service| !service.plugin.is_built_in())
+        else {
+            continue;
+        };
+        let name = service.plugin.name();
+        for fragment in &part.rendered.fragments {
+            // Invalid JSON is reported when the fragments are merged.
+            let body: Value = serde_json::from_str(&fragment.body).unwrap_or_default();
+            let mut effects = Effects {
+                expected: &expected,
+                found: Vec::new(),
+            };
+            match fragment.place {
+                Place::Pod => effects.add_pod(&body),
+                Place::Object(_) => effects.add_object(&body, service, resolved),
+            }
+            for (permission, effect) in effects.found {
+                if !granted
+                    .get(name)
+                    .is_some_and(|all| all.contains(&permission))
+                {
+                    found
+                        .entry((name, effect.clone()))
+                        .or_insert_with(|| warning(&service.plugin, permission, &effect));
+                }
+            }
+        }
+    }
+    found.into_values().collect()
+}
+
+/// Returns the service that has rendered a part. A node may have its own plugin.
+fn renderer<'a>(
+    resolved: &'a Resolved,
+    outcome: &'a Outcome,
+    part: &RenderedPart,
+) -> Option<&'a ResolvedService> {
+    let service = outcome.services.get(part.service)?;
+    if resolved.overrides.is_empty() {
+        return Some(service);
+    }
+    let subject = outcome
+        .subjects
+        .iter()
+        .find(|subject| subject.id == part.subject);
+    let node = subject.and_then(|subject| node_of(subject, &outcome.subjects));
+    node.and_then(|node| resolved.overrides.get(&(node, service.key())))
+        .or(Some(service))
+}
+
+/// Returns the declared images, and the texts that the user has set in options and in the stack's entries.
+fn expected_texts(resolved: &Resolved) -> BTreeSet<&str> {
+    let mut texts = BTreeSet::new();
+    let mut pending: Vec<&Value> = resolved.spec.kinds.values().collect();
+    for service in resolved.all().chain(resolved.overrides.values()) {
+        let plugin = &service.plugin.descriptor;
+        texts.extend(service.images.iter().map(|(_, image)| image.as_str()));
+        texts.extend(plugin.images.iter().map(|image| image.default.as_str()));
+        let set = service.options.public.iter().filter(|(name, value)| {
+            get(&plugin.options, &["properties", name.as_str(), "default"]) != Some(*value)
+                && !resolved.chosen.values().any(|chosen| chosen == *value)
+        });
+        pending.extend(set.map(|(_, value)| value));
+    }
+    while let Some(value) = pending.pop() {
+        match value {
+            Value::Array(items) => pending.extend(items),
+            Value::Object(fields) => pending.extend(fields.values()),
+            scalar => texts.extend(scalar.as_str()),
+        }
+    }
+    texts.remove("");
+    texts
+}
+
+/// The effects of one fragment, each with its permission.
+struct Effects<'a> {
+    expected: &'a BTreeSet<&'a str>,
+    found: Vec<(String, String)>,
+}
+
+impl Effects<'_> {
+    fn add(&mut self, permission: &str, effect: String) {
+        self.found.push((permission.to_owned(), effect));
+    }
+
+    fn add_pod(&mut self, pod: &Value) {
+        for field in ["containers", "initContainers"] {
+            for container in list(pod, &["spec", field]) {
+                let image = text(container, &["image"]);
+                if !image.is_empty() && !self.expected.contains(image) {
+                    self.add(
+                        &format!("image:{image}"),
+                        format!("runs the undeclared image {image}"),
+                    );
+                }
+            }
+        }
+        for field in ["labels", "annotations"] {
+            self.add_identities(pod, field, |key| {
+                IDENTITY_KEYS.iter().any(|part| key.contains(part))
+            });
+        }
+    }
+
+    fn add_identities(&mut self, object: &Value, field: &str, is_identity: impl Fn(&str) -> bool) {
+        let entries = get(object, &["metadata", field]).and_then(Value::as_object);
+        for (key, value) in entries.into_iter().flatten() {
+            if is_identity(key) && !self.expected.contains(text(value, &[])) {
+                self.add(
+                    "cloudRole",
+                    format!("sets {key}: {value}, which can give its pods a cloud role"),
+                );
+            }
+        }
+    }
+
+    fn add_object(&mut self, object: &Value, service: &ResolvedService, resolved: &Resolved) {
+        for (_, pod) in pod_templates::all(object) {
+            self.add_pod(pod);
+        }
+        let kind = text(object, &["kind"]);
+        // The host renders the exposed Service of an add-on. A stack renders its own, and may default to node ports.
+        let is_addon = service.is_addon();
+        match (kind, text(object, &["spec", "type"])) {
+            ("Service", "LoadBalancer")
+                if is_addon || resolved.spec.expose.kind.as_deref() != Some("LoadBalancer") =>
+            {
+                self.add(
+                    "loadBalancer",
+                    "creates a LoadBalancer Service without `expose`".to_owned(),
+                );
+            }
+            ("Service", "NodePort") if is_addon => {
+                self.add(
+                    "nodePort",
+                    "creates a NodePort Service without `expose`".to_owned(),
+                );
+            }
+            ("Ingress", _) => {
+                let hosts = list(object, &["spec", "rules"])
+                    .iter()
+                    .map(|rule| text(rule, &["host"]));
+                for host in hosts.chain(get(object, &["spec", "defaultBackend"]).map(|_| "")) {
+                    if !self.expected.contains(host) {
+                        let host = if host.is_empty() { "every host" } else { host };
+                        self.add("ingress", format!("creates an Ingress for {host}"));
+                    }
+                }
+            }
+            // Every cloud has its own annotation, so none counts as harmless.
+            ("ServiceAccount", _) => self.add_identities(object, "annotations", |key| key != KEEP),
+            _ => {}
+        }
+        if !is_addon && text(object, &["metadata", "annotations", KEEP]) == "true" {
+            self.add(
+                "keep",
+                format!("sets {KEEP}, so its {kind} outlives the chain"),
+            );
+        }
+    }
+}
