@@ -26,7 +26,7 @@ use crate::cli::files;
 use crate::cli::spec_flags::Overlay;
 use crate::ui::events::change::print_preview;
 use crate::ui::events::local::print_written;
-use crate::ui::{Printer, events};
+use crate::ui::{Message, Printer, events};
 use chain_engine::Error;
 use chain_engine::transaction::exclusive;
 
@@ -246,10 +246,13 @@ async fn execute(
             if !exists {
                 return preview_new_chain(&request, output, progress, printer).await;
             }
-            (
-                request.plan_unchecked(engine, progress).await?,
-                Comparison::Client,
-            )
+            let mut plan = request.plan_unchecked(engine, progress).await?;
+            for refusal in Box::pin(plan.report_dry_run(progress)).await {
+                let refusal = anyhow::Error::from(refusal)
+                    .context("without --dry-run, this command would fail");
+                printer.message(&Message::from_error(refusal.as_ref()).as_warning());
+            }
+            (plan, Comparison::Client)
         }
     };
     match (output, dry_run) {
