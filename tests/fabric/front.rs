@@ -156,6 +156,11 @@ impl Running {
     /// Leads the pod's ports here. Whatever was in the folder may have gone with an earlier pod of this name.
     fn lead(&self, pods: &Path) {
         let folder = pods.join(&self.pod.namespace).join(&self.pod.name);
+        if self.pod.kind == kind::PEER {
+            // Commands in pods run on this computer, which must not dial the addresses in a spec.
+            let _ = std::fs::create_dir_all(folder.join("bin"));
+            let _ = std::os::unix::fs::symlink("/usr/bin/false", folder.join("bin/bash"));
+        }
         for it in &self.listening {
             route(&folder, it.number, it.here);
         }

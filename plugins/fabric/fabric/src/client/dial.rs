@@ -1,4 +1,4 @@
-//! Whether an address leads anywhere from the pod of an orderer. Only a pod can tell: the workstation has other names and routes.
+//! Whether an address leads anywhere from the pod of a node. Only a pod can tell: the workstation has other names and routes.
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Act, Exec, Step};
@@ -45,7 +45,7 @@ fn command(host: &str, port: Option<u16>) -> Vec<String> {
     Vec::from(["bash", "-c", SCRIPT, "dial", host, &port].map(str::to_owned))
 }
 
-/// Tries an address from the orderer with the id `from`. Without a port the name is only looked up.
+/// Tries an address from the orderer or peer with the id `from`. Without a port the name is only looked up.
 pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>) -> Dialled {
     let step = Step {
         on: from.to_owned(),
@@ -53,7 +53,11 @@ pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>
         sensitive: false,
         timeout_ms: TIMEOUT_MS,
         act: Act::Exec(Exec {
-            container: CONTAINER.to_owned(),
+            // The main container is named after the kind of the node.
+            container: from
+                .split_once('/')
+                .map_or(CONTAINER, |(kind, _)| kind)
+                .to_owned(),
             command: command(host, port),
             stdin: Vec::new(),
             tty: false,

@@ -15,13 +15,16 @@ use fabric_channel::read::organization_group;
 use fabric_channel::tree::APPLICATION;
 use fabric_channel::update::{compute_update, review, unsigned};
 use fabric_proto::Message as _;
-use fabric_proto::configuration::{Config, ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope};
+use fabric_proto::configuration::{
+    AnchorPeer, AnchorPeers, Config, ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope,
+};
 use fabric_proto::peer::{CollectionConfigKind, DefinedChaincode, QueryChaincodeDefinitionsResult};
 use fabric_service::fault::at as fault_at;
 use fabric_transaction::definition::EndorsementPolicy;
 use fabric_transaction::proposal::lifecycle;
 
 use crate::client::context::{Chaincode, Channel, OperationContext};
+use crate::client::dial::{Dialled, dial};
 use crate::client::discovery::DiscoveredPeer;
 use crate::client::{blocks, hint};
 use crate::config::change::{self, ChangeOutcome, change_report};
@@ -35,6 +38,8 @@ use crate::operations::current_peers::highest_peer;
 
 /// The key of the second update in the `isolated_data` of the first update.
 const PRESIGNED: &str = "chain.dev/after-admission";
+/// How many addresses of a new member are tested.
+const MAX_ANCHORS: usize = 3;
 /// The time limit for new peers to discover the other members.
 const DISCOVERY_TIMEOUT_MS: u64 = 120_000;
 /// The time for the other peers to learn of the new endorsers. Peers publish their state every 4 seconds.
@@ -151,10 +156,60 @@ pub async fn add(
         }
         Ok(())
     };
-    change::apply_with(context, channel, edit, |config, update| {
-        with_second_update(context, config, update)
-    })
-    .await
+    let unreachable = if policies.is_empty() {
+        None
+    } else {
+        check_route(context, channel, org).await
+    };
+    let outcome = change::apply_with(context, channel, edit, |config, update| match unreachable {
+        None => with_second_update(context, config, update),
+        Some(_) => Ok(unsigned(&update)),
+    });
+    let mut outcome = outcome.await?;
+    match &mut outcome {
+        ChangeOutcome::Applied(summary) => summary.notes.extend(unreachable),
+        ChangeOutcome::Pending(pending) => pending.summary.notes.extend(unreachable),
+        ChangeOutcome::Unchanged => {}
+    }
+    Ok(outcome)
+}
+
+/// Returns a warning if this party's peer reaches no anchor peer of another party. That party cannot detect this, because gossip
+/// also works over the connections that its own peers open.
+async fn check_route(
+    context: &OperationContext,
+    channel: &Channel,
+    org: &OrgDefinition,
+) -> Option<Diagnostic> {
+    if context
+        .orgs
+        .iter()
+        .any(|own| own.msp_id == org.name && !own.peers.is_empty())
+    {
+        return None;
+    }
+    let anchors = AnchorPeers::decode(org.group.values.get("AnchorPeers")?.value.as_slice())
+        .ok()?
+        .anchor_peers;
+    let from = Source::peer(context, channel).await?.node;
+    for anchor in anchors.iter().take(MAX_ANCHORS) {
+        let result = dial(
+            context.runner().ok()?,
+            &from.id,
+            &anchor.host,
+            anchor.port.try_into().ok(),
+        )
+        .await;
+        if matches!(result, Dialled::Reached | Dialled::NotTried) {
+            return None;
+        }
+    }
+    let AnchorPeer { host, port } = anchors.first()?;
+    let message = format!(
+        "{} cannot connect to {host}:{port}, so {} needs your signature to complete its admission",
+        from.name, org.name
+    );
+    Some(warning("host", "", message).hint("fix the DNS name or the firewall before you sign, because transactions then need that peer"))
 }
 
 async fn policies_to_pin(

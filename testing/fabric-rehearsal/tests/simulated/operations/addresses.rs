@@ -187,7 +187,7 @@ fn a_name_that_a_certificate_has_not_is_refused_first() {
 }
 
 /// Pods that resolve the names below `example`, and reach their port 443.
-struct Routes(Ledger);
+pub struct Routes(pub Ledger);
 
 impl Responder for Routes {
     fn http(&mut self, node: &str, port: &str, http: &Http) -> Result<Response, Failure> {

@@ -14,8 +14,8 @@ fn founder() -> Spec {
     Spec::new(Release::V2_5, Orderers::Raft, &kinds)
 }
 
-/// Returns the parties after `channel-add-org`. `patch` changes beta's spec.
-fn added(patch: &Value) -> Parties {
+/// Returns the parties after they have exchanged bundles. `patch` changes beta's spec.
+fn joined(patch: &Value) -> Parties {
     let both = json!({"orgs": [{"name": "org1"}, {"name": "org2", "peers": [{"name": "peer0", "sans": ["peer0.example"]}]}]});
     let (mut alpha, mut ledger) = brought_up(founder());
     let mut beta = Network::new(founder()).unwrap();
@@ -31,6 +31,11 @@ fn added(patch: &Value) -> Parties {
     };
     bring_up(&mut parties, BETA);
     waits(&mut parties, BETA).assert_contains("channel-add-org mychannel org=org2");
+    parties
+}
+
+fn added(patch: &Value) -> Parties {
+    let mut parties = joined(patch);
     let report = parties
         .run_operation(
             ALPHA,
@@ -160,4 +165,25 @@ fn a_second_organization_of_the_same_party_is_admitted_in_one_command() {
     report
         .text
         .assert_contains("from OR('Org1MSP.peer') to MAJORITY Endorsement");
+}
+
+#[test]
+fn an_unreachable_member_cannot_complete_its_admission_alone() {
+    let mut parties = joined(&json!({}));
+    let mut pods = super::addresses::Routes(parties.ledger);
+    let report = run(
+        &mut parties.homes[ALPHA],
+        &mut pods,
+        "channel-add-org",
+        CHANNEL,
+        &json!({"org": "org2"}),
+        &[],
+        &Faults::none(),
+    );
+    parties.ledger = pods.0;
+    format!("{:?}", report.unwrap().notes).assert_contains("peer0.org1 cannot connect to");
+    bring_up(&mut parties, BETA)
+        .text
+        .assert_contains("missing signatures from Org1MSP");
+    assert!(commits_alone(&mut parties));
 }
