@@ -96,3 +96,28 @@ fn accepted_effects_cause_no_warning() {
         .assert_contains("cloudRole");
     user.fails(CREATE, 0).assert_lacks("plugin grant");
 }
+
+#[test]
+fn the_plugin_of_one_node_needs_its_own_grants() {
+    let user = User::new();
+    for name in ["trusted", "other"] {
+        let manifest = format!(
+            "name: {name}\nstack: cita-cloud\nrole: storage\nseries: ['6.7']\npermissions: [hostIPC]\n\
+             images: {{storage: 'trusted:1'}}\nfacts: {{node: {{grpcPort: 50003, config: {{}}}}}}"
+        );
+        let pod = format!(
+            "kind: Pod\nspec:\n  hostIPC: true\n  containers: [{{name: storage, image: '{name}:1'}}]"
+        );
+        guests::put(&user.path(name).join("plugin.yaml"), manifest.as_bytes());
+        guests::put(&user.path(name).join("templates/pod.yaml"), pod.as_bytes());
+    }
+    user.write("chain.yaml", b"spec: {release: '6.7', services: {storage: ./trusted}, nodes: [{}, {services: {storage: {plugin: ./other}}}]}");
+    user.run("plugin grant ./trusted hostIPC");
+    let create = "create demo -f chain.yaml --output-dir out";
+    user.fails(create, 1).assert_contains("other hostIPC");
+    user.run("plugin grant ./other hostIPC");
+    user.fails(create, 0)
+        .assert_contains("other: runs the undeclared image other:1");
+    std::fs::remove_dir_all(user.path("other")).unwrap();
+    user.run("apply demo --output-dir out");
+}

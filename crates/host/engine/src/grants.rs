@@ -159,9 +159,15 @@ pub fn take_permission(role: &str, item: &str) -> String {
 
 /// (maker role, taker role, item) on which the maker's descriptor, the taker's and the user agree.
 pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
+    // A consent covers a whole role, so a node's own plugin would otherwise use the consent of the chain's plugin.
+    let withheld: Consents = offers(resolved)
+        .filter(|offer| !offer.taker.plugin.is_built_in() && !offer.has_consent(granted))
+        .map(|offer| offer.consent())
+        .collect();
     offers(resolved)
         .filter(|offer| offer.has_consent(granted))
         .map(|offer| offer.consent())
+        .filter(|consent| !withheld.contains(consent))
         .collect()
 }
 
@@ -169,7 +175,7 @@ pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
 pub fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String, String)> {
     let consents = consents(resolved, granted);
     offers(resolved)
-        .filter(|offer| !consents.contains(&offer.consent()))
+        .filter(|offer| !offer.has_consent(granted) && !consents.contains(&offer.consent()))
         .map(|offer| {
             let plugin = offer.taker.plugin.name().to_owned();
             (plugin, take_permission(offer.role, offer.item))

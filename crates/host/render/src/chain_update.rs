@@ -321,6 +321,12 @@ pub async fn prepare_from<S: Store>(
     let connect_secrets = Box::pin(rendering).await?;
     let describing = addons::connect::bindable_settings(store, resolved, &outcome, &head, settings);
     let for_addons = Box::pin(describing).await.map_err(PipelineError::from)?;
+    let problems =
+        crate::undeclared::problems_of_node_plugins(resolved, &outcome, settings.granted);
+    if !problems.is_empty() {
+        let files = resolved.plugin_files();
+        return Err(ChainUpdateError::Objects { problems, files });
+    }
     let undeclared = crate::undeclared::warnings(resolved, &outcome, settings.granted);
     outcome.notes.extend(undeclared);
     let (mut shape, mut parts) = shape(resolved, &mut outcome, &identity);

@@ -11,7 +11,7 @@ use chain_runtime::contract::{Diagnostic, Place, Severity};
 use chain_runtime::{Plugin, is_file_name};
 use serde_json::Value;
 
-use crate::manifest::pod_templates;
+use crate::manifest::{ChainLayout, Problem, allow_list, pod_templates};
 use crate::run::{RenderedPart, node_of};
 use crate::{Outcome, Resolved, ResolvedService};
 
@@ -89,6 +89,55 @@ pub fn warnings(
         }
     }
     found.into_values().collect()
+}
+
+/// Returns what the third-party plugin of a single node renders without a permission. Its output is later merged under the name
+/// of the chain's plugin in that role, whose grants it must not use.
+pub(crate) fn problems_of_node_plugins(
+    resolved: &Resolved,
+    outcome: &Outcome,
+    granted: &BTreeMap<String, BTreeSet<String>>,
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    if resolved.spec.plugins.is_empty() {
+        return problems;
+    }
+    let layout = ChainLayout {
+        granted: granted.clone(),
+        ..ChainLayout::default()
+    };
+    for part in &outcome.parts {
+        let of_chain = outcome
+            .services
+            .get(part.service)
+            .map(|service| service.plugin.name());
+        let plugin = renderer(resolved, outcome, part).map(|service| &service.plugin);
+        let Some(plugin) =
+            plugin.filter(|plugin| !plugin.is_built_in() && Some(plugin.name()) != of_chain)
+        else {
+            continue;
+        };
+        let mut required = Vec::new();
+        for fragment in &part.rendered.fragments {
+            let body: Value = serde_json::from_str(&fragment.body).unwrap_or_default();
+            match fragment.place {
+                Place::Pod => {
+                    allow_list::template_requirements(&body, "spec.template.", &mut required)
+                }
+                Place::Object(_) => {
+                    allow_list::requirements(text(&body, &["kind"]), &body, &mut required)
+                }
+            }
+        }
+        allow_list::check_fragment(
+            &layout,
+            plugin.name(),
+            &part.subject,
+            required,
+            &mut problems,
+        );
+    }
+    problems
 }
 
 /// Returns the service that has rendered a part. A node may have its own plugin.

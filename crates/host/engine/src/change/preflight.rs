@@ -98,7 +98,14 @@ impl Plan {
             ))
             .await?;
         }
-        hosts::report_unresolved(&self.prepared.added_hosts, progress).await;
+        // A third-party operation could send data out in the name of a host.
+        let resolved = &self.request.resolved;
+        if resolved.spec.plugins.is_empty()
+            || resolved.source.path.is_some()
+            || self.request.options.overlay.is_some()
+        {
+            hosts::report_unresolved(&self.prepared.added_hosts, progress).await;
+        }
         Ok(None)
     }
 

@@ -7,7 +7,7 @@
 #![cfg_attr(test, allow(clippy::similar_names))]
 
 mod addons;
-mod allow_list;
+pub(crate) mod allow_list;
 mod architecture;
 mod archive;
 mod assemble;
