@@ -2,6 +2,7 @@
 
 mod links;
 mod operations;
+mod workstation_access;
 
 use std::collections::BTreeSet;
 use std::num::NonZero;
