@@ -206,7 +206,13 @@ impl Pod<'_> {
     }
 }
 
-/// The number of orderers, including those of other parties.
+/// The number of orderers of all parties, or 0 if this party has none and therefore cannot change that number.
 pub fn count(network: &Network) -> usize {
+    if network
+        .of_kind(kind::ORDERER)
+        .all(|orderer| orderer.foreign)
+    {
+        return 0;
+    }
     network.of_kind(kind::ORDERER).count()
 }
