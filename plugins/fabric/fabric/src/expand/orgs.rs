@@ -110,7 +110,14 @@ pub fn read(
     let only_joins = !channels.is_empty()
         && channels.iter().all(|channel| channel.block.is_some())
         && !existing.iter().any(|subject| subject.kind == kind::ORDERER);
-    if !only_joins && !entries.iter().any(|org| org.ordering) && ordering_elsewhere(spec).is_empty()
+    // The bundle of another party never removes running orderers.
+    let implicit = Some(format!("{}/{}", kind::ORG, options.orderer_org));
+    let is_running = existing
+        .iter()
+        .any(|subject| subject.kind == kind::ORDERER && subject.parent == implicit);
+    if !only_joins
+        && !entries.iter().any(|org| org.ordering)
+        && (is_running || ordering_elsewhere(spec).is_empty())
     {
         let path = "/options/ordererOrg";
         if entries.iter().any(|org| org.name == options.orderer_org) {
