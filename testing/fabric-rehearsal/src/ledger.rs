@@ -15,6 +15,7 @@ pub mod update;
 
 mod boot;
 mod call;
+mod cli;
 mod gateway;
 mod known;
 mod legacy;
@@ -74,6 +75,8 @@ pub struct Ledger {
     pub release: Release,
     /// Whether Gateways fail to reach other peers.
     pub gateways_are_isolated: bool,
+    /// Whether users may not run the CLI in the container of a peer.
+    pub forbids_cli: bool,
     /// When nodes were started again, by id.
     restarted: BTreeMap<String, u64>,
     clock_ms: u64,
@@ -120,6 +123,7 @@ impl Ledger {
             chains: BTreeMap::new(),
             release,
             gateways_are_isolated: false,
+            forbids_cli: false,
             restarted: BTreeMap::new(),
             clock_ms: now_ms,
             down: BTreeMap::new(),
@@ -421,6 +425,7 @@ impl Responder for Ledger {
 
     fn exec(&mut self, node: &str, exec: &chain_rehearsal::Exec) -> Result<Response, Failure> {
         self.read_skipped(node, exec)
+            .or_else(|| self.fetch_newest(node, exec))
             .ok_or_else(|| failure("unsupported", "these pods run no programs"))
     }
 

@@ -14,6 +14,7 @@ pub mod genesis_check;
 pub mod history;
 pub mod membership;
 pub mod org_definition;
+pub mod parties;
 pub mod pinned;
 pub mod policy_check;
 pub mod quorum;

@@ -111,6 +111,12 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
         "report the consenters and the quorum of each channel",
         &[kind::ORDERER],
     );
+    let voters = Operation {
+        secrets: owned(ADMIN_KEYS),
+        secrets_of: secrets_of(ADMIN_KEYS),
+        exec: owned(&[kind::PEER]),
+        ..voters
+    };
     let observe = plugin_pods::descriptor::observe(
         "report the channel heights, leaders and connections of each node",
         &[kind::ORDERER, kind::PEER],

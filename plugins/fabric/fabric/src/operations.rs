@@ -31,6 +31,7 @@ pub mod removed_orgs;
 pub mod renew;
 pub mod revoke;
 pub mod rotate;
+mod shared_ordering;
 pub mod signing;
 pub mod snapshot;
 pub mod spec;

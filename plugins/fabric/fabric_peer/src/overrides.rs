@@ -113,7 +113,14 @@ impl AddressOverrides {
             }
         }
         // Old config blocks lack a TLS CA that was replaced or renewed later. An override has its own roots.
-        for org in extra::of::<extra::Channel>(channel)?.ordering {
+        let foreign = network
+            .of_kind(kind::ORDERER)
+            .filter(|orderer| orderer.foreign);
+        let mut ordering: BTreeSet<String> = foreign
+            .filter_map(|orderer| orderer.parent.clone())
+            .collect();
+        ordering.extend(extra::of::<extra::Channel>(channel)?.ordering);
+        for org in ordering {
             let identity: Option<OrgIdentity> = facts::optional(at, &org, role::MSP)?;
             let Some(identity) = identity.filter(|identity| identity.trusted_tls_cas.is_some())
             else {

@@ -274,7 +274,7 @@ impl<'a> Linter<'a> {
                     "address-certificate",
                     path.clone(),
                     format!("peers reject the connection to `{address}`: no consenter's TLS certificate is valid for `{host}`"),
-                    "reissue the certificate with this host as a subject alternative name, or use a host that the certificate lists",
+                    "list an orderer's address only when it is a consenter; if it is one, reissue its certificate with this host",
                 );
             }
         }

@@ -1,4 +1,4 @@
-//! Blocks of a channel, from this party's orderers, or from its peers where it has no orderer.
+//! Blocks of a channel, from this party's orderers, or from its peers if other parties order the channel.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::join_all;
@@ -15,6 +15,7 @@ use fabric_transaction::proposal::{Call, system};
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::external;
+use crate::config::parties::{has_foreign_orderers, is_newcomer};
 
 /// Which block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,8 +71,17 @@ pub async fn fetch(
     }
     let reader = reader_identity(context, channel)?;
     context
-        .retry(&channel.id, || {
-            from_orderers(context, channel, selector, reader)
+        .retry(&channel.id, async || {
+            match from_orderers(context, channel, selector, reader).await {
+                Err(error) if has_foreign_orderers(&context.network) => {
+                    let from_peers = from_peers(context, channel, selector).await;
+                    let is_new = context
+                        .orderers(channel)
+                        .all(|(org, _)| is_newcomer(context, channel, org));
+                    from_peers.map_err(|of_peers| if is_new { of_peers } else { error })
+                }
+                result => result,
+            }
         })
         .await
 }
@@ -133,7 +143,7 @@ async fn from_orderer(
     }
 }
 
-/// A block from the first of this party's peers that has it.
+/// A block from the first of this party's peers that has it. A peer may be behind, so all are asked for the config block.
 pub async fn from_peers(
     context: &OperationContext,
     channel: &Channel,
@@ -141,6 +151,17 @@ pub async fn from_peers(
 ) -> Result<Block, NodeError> {
     let message = "this party has no orderer or peer in the channel";
     let mut last = NodeError::new(&channel.name, message, Verdict::GiveUp);
+    if selector == BlockSelector::Config {
+        let requests = context.members(channel).flat_map(|(org, admin)| {
+            org.peers
+                .iter()
+                .map(move |peer| from_peer(context, channel, selector, peer, admin))
+        });
+        let answers = join_all(requests).await.into_iter();
+        return answers
+            .max_by_key(|answer| answer.as_ref().ok().map(number_of))
+            .unwrap_or(Err(last));
+    }
     for (org, admin) in context.members(channel) {
         for peer in &org.peers {
             match from_peer(context, channel, selector, peer, admin).await {

@@ -32,6 +32,8 @@ pub struct Org {
     pub id: String,
     /// Its MSP id, which is its name in channels.
     pub msp_id: String,
+    /// Its TLS root certificates, PEM.
+    pub tls_ca: Vec<u8>,
     /// Its administrator, when it is this party's and the key may be read.
     pub admin: Option<Identity>,
     /// Its peers, when it is this party's.
@@ -58,6 +60,8 @@ pub struct Node {
     pub host: String,
     /// The host by which channels know it: that of its external address, where it has one.
     pub known_as: String,
+    /// The port at that host, which other nodes may share.
+    pub known_port: u16,
     /// Its TLS certificate, PEM.
     pub tls_certificate: String,
     /// Certificate of the TLS authority above it, PEM.
@@ -79,7 +83,7 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Whether the channel has nodes that other tools manage. Its unknown consenters are then assumed to run.
+    /// Whether the channel has nodes that other tools manage.
     pub fn is_external(&self) -> bool {
         self.about.block.is_some()
     }
@@ -453,11 +457,13 @@ fn read_org(
         let own = network.children(&org.id, of_kind).filter(|it| !it.foreign);
         own.map(|node| {
             let facts: Option<NodeIdentity> = fact(host, &node.id, role::MSP)?;
+            let (known_as, known_port) = network.published(node, port)?;
             Ok(Node {
                 id: node.id.clone(),
                 name: node.name.clone(),
                 host: network.address(node, port)?.0,
-                known_as: network.published(node, port)?.0,
+                known_as,
+                known_port,
                 tls_certificate: facts.map(|it| it.tls_certificate).unwrap_or_default(),
                 tls_ca: tls_ca.clone(),
             })
@@ -469,6 +475,7 @@ fn read_org(
         orderers: nodes(kind::ORDERER, port::ORDERER)?,
         id: org.id.clone(),
         msp_id: identity.msp_id,
+        tls_ca,
         admin,
     })
 }

@@ -1,11 +1,12 @@
 //! Access to a channel whose orderers run outside the chain. Operations reach only the chain's pods, so they go through its peers.
 
 use chain_plugin_sdk::async_operation::join_all;
-use chain_plugin_sdk::{Act, Exec};
+use chain_plugin_sdk::{Act, Exec, Response};
 use fabric_channel::block::{ConfigBlock, decode_config_block, open_config_block};
-use fabric_channel::read::msp_of;
+use fabric_channel::read::{msp_of, orderer_endpoints};
 use fabric_channel::tree::ORDERER;
 use fabric_proto::Message as _;
+use fabric_proto::common::BlockHeader;
 use fabric_proto::configuration::{Config, ConfigGroup, OrdererAddresses};
 use fabric_service::kind;
 use fabric_transaction::failure::Verdict;
@@ -17,13 +18,19 @@ use crate::client::error::NodeError;
 
 const TIMEOUT_MS: u32 = 60_000;
 
-/// Prints block 0 of the channel `$0` from the first orderer in `$@` that delivers it. Standard input has the TLS roots.
-const FETCH_GENESIS: &str = r#"d=$(mktemp -d) && cat > "$d/roots" || exit
+/// Writes the block `$1` of the channel `$0` to the command `$2`, with the option `$3`. The other arguments are the orderers to try.
+/// Standard input has the TLS roots.
+const FETCH: &str = r#"d=$(mktemp -d) && cat > "$d/roots" || exit
 trap 'rm -r "$d"' EXIT
+block=$1 print=$2 option=$3
+shift 3
 for orderer; do
-  peer channel fetch oldest "$d/block" "--channelID=$0" "--orderer=$orderer" --tls --cafile "$d/roots" >&2 && cat "$d/block" && exit
+  peer channel fetch "$block" "$d/block" $option "--channelID=$0" "--orderer=$orderer" --tls --cafile "$d/roots" >&2 && $print "$d/block" && exit
 done
 exit 1"#;
+
+/// The timeout for asking an orderer about its newest block.
+const HEADER_TIMEOUT_MS: u32 = 15_000;
 
 fn given_block(channel: &Channel) -> Result<ConfigBlock, NodeError> {
     decode_config_block(&channel.first)
@@ -91,37 +98,21 @@ pub async fn fetch_genesis(
     peer: &Node,
 ) -> Result<Option<Vec<u8>>, NodeError> {
     let root = config_block(context, channel).await?.group;
-    let addresses = |group: &ConfigGroup, key: &str| {
-        let value = group
-            .values
-            .get(key)
-            .and_then(|value| OrdererAddresses::decode(value.value.as_slice()).ok());
-        value.unwrap_or_default().addresses
-    };
-    let mut command = Vec::from(["sh", "-c", FETCH_GENESIS, &channel.name].map(str::to_owned));
-    let mut roots = Vec::new();
-    for org in root
-        .groups
-        .get(ORDERER)
+    let orderers = orderer_endpoints(&channel.name, &root);
+    let global = root
+        .values
+        .get("OrdererAddresses")
+        .and_then(|value| OrdererAddresses::decode(value.value.as_slice()).ok());
+    let orderers = orderers
+        .iter()
+        .chain(global.iter().flat_map(|global| &global.addresses));
+    let arguments = [channel.name.as_str(), "oldest", "cat", ""]
         .into_iter()
-        .flat_map(|section| section.groups.values())
+        .chain(orderers.map(String::as_str));
+    let response = match context
+        .act(peer, "", TIMEOUT_MS, fetch(context, &root, arguments))
+        .await
     {
-        command.extend(addresses(org, "Endpoints"));
-        let msp = msp_of(org).unwrap_or_default();
-        roots.extend(
-            msp.tls_root_certs
-                .into_iter()
-                .chain(msp.tls_intermediate_certs),
-        );
-    }
-    command.extend(addresses(&root, "OrdererAddresses"));
-    let exec = Exec {
-        container: kind::PEER.to_owned(),
-        command,
-        stdin: roots.join(&b'\n'),
-        tty: false,
-    };
-    let response = match context.act(peer, "", TIMEOUT_MS, Act::Exec(exec)).await {
         Ok(response) => response,
         Err(error) if error.is_retryable() => return Err(error),
         Err(_) => return Ok(None),
@@ -129,12 +120,111 @@ pub async fn fetch_genesis(
     if response.code == 0 && decode_config_block(&response.body).is_ok() {
         return Ok(Some(response.body));
     }
-    let details: serde_json::Value = serde_json::from_str(&response.more).unwrap_or_default();
-    let reason = details
-        .get("stderr")
-        .and_then(|text| text.as_str()?.lines().next_back())
-        .unwrap_or_default();
+    let reason = last_error(&response);
     let message = format!("cannot fetch block 0 of channel {}: {reason}", channel.name);
     let hint = "the pod must reach the orderer addresses in the block, and its organization must be a member of the channel";
     Err(NodeError::new(&peer.name, message, Verdict::GiveUp).with_hint(Some(hint)))
+}
+
+/// The result of [`newest_header`].
+#[derive(Debug, PartialEq)]
+pub enum OrdererAnswer {
+    /// The header of the newest block.
+    Header(BlockHeader),
+    /// The orderer runs, but its consensus is unavailable.
+    NoLeader,
+    /// The orderer is unreachable, or does not serve the channel.
+    Absent(String),
+    /// The orderer could not be asked.
+    Unknown(String),
+}
+
+/// Asks the orderer at `address` for its newest block, with the CLI in a peer's container. With `best_effort`, an orderer also
+/// delivers without a leader.
+pub async fn newest_header(
+    context: &OperationContext,
+    (channel, root): (&Channel, &ConfigGroup),
+    peer: &Node,
+    address: &str,
+    best_effort: bool,
+) -> OrdererAnswer {
+    // With any other form of address, the CLI would ask the peer itself.
+    if address.matches(':').count() != 1 {
+        return OrdererAnswer::Unknown("Fabric's CLI does not support IPv6 addresses".to_owned());
+    }
+    let option = if best_effort { "--bestEffort" } else { "" };
+    let arguments = [
+        channel.name.as_str(),
+        "newest",
+        "head -c 128",
+        option,
+        address,
+    ];
+    let response = match context
+        .act(peer, "", HEADER_TIMEOUT_MS, fetch(context, root, arguments))
+        .await
+    {
+        Ok(response) => response,
+        Err(error) => {
+            return OrdererAnswer::Unknown(format!(
+                "cannot run a command in {}: {}",
+                peer.name, error.message
+            ));
+        }
+    };
+    // The header is the first field of a block.
+    let header = response
+        .body
+        .strip_prefix(b"\n")
+        .and_then(|bytes| BlockHeader::decode_length_delimited(bytes).ok());
+    match (header, last_error(&response)) {
+        (Some(header), _) if response.code == 0 => OrdererAnswer::Header(header),
+        (_, error) if error.contains("SERVICE_UNAVAILABLE") => OrdererAnswer::NoLeader,
+        (_, error) if error.contains("NOT_FOUND") => {
+            OrdererAnswer::Absent(format!("it does not serve channel {}", channel.name))
+        }
+        (_, error) if error.contains("failed to connect") => {
+            OrdererAnswer::Absent(format!("{} cannot connect to {address}", peer.name))
+        }
+        (_, error) => OrdererAnswer::Unknown(error),
+    }
+}
+
+/// Returns the step that runs [`FETCH`]. It trusts the TLS roots of the channel's ordering organizations and of the bundles.
+fn fetch<'a>(
+    context: &OperationContext,
+    root: &ConfigGroup,
+    arguments: impl IntoIterator<Item = &'a str>,
+) -> Act {
+    let orgs = root
+        .groups
+        .get(ORDERER)
+        .into_iter()
+        .flat_map(|section| section.groups.values());
+    let roots = orgs.filter_map(msp_of).flat_map(|msp| {
+        msp.tls_root_certs
+            .into_iter()
+            .chain(msp.tls_intermediate_certs)
+    });
+    let roots: Vec<Vec<u8>> = roots
+        .chain(context.orgs.iter().map(|org| org.tls_ca.clone()))
+        .collect();
+    Act::Exec(Exec {
+        container: kind::PEER.to_owned(),
+        command: ["sh", "-c", FETCH]
+            .into_iter()
+            .chain(arguments)
+            .map(str::to_owned)
+            .collect(),
+        stdin: roots.join(&b'\n'),
+        tty: false,
+    })
+}
+
+fn last_error(response: &Response) -> String {
+    let details: serde_json::Value = serde_json::from_str(&response.more).unwrap_or_default();
+    let line = details
+        .get("stderr")
+        .and_then(|text| text.as_str()?.lines().next_back());
+    line.unwrap_or_default().to_owned()
 }

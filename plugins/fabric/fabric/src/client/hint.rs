@@ -19,6 +19,12 @@ pub fn repair(network: &Network, node: &str) -> String {
     command(network, &format!("repair {node}"))
 }
 
+/// The command that continues the addition of the orderer `NAME.ORG`.
+pub fn add_orderer(network: &Network, orderer: &str) -> String {
+    let (name, org) = orderer.split_once('.').unwrap_or_default();
+    command(network, &format!("run orderer-add org={org} name={name}"))
+}
+
 /// The way back from a ledger that no orderer has anymore.
 pub const RESTORE: &str =
     "restore the chain from a backup; for instructions, run: kubectl chain restore --help";

@@ -21,12 +21,12 @@ use fabric_service::fault::{at as fault_at, refuse_with};
 use fabric_transaction::failure::Verdict;
 use serde_json::json;
 
-use crate::client::blocks::{self, reader_identity};
+use crate::client::blocks;
 use crate::client::context::{Channel, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::retry::NodeRetry;
 use crate::config::describe::differences;
-use crate::config::waits;
+use crate::config::{parties, waits};
 use crate::files::receipts;
 use crate::files::update::{UpdateFile, next_step};
 use crate::names::comma_separated;
@@ -114,6 +114,7 @@ pub async fn apply_with(
         let update = match compute_update(&channel.name, &block.group, &wanted) {
             Ok(update) => update,
             Err(UpdateError::NoDifference { .. }) => {
+                parties::record(context, channel, &block.group).await?;
                 return Ok(sent.map_or(ChangeOutcome::Unchanged, ChangeOutcome::Applied));
             }
             Err(fault) => return Err(fault_at("channel", "")(fault)),
@@ -281,12 +282,12 @@ pub async fn submit(
     envelope: &ConfigUpdateEnvelope,
     before: &ConfigBlock,
 ) -> Result<(), Diagnostics> {
-    let sent = send_update(context, channel, envelope).await;
+    let sent = send_update(context, channel, envelope, &before.group).await;
     let mut retry = Retry::new(context.runner()?, PAUSE_MS, COMMIT_TIMEOUT_MS);
     loop {
         let now = blocks::configuration(context, channel).await?;
         if now.config.sequence > before.config.sequence {
-            return Ok(());
+            return parties::record(context, channel, &now.group).await;
         }
         // A change whose response was lost may still have been taken. One that was refused while the channel stayed the
         // same is refused for good.
@@ -303,9 +304,17 @@ async fn send_update(
     context: &OperationContext,
     channel: &Channel,
     envelope: &ConfigUpdateEnvelope,
+    root: &ConfigGroup,
 ) -> Result<(), Diagnostics> {
     // In maintenance mode orderers take changes only from organisations with orderers.
-    let signer = reader_identity(context, channel)?;
+    let ordering = context
+        .orgs
+        .iter()
+        .filter(|org| channel.about.ordering.contains(&org.id));
+    let admin = ordering
+        .filter(|org| parties::orders(root, org))
+        .find_map(|org| org.admin.as_ref());
+    let signer = admin.map_or_else(|| context.signer(channel), Ok)?;
     let mut retry = NodeRetry::new(context);
     loop {
         let stamp = context.stamp();

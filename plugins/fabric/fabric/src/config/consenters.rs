@@ -55,7 +55,8 @@ impl Listed {
     /// Whether this is an orderer, by its TLS key or by a host at which it is reached. One whose key was replaced is still
     /// listed at its host.
     pub fn is(&self, orderer: &Node) -> bool {
-        [&orderer.host, &orderer.known_as].contains(&&self.host)
+        self.host == orderer.host
+            || (self.host == orderer.known_as && self.port == u32::from(orderer.known_port))
             || self.has_key_of(&orderer.tls_certificate)
     }
 
@@ -366,6 +367,7 @@ mod tests {
             name: String::new(),
             host: host.to_owned(),
             known_as: host.to_owned(),
+            known_port: 7050,
             tls_certificate: certificate.to_owned(),
             tls_ca: Vec::new(),
         };

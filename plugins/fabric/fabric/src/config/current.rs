@@ -5,6 +5,7 @@ use fabric_channel::block::{ConfigBlock, open_config_block};
 use fabric_identity::identity::Identity;
 use fabric_proto::common::Block;
 use fabric_transaction::deliver::Seek;
+use fabric_transaction::participation::Relation;
 
 use crate::client::blocks::{self, BlockSelector};
 use crate::client::context::{Channel, Node, OperationContext, Org};
@@ -52,7 +53,9 @@ impl<'a> Source<'a> {
                 context
                     .orderer_channel(node, &channel.name)
                     .await
-                    .ok()??
+                    .ok()?
+                    // A follower delivers no blocks.
+                    .filter(|joined| joined.relation != Relation::Follower)?
                     .height
             };
             Some(Self {

@@ -96,6 +96,7 @@ mod tests {
             name: at.to_string(),
             host: hosts[at].host.clone(),
             known_as: hosts[at].host.clone(),
+            known_port: 7050,
             tls_certificate: String::new(),
             tls_ca: Vec::new(),
         };

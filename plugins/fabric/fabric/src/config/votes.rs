@@ -9,6 +9,7 @@ use chain_plugin_sdk::Diagnostics;
 use serde::{Deserialize, Serialize};
 
 use crate::client::context::{Channel, OperationContext};
+use crate::config::parties::Parties;
 use crate::config::revoked::remember;
 use crate::config::waits::Waits;
 
@@ -27,6 +28,9 @@ pub struct Votes {
     /// What other parties must do.
     #[serde(skip_serializing_if = "Waits::is_empty")]
     pub waits: Waits,
+    /// The other parties in the newest configuration that an operation has read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parties: Option<Parties>,
 }
 
 /// Whether an orderer is recorded as not being a consenter of a channel.

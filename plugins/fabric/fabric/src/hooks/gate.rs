@@ -112,12 +112,12 @@ impl Gate {
             port::PEER
         };
         let address = network.address(&subject, port);
-        // The hosts by which block 0 may list it, and the key by which it does so after a move.
+        // The addresses by which block 0 may list it, and the key by which it does so after a move.
         let known = network.published(&subject, port);
-        let hosts: Vec<String> = address
+        let addresses: Vec<String> = address
             .iter()
             .chain(&known)
-            .map(|it| it.0.clone())
+            .map(|(host, port)| format!("{host}:{port}"))
             .collect();
         let own: Option<NodeIdentity> = fact(host, &subject.id, role::MSP)?;
         let now = i64::try_from(what.now_ms / 1000).unwrap_or(i64::MAX);
@@ -145,7 +145,7 @@ impl Gate {
             let first = host.kept(&reference(role::STACK, &channel.id, item::BLOCK));
             let is_founding_consenter = first.is_some_and(|block| {
                 is_consenter_in_block(&block, |it| {
-                    hosts.contains(&it.host) || it.has_key_of(&tls_certificate)
+                    addresses.contains(&it.address()) || it.has_key_of(&tls_certificate)
                 })
             });
             channels.push(NodeChannel {

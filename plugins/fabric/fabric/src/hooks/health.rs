@@ -1,4 +1,4 @@
-//! The hook `health`: whether each channel can commit transactions, and whether this party's nodes agree on its blocks.
+//! The hook `health`: whether each channel can commit transactions, and whether the nodes of all parties agree on its blocks.
 
 pub mod consensus;
 mod drift;
@@ -8,8 +8,10 @@ mod gateway;
 mod gossip;
 pub mod lag;
 mod notes;
+mod party_notes;
 mod private_data;
 pub mod survey;
+pub mod view;
 
 use std::collections::BTreeSet;
 

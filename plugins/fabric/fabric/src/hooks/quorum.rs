@@ -1,14 +1,15 @@
 //! The hook `quorum`: which orderers are consenters of which channels, and how many of them must run.
 //!
 //! It reads the metrics of the running orderers. Without any, each orderer counts as a consenter of the channels that
-//! its organization orders, unless an operation has recorded otherwise. No key is read.
+//! its organization orders, unless an operation has recorded otherwise. The nodes of other parties come from the survey.
 
+mod members;
 pub mod requirements;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
-use chain_plugin_sdk::quorum::{Arguments, Needed, Quorum, Requirement};
+use chain_plugin_sdk::quorum::{Liveness, Member, Needed, Quorum, Requirement, ViewArguments};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use fabric_service::facts::Ordering;
 use fabric_service::fault::at as fault_at;
@@ -17,12 +18,16 @@ use fabric_transaction::metrics::{Channel, Metrics};
 use fabric_transaction::participation::{Relation, State};
 use serde_json::json;
 
-use crate::client::context::fact;
+use crate::client::context::{OperationContext, fact};
 use crate::client::hint;
 use crate::client::metrics::{fetch_metrics, height};
+use crate::config::parties::{Parties, has_foreign_orderers};
 use crate::config::quorum::quorum_rule;
 use crate::config::revoked::remembered;
 use crate::config::votes::Votes;
+use crate::config::waits;
+use crate::hooks::health::survey::snapshot;
+use crate::hooks::health::view::View;
 use crate::report::report;
 
 /// The name of the hook.
@@ -50,28 +55,34 @@ struct Orderer {
 pub struct Consenters {
     /// None if orderers of this type are no consenters.
     needed: Option<Needed>,
-    /// This party's orderers that stay, then those that are being removed, then those of other parties.
+    /// This party's orderers that stay, then those that are being removed.
     orderers: Vec<Orderer>,
     /// Names of the channels of the spec.
     channels: Vec<String>,
-    /// Names of the channels whose unknown consenters are assumed to run.
+    /// Names of the channels that other tools manage too.
     external: BTreeSet<String>,
     /// The recorded votes, by the name of the channel.
     votes: BTreeMap<String, Votes>,
     hint: String,
     requirements: Vec<Requirement>,
+    /// The nodes of other parties, by the name of the channel.
+    views: BTreeMap<String, View>,
+    /// Set only if the network has other parties.
+    context: Option<OperationContext>,
+    arguments: ViewArguments,
 }
 
 impl Consenters {
     /// Reads the orderers and channels of the chain.
     pub fn gather(all: Topology, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let asked: Arguments =
+        let asked: ViewArguments =
             serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
         let network = Network::new(all)?;
         let ordering: Option<Ordering> = fact(host, CHAIN, role::ORDERER)?;
         let mut of_org: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         let mut channels = Vec::new();
-        let mut votes = BTreeMap::new();
+        let mut votes: BTreeMap<String, Votes> = BTreeMap::new();
+        let mut views = BTreeMap::new();
         let mut external = BTreeSet::new();
         for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
             let about: extra::Channel = extra::of(channel)?;
@@ -80,17 +91,19 @@ impl Consenters {
                 external.insert(channel.name.clone());
             }
             votes.insert(channel.name.clone(), remembered(host, &channel.id));
+            let parties = Parties::stored(&network, &about, votes.get(&channel.name));
+            views.insert(channel.name.clone(), View::unobserved(&network, &parties));
             for org in about.ordering {
                 of_org.entry(org).or_default().insert(channel.name.clone());
             }
         }
         let orderer = |it: &chain_plugin_sdk::Subject| {
-            let removed = !it.foreign && it.workload.is_none();
+            let removed = it.workload.is_none();
             let ready = asked.ready.as_ref().is_none_or(|all| all.contains(&it.id));
             let org = it.parent.as_deref().unwrap_or_default();
             Orderer {
                 id: it.id.clone(),
-                ready: ready && !it.foreign && !removed,
+                ready: ready && !removed,
                 removed,
                 // An orderer whose organisation is gone from the spec counts for all channels.
                 channels: of_org.get(org).cloned().unwrap_or_else(|| {
@@ -99,17 +112,21 @@ impl Consenters {
                 }),
             }
         };
-        let mut orderers: Vec<(bool, Orderer)> = network
-            .of_kind(kind::ORDERER)
-            .map(|it| (it.foreign, orderer(it)))
-            .collect();
-        orderers.sort_by_key(|(foreign, it)| (*foreign, it.removed));
+        let own = network.of_kind(kind::ORDERER).filter(|node| !node.foreign);
+        let mut orderers: Vec<Orderer> = own.map(orderer).collect();
+        orderers.sort_by_key(|orderer| orderer.removed);
+        let is_shared = !external.is_empty()
+            || network.of_kind(kind::ORG).any(|org| org.foreign)
+            || votes
+                .values()
+                .any(|votes| votes.parties.is_some() || !votes.waits.is_empty());
+        let signs = asked.details && asked.ready.as_ref().is_none_or(|ready| !ready.is_empty());
         let old = network.release.system_channel();
         let needed = ordering.and_then(|it| quorum_rule(&it.kind));
         Ok(Self {
             needed,
             requirements: requirements::of(&network, needed.is_some())?,
-            orderers: orderers.into_iter().map(|(_, it)| it).collect(),
+            orderers,
             channels,
             external,
             votes,
@@ -121,17 +138,75 @@ impl Consenters {
                     "first remove {{name}} from its channels, which also removes the node: {command}"
                 )
             },
+            views,
+            // A planned chain may lack facts. Its other parties are then unknown.
+            context: is_shared
+                .then(|| OperationContext::gather(network, what, host, signs).ok())
+                .flatten(),
+            arguments: asked,
         })
     }
 
-    /// Reads the metrics, and gives the consenters and the quorum of each channel.
-    pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
+    /// Reports the consenters and the quorum of each channel, the nodes of other parties, and what those parties must do.
+    pub async fn run(mut self, runner: StepRunner) -> Result<Report, Diagnostics> {
+        let context = self
+            .context
+            .take()
+            .map(|context| context.with_runner(runner.clone()));
+        let mut unknown = self.external.clone();
+        unknown.retain(|name| {
+            self.votes
+                .get(name)
+                .is_none_or(|votes| votes.parties.is_none())
+        });
+        let mut waits = Vec::new();
+        if let Some(context) = &context {
+            let ViewArguments { ready, details, .. } = &self.arguments;
+            let has_other_voters = !unknown.is_empty()
+                || has_foreign_orderers(&context.network)
+                || self.views.values().any(|view| !view.orderers.is_empty());
+            if *details || (has_other_voters && self.orderers.iter().any(|orderer| orderer.ready)) {
+                // Without `details`, the host lists only orderers.
+                let is_asked = |id: &str| {
+                    (!details && id.starts_with(kind::PEER))
+                        || ready
+                            .as_ref()
+                            .is_none_or(|ready| ready.iter().any(|node| node == id))
+                };
+                for state in Box::pin(snapshot(context, is_asked)).await.channels {
+                    unknown.remove(&state.channel.name);
+                    self.views.insert(state.channel.name.clone(), state.others);
+                }
+            }
+            waits = Box::pin(waits::list(context)).await;
+        }
+        let mut members = members::of(
+            context.as_ref().map(|context| &context.network),
+            &self.views,
+        );
+        members.extend(
+            unknown
+                .iter()
+                .map(|name| Member::new(format!("a node of channel {name}"), Liveness::Unknown)),
+        );
+        let (text, quorums) = self.quorums(runner).await;
+        let mut table = BTreeMap::from([
+            ("quorums", json!(quorums)),
+            ("requirements", json!(self.requirements)),
+        ]);
+        if !members.is_empty() || !waits.is_empty() {
+            table.extend([("members", json!(members)), ("waits", json!(waits))]);
+        }
+        Ok(report(text, &json!(table)))
+    }
+
+    /// Reads the metrics of this party's orderers, and returns the quorums with their description.
+    async fn quorums(&self, runner: StepRunner) -> (String, Vec<Quorum>) {
         let Some(needed) = self.needed else {
-            let text = "orderers of this type are not consenters";
-            return Ok(report(
-                text,
-                &json!({"quorums": [], "requirements": self.requirements}),
-            ));
+            return (
+                "orderers of this type are not consenters".to_owned(),
+                Vec::new(),
+            );
         };
         let mut attempts = 0;
         let found = loop {
@@ -166,10 +241,7 @@ impl Consenters {
             format!("{needed} of {count} {} must run: {voters}", it.called)
         });
         let text = lines.collect::<Vec<_>>().join("\n");
-        Ok(report(
-            text,
-            &json!({"quorums": quorums, "requirements": self.requirements}),
-        ))
+        (text, quorums)
     }
 
     /// For each channel its consenters, and those of them that cannot vote although the host sees no stopped node; and
@@ -198,15 +270,23 @@ impl Consenters {
                 .map(|(id, _)| (*id).to_owned())
                 .collect();
             // The orderer with the newest block has the newest configuration.
-            let newest = metrics_by_orderer.values().max_by_key(|it| height(it));
+            let newest = metrics_by_orderer
+                .values()
+                .max_by_key(|it| (is_consenter(it), height(it)));
             let silent = of_channel().filter(|it| !metrics_by_orderer.contains_key(it.id.as_str()));
             // BFT orderers do not update their cluster size while they run.
             let is_bft = self.needed == Some(Needed::TwoThirds);
-            let size = newest.and_then(|it| it.cluster_size).filter(|_| !is_bft);
+            let size = newest
+                .filter(|it| is_consenter(it))
+                .and_then(|it| it.cluster_size)
+                .filter(|_| !is_bft);
             let size = size.and_then(|it| usize::try_from(it).ok());
             let non_voters = self.votes.get(name).map(|votes| &votes.non_voters);
             let (mut others, unlikely): (Vec<&Orderer>, Vec<&Orderer>) =
                 silent.partition(|it| non_voters.is_none_or(|ids| !ids.contains(&it.id)));
+            let foreign = self.views.get(name).map_or(&[][..], |view| &view.orderers);
+            let room = size.map_or(usize::MAX, |size| size.saturating_sub(voters.len()));
+            voters.extend(foreign.iter().take(room).map(|orderer| orderer.id.clone()));
             match size {
                 // The record misses changes that were submitted as files.
                 Some(size) => {
@@ -224,7 +304,10 @@ impl Consenters {
                     channel.status.is_some_and(|state| state != State::Active)
                         || (has_blocks && height(channel) <= Some(1))
                 }
-                None => newest.is_some() && seen.contains_key(id.as_str()),
+                None if seen.contains_key(id.as_str()) => newest.is_some() || !foreign.is_empty(),
+                None => foreign
+                    .iter()
+                    .any(|orderer| orderer.id == **id && orderer.state == Liveness::Down),
             };
             let mut away: Vec<String> = voters.iter().filter(is_idle).cloned().collect();
             for number in 1..=size.unwrap_or(0).saturating_sub(voters.len()) {
@@ -285,6 +368,9 @@ mod tests {
             votes: BTreeMap::new(),
             hint: String::new(),
             requirements: Vec::new(),
+            views: BTreeMap::new(),
+            context: None,
+            arguments: ViewArguments::default(),
         }
     }
 

@@ -8,8 +8,8 @@ use serde_json::json;
 use crate::client::context::{Channel, OperationContext};
 use crate::config::brokers;
 use crate::config::roster::Roster;
-use crate::config::votes;
 use crate::config::waits::{self, Until};
+use crate::config::{parties, votes};
 use crate::docker;
 use crate::operations::addresses::preflight;
 use crate::operations::admission;
@@ -124,7 +124,7 @@ async fn join_and_deploy(
             .extend(fresh.map(|name| format!("{name} is a consenter of channel {}", channel.name)));
         if outcome.pending.is_some() {
             let message = format!(
-                "an orderer is only a follower of channel {}; to create the update that other organizations must sign, run: \
+                "an orderer is not a consenter of channel {} yet; to create the update that other organizations must sign, run: \
                  kubectl chain run orderer-add",
                 channel.name
             );
@@ -172,7 +172,11 @@ async fn late_organizations(
     channel: &Channel,
 ) -> Result<Option<LateOrganizations>, Diagnostics> {
     let first = members::add_late_organizations(context, roster, channel).await;
-    if first.is_ok() || context.orderers(channel).next().is_some() {
+    if first.is_ok()
+        || context
+            .orderers(channel)
+            .any(|(org, _)| !parties::is_newcomer(context, channel, org))
+    {
         return first.map(Some);
     }
     channel::create_and_join(context, channel).await?;

@@ -78,7 +78,7 @@ pub async fn genesis(
 }
 
 /// Joins an orderer as a follower, and waits until it has caught up. A consenter that is behind can cost the quorum.
-async fn follow(
+pub async fn follow(
     context: &OperationContext,
     channel: &Channel,
     orderer: &Node,

@@ -10,7 +10,7 @@ use fabric_channel::read::organization_group;
 use fabric_channel::tree::{APPLICATION, ORDERER};
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
-use fabric_service::{extra, kind, port};
+use fabric_service::{Release, extra, kind, port};
 use fabric_transaction::failure::Verdict;
 use serde_json::{Value, json};
 
@@ -20,13 +20,13 @@ use crate::client::{blocks, external};
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::current::Source;
 use crate::config::org_definition::OrgDefinition;
-use crate::config::pinned;
 use crate::config::roster::Roster;
+use crate::config::{parties, pinned};
 use crate::first_block;
 use crate::operations::amend::amend;
 use crate::operations::channel::{anchors, create_and_join};
 use crate::operations::inherited::is_inherited;
-use crate::operations::{admission, spec};
+use crate::operations::{admission, shared_ordering, spec};
 use crate::report::report;
 
 fn schema(more: &Value, org: &str) -> Value {
@@ -122,6 +122,10 @@ pub async fn add(
         (None, [file]) => (OrgDefinition::read(file, release, ordering)?, None),
         (Some(name), []) => {
             let org = find_org(context, name)?;
+            if ordering && context.ordering.consenters && context.network.release < Release::V3_1 {
+                let added = shared_ordering::add_org(context, roster, channel, org).await?;
+                return Ok(change_report(channel, added));
+            }
             let found = if ordering {
                 roster.ordering(&org.id)
             } else {
@@ -222,7 +226,9 @@ pub async fn add_late_organizations(
     let is_old = context.network.release.system_channel();
     let is_pinned = |block: &ConfigBlock| !pinned::names(&block.group).is_empty();
     if channel.is_external() {
-        late.may_be_pinned = is_pinned(&external::config_block(context, channel).await?);
+        let current = external::config_block(context, channel).await?;
+        parties::record(context, channel, &current.group).await?;
+        late.may_be_pinned = is_pinned(&current);
         return Ok(late);
     }
     let current = match Source::find(context, channel).await {
@@ -230,6 +236,9 @@ pub async fn add_late_organizations(
         _ => None,
     };
     late.may_be_pinned = current.as_ref().is_some_and(is_pinned);
+    if let Some(current) = &current {
+        parties::record(context, channel, &current.group).await?;
+    }
     let known: Vec<&ConfigBlock> = first.iter().chain(&current).collect();
     if known.is_empty() && (is_old || !is_inherited(channel)) {
         return Ok(late);
@@ -277,17 +286,9 @@ async fn add_ordering_organizations(
     let (members, new): (Vec<_>, Vec<_>) =
         own.partition(|org| has_org(current, ORDERER, &org.msp_id));
     for org in new.iter().filter(|_| !members.is_empty()) {
-        let (mut channel, mut definition) = (channel.clone(), roster.ordering(&org.id)?.clone());
-        // Each orderer gets its endpoint when it is a consenter.
-        definition.endpoints.clear();
+        let mut channel = channel.clone();
         channel.about.ordering = members.iter().map(|org| org.id.clone()).collect();
-        let edit = |group: &mut ConfigGroup| {
-            if has_org(group, ORDERER, &org.msp_id) {
-                return Ok(());
-            }
-            edit::add_orderer_organization(group, &definition).map_err(fault_at("org", "/org"))
-        };
-        change::apply(context, &channel, edit).await?;
+        shared_ordering::add_org(context, roster, &channel, org).await?;
     }
     Ok(())
 }

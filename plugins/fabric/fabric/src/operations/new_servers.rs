@@ -37,6 +37,7 @@ pub async fn check(context: &OperationContext, chaincode: &Chaincode) -> Result<
             name: subject.name.clone(),
             host: host.to_owned(),
             known_as: host.to_owned(),
+            known_port: 0,
             tls_certificate: String::new(),
             tls_ca: root.map(String::into_bytes).unwrap_or_default(),
         };

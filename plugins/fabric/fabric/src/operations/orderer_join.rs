@@ -22,6 +22,7 @@ use crate::client::error::NodeError;
 use crate::client::hint;
 use crate::client::retry::NodeRetry;
 use crate::config::consenters::{is_founding_consenter, listed};
+use crate::config::parties;
 use crate::operations::imported::has_later_block;
 use crate::operations::inherited::is_inherited;
 use crate::operations::orderers::leave_channel;
@@ -64,6 +65,13 @@ pub async fn join_orderers(
                 let mut consenters = consenters.iter();
                 consenters.any(|entry| entry.has_key_of(&orderer.tls_certificate))
             });
+        // The other orderers would deny it their blocks.
+        if joined.is_none()
+            && parties::is_newcomer(context, channel, org)
+            && config.is_none_or(|config| !parties::orders(&config.group, org))
+        {
+            return Ok(None);
+        }
         match (joined, config) {
             (None, None) => found(context, channel, org, orderer).await?,
             (None, Some(_)) if is_listed == Some(true) && !is_late => {
@@ -85,9 +93,13 @@ pub async fn join_orderers(
             (Some(joined), _) if !has_blocks => check_key(context, channel, orderer, joined)?,
             (Some(_), _) => {}
         }
-        Ok(orderer.name.clone())
+        Ok(Some(orderer.name.clone()))
     });
-    join_all(joins).await.into_iter().collect()
+    join_all(joins)
+        .await
+        .into_iter()
+        .filter_map(Result::transpose)
+        .collect()
 }
 
 /// Joins an orderer to a channel from a config block. Returns None if the orderer had joined already.

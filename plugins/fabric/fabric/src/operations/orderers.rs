@@ -7,6 +7,7 @@
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
+use fabric_channel::tree::ORDERER;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use fabric_service::{extra, kind};
@@ -16,18 +17,19 @@ use serde_json::{Value, json};
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
-use crate::client::hint;
+use crate::client::{blocks, hint};
 use crate::config::change::{self, ChangeOutcome, change_report, indented};
 use crate::config::consenters::{
     BFT, RAFT, add_consenter, add_vote, is_founding_consenter, listed_as, remove_consenter,
     remove_listed,
 };
+use crate::config::parties::Parties;
 use crate::config::roster::Roster;
-use crate::config::{quorum, votes};
+use crate::config::{parties, quorum, votes};
 use crate::input::{self, Several};
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::channel::create_and_join;
-use crate::operations::{orderer_join, spec};
+use crate::operations::{orderer_join, shared_ordering, spec};
 use crate::report::report;
 
 /// How often a removed orderer is asked to leave a channel.
@@ -41,7 +43,7 @@ pub fn args() -> Value {
         "type": "object",
         "additionalProperties": false,
         "properties": {
-            "org": {"type": "string", "minLength": 1, "description": "name of the organization (default: the only ordering organization)"},
+            "org": {"type": "string", "minLength": 1, "description": "name of the organization (default: the only ordering organization); if this party has none, it is created"},
             "name": {
                 "type": "string", "pattern": "^[a-z][a-z0-9-]*$",
                 "description": "name of the orderer (default: the next free number)",
@@ -85,26 +87,72 @@ pub async fn make_consenters(
     if ![RAFT, BFT].contains(&kind) || context.network.release.system_channel() {
         return Ok(outcome);
     }
-    for (_, orderer) in context.orderers(channel) {
-        // An orderer rejects transactions until it has seen its own addition, and a Gateway does not retry them with Raft. So
-        // the endpoint follows in a second update. Other parties sign only one update, which has both changes.
-        if kind == RAFT {
-            let consenter = roster.consenter(&orderer.id)?;
-            let vote = |group: &mut ConfigGroup| add_vote(kind, group, consenter).map(drop);
-            if let ChangeOutcome::Applied(_) = change::apply(context, channel, vote).await? {
-                wait_until_active(context, channel, orderer).await?;
-            }
-        }
-        match make_consenter(context, roster, channel, orderer).await? {
+    for (org, orderer) in context.orderers(channel) {
+        let vote = if kind != RAFT {
+            ChangeOutcome::Unchanged
+        } else if parties::is_newcomer(context, channel, org) {
+            Box::pin(shared_ordering::request_vote(
+                context,
+                roster,
+                channel,
+                (org, orderer),
+            ))
+            .await?
+        } else {
+            add_vote_first(context, roster, channel, orderer).await?;
+            ChangeOutcome::Unchanged
+        };
+        let changed = match vote {
+            ChangeOutcome::Pending(_) => vote,
+            _ => make_consenter(context, roster, channel, orderer).await?,
+        };
+        match changed {
             ChangeOutcome::Unchanged => {}
             ChangeOutcome::Applied(_) => outcome.added.push(orderer.name.clone()),
             open @ ChangeOutcome::Pending(_) => {
-                outcome.pending = Some(change_report(channel, open));
+                let resume = hint::add_orderer(&context.network, &orderer.name);
+                outcome.pending = Some(pending_report(channel, open, &resume));
                 break;
             }
         }
     }
     Ok(outcome)
+}
+
+/// An orderer rejects transactions until it has seen its own addition, and a Gateway does not retry them with Raft. So the endpoint
+/// follows in a second update. If other parties must sign, this does nothing, and they get one update with both changes.
+async fn add_vote_first(
+    context: &OperationContext,
+    roster: &Roster,
+    channel: &Channel,
+    orderer: &Node,
+) -> Result<(), Diagnostics> {
+    let consenter = roster.consenter(&orderer.id)?;
+    let vote = |group: &mut ConfigGroup| add_vote(RAFT, group, consenter).map(drop);
+    if parties::is_shared(context, channel) {
+        let block = blocks::configuration(context, channel).await?;
+        let mut wanted = block.group.clone();
+        vote(&mut wanted)?;
+        if wanted == block.group || !change::can_sign(context, channel, &block, &wanted)? {
+            return Ok(());
+        }
+    }
+    if let ChangeOutcome::Applied(_) = change::apply(context, channel, vote).await? {
+        wait_until_active(context, channel, orderer).await?;
+    }
+    Ok(())
+}
+
+/// The report of an update that other parties must sign, with the command that continues afterward.
+fn pending_report(channel: &Channel, pending: ChangeOutcome, resume: &str) -> Report {
+    let report = change_report(channel, pending);
+    Report {
+        text: format!(
+            "{}\nwhen the update is submitted, continue here:\n  {resume}",
+            report.text
+        ),
+        ..report
+    }
 }
 
 /// Makes an orderer that has joined a channel one of its consenters, and waits until it takes part.
@@ -207,6 +255,32 @@ fn org_of(context: &OperationContext, args: &Value) -> Result<String, Diagnostic
     match (args.get("org").and_then(Value::as_str), names.as_slice()) {
         (Some(name), _) if names.iter().any(|it| it == name) => Ok(name.to_owned()),
         (None, [only]) => Ok(only.clone()),
+        (Some(name), [])
+            if context
+                .orgs
+                .iter()
+                .all(|org| org.id.rsplit('/').next() != Some(name))
+                && parties::has_foreign_orderers(&context.network) =>
+        {
+            Ok(name.to_owned())
+        }
+        (_, []) => {
+            let hint = if parties::has_foreign_orderers(&context.network) {
+                format!(
+                    "to create it, choose a name that no party uses, and run: {}",
+                    hint::add_orderer(&context.network, "orderer0.NAME")
+                )
+            } else {
+                "add an organization with `ordering: true` to chain.yaml, then apply the file"
+                    .to_owned()
+            };
+            Err(refuse_with(
+                "org",
+                "/org",
+                "this party has no ordering organization",
+                hint,
+            ))
+        }
         (said, _) => {
             let message = said.map_or("an organization is required".to_owned(), |name| {
                 format!("{name} is not an ordering organization of this party")
@@ -267,6 +341,9 @@ pub async fn add(
         });
     }
     let mut orgs = spec::orgs(&context.network)?;
+    if orgs.iter().all(|entry| entry.name != org) {
+        orgs.push(shared_ordering::new_org(context, &orgs, &org)?);
+    }
     let entry = spec::org(&mut orgs, &org)?;
     let mut all = spec::node_list(entry.orderers.as_ref(), kind::ORDERER);
     let name = named.map_or_else(|| next_name(&all), ToOwned::to_owned);
@@ -277,6 +354,13 @@ pub async fn add(
     entry.orderers = Some(Several::List(all));
     let says = format!("starting orderer {name} of {org}");
     amend(context, &says, &spec::orgs_patch(&orgs)).await?;
+    if parties::has_foreign_orderers(&context.network) {
+        let resume = hint::add_orderer(&context.network, &format!("{name}.{org}"));
+        let text = format!(
+            "orderer {name} of {org} is running; to create the updates that other parties must sign, run:\n  {resume}{IN_FILE}"
+        );
+        return Ok(report(text, &json!({"org": org, "orderer": name})));
+    }
     let text = format!(
         "orderer {name} of {org} is running and is a consenter of the channels that this party can update alone; to \
          see where it is only a follower, run `kubectl chain run channel-list`; to create the update files for those \
@@ -313,7 +397,20 @@ pub async fn remove(
     let mut notes = Diagnostics::new();
     for channel in &context.channels {
         let left = context.orderers(channel).count();
-        if left == 0 {
+        // Without an orderer, this party needs a peer to reach the orderers of the other parties.
+        let others =
+            if parties::has_foreign_orderers(&context.network) && context.has_gateway(channel) {
+                Parties::of(
+                    context,
+                    channel,
+                    &blocks::configuration(context, channel).await?.group,
+                )
+                .orderers
+                .len()
+            } else {
+                0
+            };
+        if left + others == 0 {
             let message = format!(
                 "{full} is this party's last orderer in channel {}",
                 channel.name
@@ -325,7 +422,7 @@ pub async fn remove(
                 "add another orderer first: kubectl chain run orderer-add",
             ));
         }
-        if left < 3 {
+        if left + others < 3 {
             let message = format!(
                 "this party will have only {left} orderers in channel {}; the channel may halt if one of them fails",
                 channel.name
@@ -337,7 +434,15 @@ pub async fn remove(
             if !allow_quorum_loss {
                 quorum::keeps_quorum(kind, group, &leaving, &silent)?;
             }
-            remove_consenter(kind, group, consenter)
+            remove_consenter(kind, group, consenter)?;
+            // Otherwise, the other parties would still need this party's signature to change their orderers.
+            if left == 0
+                && !channel.is_external()
+                && let Some(section) = group.groups.get_mut(ORDERER)
+            {
+                section.groups.remove(&consenter.organization);
+            }
+            Ok(())
         };
         votes::update(context, channel, |votes| {
             votes.leaving.insert(id.to_owned());
@@ -346,7 +451,8 @@ pub async fn remove(
         match change::apply(context, channel, edit).await? {
             open @ ChangeOutcome::Pending(_) => {
                 // It must stay in the channel until the change is made.
-                return Ok(change_report(channel, open));
+                let resume = hint::command(&context.network, &format!("run orderer-remove {full}"));
+                return Ok(pending_report(channel, open, &resume));
             }
             ChangeOutcome::Applied(summary) => {
                 lines.push(format!(

@@ -42,6 +42,7 @@ pub fn start(start: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
                 if let Some(msp_id) = membership.removed_org(context, &certificate) {
                     let admin = key.and_then(|key| Identity::new(&msp_id, &certificate, key).ok());
                     context.orgs.push(Org {
+                        tls_ca: Vec::new(),
                         id,
                         msp_id,
                         admin,

@@ -1,6 +1,7 @@
 //! Decides whether the orderers of a channel can order transactions.
 
 use chain_plugin_sdk::async_operation::join_all;
+use chain_plugin_sdk::quorum::Liveness;
 use fabric_transaction::deliver::Seek;
 use fabric_transaction::metrics::Channel as Ledger;
 
@@ -56,7 +57,18 @@ pub fn active<'a, 'b>(
     state.orderers.iter().filter(takes_part).collect()
 }
 
-/// Why a channel orders no transactions. None if it does, or if this party has no orderer that could tell.
+/// The number of orderers of all parties that take part in ordering, and whose height is known.
+pub fn with_known_height(context: &OperationContext, state: &ChannelState<'_>) -> usize {
+    active(context, state).len()
+        + state
+            .others
+            .orderers
+            .iter()
+            .filter(|orderer| orderer.height.is_some())
+            .count()
+}
+
+/// Why a channel orders no transactions. None if it does, or if too few orderers can be observed.
 pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Option<Outage> {
     let is_missing = |member: &Member<'_>| member.is_serving && member.ledger.is_none();
     if state.orderers.iter().all(is_missing) {
@@ -70,17 +82,24 @@ pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Opt
             return Some(Outage::NotCreated);
         }
     }
-    if state.orderers.is_empty() {
+    if state.orderers.is_empty() && state.foreign == 0 {
         return None;
     }
     let (active, needed) = (active(context, state), needed(context, state));
-    let available = active.len() + state.foreign;
+    let available = active.len() + state.others.possible_voters();
+    if available < needed && active.len() + state.foreign >= needed && state.target_height() <= 1 {
+        return Some(Outage::AwaitsOtherParties);
+    }
     if available < needed {
         return Some(Outage::NoQuorum { available, needed });
     }
     let ledgers: Vec<&Ledger> = active.iter().flat_map(|own| &own.ledger).collect();
     if ledgers.is_empty() {
-        return None;
+        let alive = state.others.orderers_in(Liveness::Alive);
+        return alive
+            .map(|orderer| orderer.is_leaderless)
+            .min()?
+            .then_some(Outage::NoLeader);
     }
     if context.ordering.kind == BFT {
         return bft_outage(context, state, &active);

@@ -7,29 +7,133 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::join_all;
 use fabric_channel::block::block_header_hash;
+use fabric_proto::Message as _;
 use fabric_proto::common::Block;
 use fabric_proto::peer::BlockchainInfo;
 use fabric_transaction::deliver::Seek;
 use fabric_transaction::failure::Verdict;
-use fabric_transaction::proposal::system;
+use fabric_transaction::proposal::{Call, prepare, system};
 
 use super::consensus::active;
 use super::survey::{ChannelState, Member, Problem};
+use super::view::Remote;
 use crate::client::blocks::{BlockSelector, from_peer, reader_identity};
 use crate::client::context::{Channel, OperationContext};
 use crate::client::error::NodeError;
 
 /// The number and the hash of a block.
-type BlockId = (u64, Vec<u8>);
+pub type BlockId = (u64, Vec<u8>);
 
 /// Records the nodes of a channel that have forked, and those that stopped answering. Needs the administrators' keys.
 pub async fn check(context: &OperationContext, state: &mut ChannelState<'_>) {
-    for (id, problem) in problems(context, state).await {
+    let mut found = problems(context, state).await;
+    found.extend(Box::pin(between_parties(context, state)).await);
+    for (id, problem) in found {
+        let mut others = state
+            .others
+            .peers
+            .iter_mut()
+            .chain(&mut state.others.orderers);
         let mut members = state.peers.iter_mut().chain(&mut state.orderers);
         if let Some(member) = members.find(|member| member.node.id == id) {
             member.problem = Some(problem);
+        } else if let Some(other) = others.find(|other| other.id == id) {
+            other.problem = Some(problem);
         }
     }
+}
+
+/// Compares the newest blocks of other parties' nodes with this party's blocks. Without an own consenter, their orderers are the
+/// reference.
+async fn between_parties(
+    context: &OperationContext,
+    state: &ChannelState<'_>,
+) -> Vec<(String, Problem)> {
+    let differs = async |own: &Member<'_>, (number, hash): &BlockId| {
+        *number < own.height()
+            && block(context, state.channel, own, Some(*number))
+                .await
+                .is_ok_and(|(_, own)| own != *hash)
+    };
+    let orderers = state.others.orderers.iter();
+    let mut tips: Vec<(&Remote, BlockId)> = orderers
+        .filter_map(|orderer| Some((orderer, orderer.tip.clone()?)))
+        .collect();
+    let (mut references, mut problems) = (active(context, state), Vec::new());
+    if references.is_empty() {
+        let newest = std::mem::take(&mut tips)
+            .into_iter()
+            .max_by_key(|(_, tip)| tip.0);
+        for peer in &state.peers {
+            if let Some((orderer, tip)) = &newest
+                && differs(peer, tip).await
+            {
+                problems.push((
+                    peer.node.id.clone(),
+                    Problem::Forked(tip.0, orderer.name.clone()),
+                ));
+            } else if peer.is_working() {
+                references.push(peer);
+            }
+        }
+    }
+    let Some(reference) = references.into_iter().max_by_key(|own| own.height()) else {
+        return problems;
+    };
+    // A forked peer with more blocks is ahead of the orderers, and a forked peer with fewer blocks crashes.
+    let level = state
+        .others
+        .peers
+        .iter()
+        .filter(|peer| peer.height == Some(reference.height()));
+    let by_org: BTreeMap<&String, &Remote> = level.map(|peer| (&peer.msp_id, peer)).collect();
+    let requests = by_org
+        .into_values()
+        .map(|peer| async move { Some((peer, org_tip(context, state, &peer.msp_id).await?)) });
+    tips.extend(join_all(requests).await.into_iter().flatten());
+    for (other, tip) in tips {
+        if differs(reference, &tip).await {
+            problems.push((
+                other.id.clone(),
+                Problem::Forked(tip.0, reference.node.name.clone()),
+            ));
+        }
+    }
+    problems
+}
+
+/// Asks the peer of another organization for its newest block, through a Gateway of this party.
+async fn org_tip(
+    context: &OperationContext,
+    state: &ChannelState<'_>,
+    msp_id: &str,
+) -> Option<BlockId> {
+    let channel = state.channel;
+    let (peer, admin) = state
+        .working_peers()
+        .next()
+        .filter(|_| context.has_gateway(channel))?;
+    let call = Call {
+        channel: channel.name.clone(),
+        ..system::chain_info(&channel.name)
+    };
+    let prepared = prepare(&call, admin, &context.stamp());
+    let endorsed = context
+        .endorse_through_gateway(channel, prepared, (peer, admin), &[msp_id.to_owned()])
+        .await
+        .ok()?;
+    let info = BlockchainInfo::decode(
+        endorsed
+            .replies
+            .first()?
+            .answer
+            .response
+            .as_ref()?
+            .payload
+            .as_slice(),
+    )
+    .ok()?;
+    Some((info.height.checked_sub(1)?, info.current_block_hash))
 }
 
 async fn problems(context: &OperationContext, state: &ChannelState<'_>) -> Vec<(String, Problem)> {

@@ -9,8 +9,9 @@ use chain_plugin_sdk::async_operation::{Retry, join_all};
 use fabric_service::CHAIN;
 use fabric_transaction::metrics::Channel as Ledger;
 
-use super::consensus::{Outage, active, needed};
-use super::survey::{ChannelState, Member, Problem, greatest_height};
+use super::consensus::{Outage, needed, with_known_height};
+use super::survey::{ChannelState, Member, Problem};
+use super::view::known_height;
 use crate::client::context::{Node, OperationContext};
 use crate::client::metrics::height;
 
@@ -64,7 +65,7 @@ fn target(state: &ChannelState<'_>, member: &Member<'_>) -> u64 {
         return state.target_height();
     }
     let next = state.target_height() + u64::from(has_waiting_requests(state));
-    next.max(greatest_height(&state.peers))
+    next.max(state.peers_height())
 }
 
 /// Whether every BFT consenter here holds requests that are not in a block yet.
@@ -109,20 +110,24 @@ fn judge(
         let height = ledger.and_then(|ledger| height(ledger));
         height.unwrap_or(0).max(member.height())
     };
-    let orderers_now = state.orderers.iter().map(height_now).max().unwrap_or(0);
+    let orderers_now = state
+        .orderers
+        .iter()
+        .map(height_now)
+        .fold(known_height(&state.others.orderers), u64::max);
     // A quorum of consenters has every block. Orderers that use Kafka receive their blocks independently.
     let required = if context.ordering.consenters {
         needed(context, state)
     } else {
         state.size
     };
-    let has_all_blocks = !state.orderers.is_empty() && active(context, state).len() >= required;
+    let has_all_blocks = with_known_height(context, state) >= required.max(1);
     let problem = |member: &Member<'_>| {
         let now = height_now(member);
         let target = if member.node.is_peer() || has_all_blocks {
             state.target_height()
         } else {
-            state.target_height().max(greatest_height(&state.peers))
+            state.target_height().max(state.peers_height())
         };
         if !is_compared(state, member) {
             member.problem.clone()
@@ -154,6 +159,11 @@ fn judge(
         let ledger = later.get(member.node.id.as_str());
         if let Some(ledger) = ledger.filter(|_| member.ledger.is_some()) {
             member.ledger = Some((*ledger).clone());
+        }
+    }
+    for peer in &mut state.others.peers {
+        if has_all_blocks && state.outage.is_none() && peer.height > Some(orderers_now) {
+            peer.problem = Some(Problem::Ahead(orderers_now));
         }
     }
     if state.outage.is_none() && was_idle && has_waiting_requests(state) {

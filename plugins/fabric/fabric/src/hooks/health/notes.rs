@@ -1,12 +1,13 @@
 //! Turns a survey into errors and warnings, each with the command that fixes it.
 
 use chain_plugin_sdk::health::PERMANENT;
+use chain_plugin_sdk::quorum::Liveness;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, error, warning};
 use fabric_channel::policy;
 
-use super::consensus::{Outage, active};
+use super::consensus::{Outage, active, with_known_height};
 use super::survey::{ChannelState, Member, Problem, Survey, greatest_height};
-use super::{NAME, endorsement, gateway, gossip, private_data};
+use super::{NAME, endorsement, gateway, gossip, party_notes, private_data};
 use crate::client::context::{Node, OperationContext};
 use crate::client::hint;
 use crate::client::probe::{Availability, Probe};
@@ -39,6 +40,7 @@ pub async fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagn
         let members = state.members();
         findings.extend(members.filter_map(|member| of_member(context, survey, state, member)));
         findings.extend(of_consenters(context, state));
+        findings.extend(party_notes::of_channel(context, state));
         let undiscovered = gossip::check(context, state);
         match chaincodes {
             Some(chaincodes) if undiscovered.is_none() => findings.extend(
@@ -125,12 +127,23 @@ fn of_outage(
 ) -> Option<Diagnostic> {
     let (network, name) = (&context.network, &state.channel.name);
     let voters = active(context, state);
+    let is_waiting =
+        |own: &Member<'_>| state.foreign > 0 && own.problem == Some(Problem::NotConsenter);
     let is_voter = |orderer: &&Member<'_>| voters.iter().any(|own| own.node.id == orderer.node.id);
-    let down: Vec<&Member<'_>> = state.orderers.iter().filter(|own| !is_voter(own)).collect();
+    let down: Vec<&Member<'_>> = state
+        .orderers
+        .iter()
+        .filter(|own| !is_voter(own) && !is_waiting(own))
+        .collect();
+    let absent: Vec<&str> = state
+        .others
+        .orderers_in(Liveness::Down)
+        .map(|other| other.name.as_str())
+        .collect();
     let mut hint = match (down.iter().min_by_key(|own| own.is_serving), voters.first()) {
         (Some(orderer), _) => recovery(context, survey, orderer),
-        (None, Some(orderer)) => logs(context, orderer.node),
-        (None, None) => String::new(),
+        (None, Some(orderer)) if absent.is_empty() => logs(context, orderer.node),
+        (None, _) => party_notes::ASK_PARTY.to_owned(),
     };
     let mut code = NAME;
     let message = match state.outage.as_ref()? {
@@ -153,7 +166,7 @@ fn of_outage(
         Outage::NoQuorum { available, needed } => {
             let names: Vec<&str> = down.iter().map(|own| own.node.name.as_str()).collect();
             let orphans = state.orphans.iter().map(|orphan| orphan.host.as_str());
-            let names: Vec<&str> = names.into_iter().chain(orphans).collect();
+            let names: Vec<&str> = names.into_iter().chain(orphans).chain(absent).collect();
             format!(
                 "channel {name} has no quorum: it needs {needed} of {} orderers and has {available} (unavailable: {})",
                 state.size,
@@ -212,7 +225,7 @@ fn of_member(
         }
         Problem::NotConsenter if state.foreign > 0 => {
             let message = format!("{node} is not a consenter of channel {channel} yet");
-            let hint = hint::command(&context.network, "run orderer-add");
+            let hint = hint::add_orderer(&context.network, node);
             return Some(warning(NAME, "", message).hint(hint));
         }
         Problem::NotConsenter => (
@@ -228,7 +241,7 @@ fn of_member(
             format!("{node} cannot open its ledger of channel {channel}"),
         ),
         Problem::Ahead(orderers) => (
-            active(context, state).len() >= state.size,
+            with_known_height(context, state) >= state.size,
             format!(
                 "{node} is ahead of the orderers in channel {channel}: it has {height} blocks, the orderers have {orderers}"
             ),

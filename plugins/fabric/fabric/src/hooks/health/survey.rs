@@ -1,4 +1,5 @@
-//! Reads the state of all channels on this party's nodes, and compares the nodes. The hooks `health` and `repair` share it.
+//! Reads the state of all channels through this party's nodes, and compares the nodes of all parties. The hooks `health`, `test`,
+//! `repair` and `quorum` share it.
 
 use fabric_channel::read::{capability_names, channel_model};
 use fabric_channel::tree::APPLICATION;
@@ -9,16 +10,18 @@ use chain_plugin_sdk::async_operation::join_all;
 use fabric_channel::block::{decode_config_block, open_config_block};
 use fabric_channel::policy;
 use fabric_proto::configuration::ConfigGroup;
-use fabric_service::kind;
 use fabric_transaction::metrics::Channel as Ledger;
 use fabric_transaction::participation::Relation;
 
+use super::view::{self, View, known_height};
 use super::{consensus, forks, lag};
 use crate::client::blocks;
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::metrics::height;
 use crate::client::probe::{Availability, Probe};
 use crate::config::consenters::{Listed, RAFT, is_in_maintenance, listed};
+use crate::config::parties::{self, Parties};
+use crate::config::votes::is_non_voter;
 
 /// What is wrong with a node in one channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +30,7 @@ pub enum Problem {
     Missing,
     /// The peer has the channel's blocks, but failed to open the ledger.
     Unloaded,
-    /// The orderer has the channel, but is not one of its consenters.
+    /// The orderer is not one of the channel's consenters.
     NotConsenter,
     /// The peer has more blocks than the orderers, which have this many.
     Ahead(u64),
@@ -94,8 +97,10 @@ pub struct ChannelState<'a> {
     pub orderers: Vec<Member<'a>>,
     /// The number of consenters, or of orderers if the consensus type has no consenters.
     pub size: usize,
-    /// How many of them belong to other parties. They are assumed to run.
+    /// How many of them belong to other parties.
     pub foreign: usize,
+    /// The nodes of other parties.
+    pub others: View,
     /// Consenters of this party's organizations that have no orderer.
     pub orphans: Vec<Listed>,
     /// Why the channel orders no transactions.
@@ -108,12 +113,17 @@ impl<'a> ChannelState<'a> {
         self.peers.iter().chain(&self.orderers)
     }
 
-    /// The height that all nodes should reach: the orderers' height, or the peers' height if no orderer here has the channel.
+    /// The height that all nodes should reach: the orderers' height, or the peers' height if that is unknown.
     pub fn target_height(&self) -> u64 {
-        match greatest_height(&self.orderers) {
-            0 => greatest_height(&self.peers),
+        match greatest_height(&self.orderers).max(known_height(&self.others.orderers)) {
+            0 => self.peers_height(),
             height => height,
         }
+    }
+
+    /// The greatest height among the peers of all parties.
+    pub fn peers_height(&self) -> u64 {
+        greatest_height(&self.peers).max(known_height(&self.others.peers))
     }
 
     /// The newest configuration, or the one in block 0 if the newest is not known.
@@ -190,7 +200,7 @@ pub struct Survey<'a> {
 }
 
 impl Survey<'_> {
-    /// Whether the operations port of any node answers.
+    /// Whether the operations port of any node answers, or a log shows why it does not.
     pub fn has_answers(&self) -> bool {
         let mut probes = self.nodes.values();
         probes.any(|(_, probe)| probe.availability != Availability::Silent)
@@ -199,6 +209,20 @@ impl Survey<'_> {
 
 /// Asks the nodes that `is_asked` selects by id. Takes several seconds only if a node is behind.
 pub async fn survey(context: &OperationContext, is_asked: impl Fn(&str) -> bool) -> Survey<'_> {
+    let mut survey = Box::pin(snapshot(context, is_asked)).await;
+    lag::check(context, &mut survey.channels).await;
+    join_all(
+        survey
+            .channels
+            .iter_mut()
+            .map(|state| forks::check(context, state)),
+    )
+    .await;
+    survey
+}
+
+/// Reads the state of the whole network once, without comparing the ledgers.
+pub async fn snapshot(context: &OperationContext, is_asked: impl Fn(&str) -> bool) -> Survey<'_> {
     let mut survey = Survey {
         nodes: BTreeMap::new(),
         channels: Vec::new(),
@@ -216,7 +240,13 @@ pub async fn survey(context: &OperationContext, is_asked: impl Fn(&str) -> bool)
             });
         survey.nodes.extend(join_all(probes).await);
     }
-    if !survey.has_answers() {
+    // A node crashes only because of another running node, which may belong to another party.
+    if !survey.has_answers()
+        && !context
+            .channels
+            .iter()
+            .any(|channel| parties::is_shared(context, channel))
+    {
         return survey;
     }
     join_all(survey.nodes.values_mut().map(|(node, probe)| async move {
@@ -225,15 +255,21 @@ pub async fn survey(context: &OperationContext, is_asked: impl Fn(&str) -> bool)
         }
     }))
     .await;
+    if !survey.has_answers() {
+        return survey;
+    }
     let channels = context.channels.iter();
     let channels = channels.map(|channel| read_channel(context, channel, &survey));
     let mut channels = join_all(channels).await;
-    lag::check(context, &mut channels).await;
-    join_all(
-        channels
-            .iter_mut()
-            .map(|state| forks::check(context, state)),
-    )
+    // One channel at a time, which limits the number of processes in a peer's container.
+    for state in &mut channels {
+        let parties = count_consenters(context, state);
+        state.others = view::observe(context, state, &parties).await;
+        check_membership(context, state);
+    }
+    join_all(channels.iter_mut().map(|state| async move {
+        state.outage = consensus::outage(context, state).await;
+    }))
     .await;
     survey.channels = channels;
     survey
@@ -274,13 +310,11 @@ async fn read_channel<'a>(
         orderers: context.orderers(channel).map(member).collect(),
         size: 0,
         foreign: 0,
+        others: View::default(),
         orphans: Vec::new(),
         outage: None,
     };
     state.config = newest_config(context, &state).await;
-    count_consenters(context, &mut state);
-    check_membership(context, &mut state);
-    state.outage = consensus::outage(context, &state).await;
     state
 }
 
@@ -304,39 +338,44 @@ async fn newest_config(
     Some(open_config_block(block.ok()?).ok()?.group)
 }
 
-/// Counts the consenters by the configuration. Without it, counts the orderers of the spec, or asks Raft.
-fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) {
-    let ordering = &state.channel.about.ordering;
-    let orders = |org: &Org| ordering.contains(&org.id);
-    let config = state.config.as_ref();
-    if let Some((config, consenters)) = config.and_then(|config| Some((config, listed(config)?))) {
+/// Counts the consenters by the configuration. Without it, uses the spec and the record, or asks Raft. Returns the other parties.
+fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) -> Parties {
+    let (channel, config) = (state.channel, state.config.as_ref());
+    let others = match config {
+        Some(config) => Parties::of(context, channel, config),
+        None => Parties::stored(
+            &context.network,
+            &channel.about,
+            context.votes.borrow().get(&channel.id),
+        ),
+    };
+    state.foreign = others.orderers.len();
+    if let Some((config, mut consenters)) =
+        config.and_then(|config| Some((config, listed(config)?)))
+    {
         state.size = consenters.len();
-        for consenter in consenters {
-            if state.orderers.iter().any(|own| consenter.is(own.node)) {
-                continue;
-            }
-            let own_orgs = context.orgs.iter().filter(|org| org.admin.is_some());
-            if !state.channel.is_external()
-                && consenter.belongs_to(config, own_orgs.map(|org| org.msp_id.as_str()))
-            {
-                state.orphans.push(consenter);
-            } else {
-                state.foreign += 1;
-            }
-        }
-        return;
+        consenters.retain(|consenter| {
+            !state.orderers.iter().any(|own| consenter.is(own.node))
+                && !parties::is_foreign(context, channel, config, consenter)
+        });
+        state.orphans = consenters;
+        return others;
     }
-    let orderers = context.orgs.iter().filter(|org| orders(org));
-    let orderers = orderers.flat_map(|org| context.network.children(&org.id, kind::ORDERER));
-    state.foreign = orderers.filter(|orderer| orderer.foreign).count();
-    state.size = state.orderers.len() + state.foreign;
+    let is_shared = state.foreign > 0
+        || channel.is_external()
+        || parties::has_foreign_orderers(&context.network);
+    let may_vote = |own: &&Member<'_>| {
+        !is_shared || own.is_voting() || !is_non_voter(context, channel, &own.node.id)
+    };
+    let own = state.orderers.iter().filter(may_vote).count();
+    state.size = own + state.foreign;
     let voters = state.orderers.iter().filter(|orderer| orderer.is_voting());
     let newest = voters.max_by_key(|orderer| orderer.height());
     let reported = newest.and_then(|orderer| orderer.ledger.as_ref()?.cluster_size);
     if let Some(size) = reported.filter(|_| context.ordering.kind == RAFT) {
         state.size = usize::try_from(size).unwrap_or(usize::MAX);
     }
-    if state.channel.is_external() {
+    if channel.is_external() && !parties::is_recorded(context, channel) {
         let in_block = state
             .config_or_first()
             .and_then(|config| listed(&config))
@@ -344,18 +383,27 @@ fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) {
         if reported.is_none() || context.ordering.kind != RAFT {
             state.size = state.size.max(in_block);
         }
-        state.foreign = state.size.saturating_sub(state.orderers.len());
     }
+    if is_shared {
+        state.foreign = state.size.saturating_sub(own);
+    }
+    others
 }
 
 /// Compares the spec with the channel's configuration, which may still lack an organization or a consenter.
 fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
-    let members = state.config_or_first().as_ref().map(policy::members);
+    // A new peer denies its configuration until it has the block that adds its organization. Orderers deliver only to members.
+    let is_replaying = state.config.is_none() && known_height(&state.others.orderers) > 0;
+    let members = state
+        .config_or_first()
+        .filter(|_| !is_replaying)
+        .as_ref()
+        .map(policy::members);
     for peer in &mut state.peers {
         let is_member = |members: &policy::MemberSet| members.contains(&peer.org.msp_id);
         peer.receives_blocks = members.as_ref().is_none_or(is_member);
         // A party with orderers joins its peers only after their organization became a member.
-        if !peer.receives_blocks && !state.orderers.is_empty() {
+        if !peer.receives_blocks && !state.orderers.is_empty() && state.foreign == 0 {
             peer.problem = None;
         }
     }
@@ -365,6 +413,18 @@ fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
     let consenters = state.config.as_ref().and_then(listed);
     for orderer in &mut state.orderers {
         let Some(ledger) = &orderer.ledger else {
+            // A new orderer cannot join until the other parties have added its organization.
+            let is_outside = match &state.config {
+                Some(config) => !parties::orders(config, orderer.org),
+                None => {
+                    parties::is_newcomer(context, state.channel, orderer.org)
+                        && (is_non_voter(context, state.channel, &orderer.node.id)
+                            || !parties::is_recorded(context, state.channel))
+                }
+            };
+            if orderer.is_serving && state.foreign > 0 && is_outside {
+                orderer.problem = Some(Problem::NotConsenter);
+            }
             continue;
         };
         let is_consenter = match &consenters {

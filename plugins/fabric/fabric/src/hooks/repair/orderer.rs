@@ -4,6 +4,7 @@
 //! `tocommit is out of range`. So the orderer is first removed from the consenters and later added again, which gives it a new
 //! Raft id. BFT has no such state, and neither has a Raft channel without a leader.
 
+use chain_plugin_sdk::quorum::Liveness;
 use chain_plugin_sdk::repair::Plan;
 use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_proto::Message as _;
@@ -19,7 +20,7 @@ use crate::client::probe::Availability;
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::consenters::{RAFT, remove_consenter};
 use crate::config::roster::Roster;
-use crate::config::votes;
+use crate::config::{parties, votes};
 use crate::hooks::health::consensus::{Outage, active, needed};
 use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey, greatest_height};
 use crate::operations::orderer_join::join_from;
@@ -74,6 +75,24 @@ impl OrdererRepair {
             let Some(own) = orderers.find(|orderer| orderer.node.id == target.node.id) else {
                 continue;
             };
+            if state.foreign > 0
+                && state
+                    .config
+                    .as_ref()
+                    .is_some_and(|config| !parties::orders(config, own.org))
+            {
+                let message = format!(
+                    "{} is not an ordering organization of channel {} yet",
+                    own.org.name(),
+                    state.channel.name
+                );
+                return Err(refuse_with(
+                    "repair",
+                    "",
+                    message,
+                    hint::add_orderer(&context.network, &own.node.name),
+                ));
+            }
             // With a system channel, an orderer may have recovered from an empty volume by itself.
             let has_lost_data = target.probe.availability == Availability::Crashing
                 || !(target.lost_volumes.is_empty() || (has_system_channel && own.is_serving));
@@ -286,7 +305,7 @@ fn is_intact(orderer: &Member<'_>) -> bool {
 struct Others<'a> {
     /// The intact orderer of this party that has the most blocks.
     newest: Option<&'a Member<'a>>,
-    /// How many take part in the consensus, including other parties' orderers.
+    /// How many take part in the consensus. An unobserved orderer counts, because it may be a leader that remembers the lost log.
     available: usize,
     /// How many the channel needs.
     needed: usize,
@@ -314,7 +333,7 @@ impl<'a> Others<'a> {
             other.node.id != orderer.id && !other.is_serving && !has_lost_data
         });
         Self {
-            available: intact.len() + state.foreign,
+            available: intact.len() + state.others.possible_voters(),
             needed: needed(context, state),
             newest: intact.into_iter().max_by_key(|other| other.height()),
             down: down.map(|other| other.node),
@@ -327,6 +346,23 @@ impl<'a> Others<'a> {
         context: &OperationContext,
         state: &ChannelState<'_>,
     ) -> Result<(), Diagnostics> {
+        if let Some(other) = state
+            .others
+            .orderers_in(Liveness::Down)
+            .next()
+            .filter(|_| self.available < self.needed)
+        {
+            let message = format!(
+                "channel {} has no quorum during the repair, because {} of another party is down",
+                state.channel.name, other.name
+            );
+            return Err(refuse_with(
+                "repair",
+                "",
+                message,
+                "ask that party to start its orderer, then repeat the repair",
+            ));
+        }
         let Some(down) = self.down.filter(|_| self.available < self.needed) else {
             return Ok(());
         };

@@ -10,15 +10,17 @@ use serde_json::json;
 use super::node::{Paths, catch_up, restart_without, start, wait_until_serving};
 use super::{LEDGER_VOLUME, Target};
 use crate::client::blocks::{self, BlockSelector};
-use crate::client::context::{Node, OperationContext};
+use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::hint;
 use crate::client::probe::Availability;
 use crate::config::genesis_check;
-use crate::config::history;
-use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey};
+use crate::config::{history, parties};
+use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey, snapshot};
+use crate::hooks::health::view::known_height;
 use crate::operations::chaincode::install_before_joining;
 use crate::operations::channel::join_peers;
 use crate::operations::imported;
+use crate::operations::members::{LateOrganizations, wait_for_membership};
 use crate::report::report;
 
 /// The volume of `CouchDB`.
@@ -76,7 +78,8 @@ impl PeerRepair {
                 .peers
                 .iter()
                 .find(|peer| peer.node.id == target.node.id)?;
-            (peer.receives_blocks || state.orderers.is_empty()).then_some((state, peer))
+            (peer.receives_blocks || state.orderers.is_empty() || state.foreign > 0)
+                .then_some((state, peer))
         });
         let channels: Vec<(&ChannelState<'_>, &Member<'_>)> = channels.collect();
         let mut ports = context.network.ports(role::STATE_DB).iter();
@@ -229,7 +232,11 @@ impl PeerRepair {
             .redirect_peers(&context, self.reset == Reset::Restart)
             .await?;
         for (id, target) in &self.channels {
-            catch_up(&context, peer, &context.channel(id)?.name, *target).await?;
+            let channel = context.channel(id)?;
+            let target = Box::pin(shared_height(&context, channel, peer))
+                .await?
+                .unwrap_or(*target);
+            catch_up(&context, peer, &channel.name, target).await?;
         }
         // A peer that skipped private data restarts when it has caught up.
         wait_until_serving(&context, peer).await?;
@@ -259,6 +266,40 @@ impl PeerRepair {
     }
 }
 
+/// The height of a channel that other parties order. A party may be unable to observe them until its peer has joined again.
+async fn shared_height(
+    context: &OperationContext,
+    channel: &Channel,
+    peer: &Node,
+) -> Result<Option<u64>, Diagnostics> {
+    if !parties::is_shared(context, channel) {
+        return Ok(None);
+    }
+    let survey = snapshot(context, |id| id == peer.id).await;
+    let state = survey
+        .channels
+        .iter()
+        .find(|state| state.channel.id == channel.id);
+    let Some(others) = state
+        .map(|state| &state.others)
+        .filter(|others| others.possible_voters() > 0)
+    else {
+        return Ok(None);
+    };
+    if others.orderers.iter().any(|orderer| orderer.is_leaderless) {
+        return Ok(None);
+    }
+    if let height @ 1.. = known_height(&others.orderers) {
+        return Ok(Some(height));
+    }
+    if !channel.is_external() && parties::is_recorded(context, channel) {
+        let mut late = LateOrganizations::default();
+        late.inside.clone_from(&channel.about.orgs);
+        wait_for_membership(context, channel, &late).await?;
+    }
+    Ok(None)
+}
+
 impl Reset {
     fn description(self) -> Option<&'static str> {
         Some(match self {
@@ -276,7 +317,7 @@ impl Reset {
 /// The blocks that a peer has and the orderers do not. A disagreement between two peers does not show which one is wrong.
 fn divergence(state: &ChannelState<'_>, peer: &Member<'_>) -> Option<String> {
     let channel = &state.channel.name;
-    let is_orderer = |name: &String| state.orderers.iter().any(|own| own.node.name == *name);
+    let is_orderer = |name: &String| state.peers.iter().all(|own| own.node.name != *name);
     match peer.problem.as_ref()? {
         Problem::Ahead(orderers) => Some(format!(
             "the transactions in blocks {orderers} to {} of channel {channel}, which the orderers do not have",
