@@ -62,7 +62,7 @@ pub struct VoteMethods {
     pub propose: String,
     /// Takes the address whose pending vote is dropped.
     pub discard: String,
-    /// How many of the last blocks each member made.
+    /// How many of the last blocks each member made. Only older releases call it, which other parties may still run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
 }
@@ -351,7 +351,7 @@ fn votes() -> Value {
             "pending": method("returns the node's pending votes, by address"),
             "propose": method("proposes to add or remove an address"),
             "discard": method("discards the pending vote for an address"),
-            "activity": method("returns how many recent blocks each member produced"),
+            "activity": method("unused; the stack reads the signers from the blocks"),
         },
         "description": "JSON-RPC methods for voting on members (default: the GoQuorum methods)",
     })

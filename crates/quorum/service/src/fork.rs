@@ -25,6 +25,8 @@ pub struct Fork {
     pub minority: Vec<String>,
     /// Whether the majority has more validators than any other group.
     pub is_decided: bool,
+    /// Whether different hashes were seen. Otherwise the minority only fails to import the blocks of another party.
+    pub is_proven: bool,
 }
 
 /// Compares block hashes at the heights of the nodes, and returns the lowest disagreement. Comparing only at the lowest height
@@ -70,6 +72,7 @@ pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState])
             return Some(Fork {
                 height,
                 is_decided: groups.iter().all(|group| votes(group) < votes(&majority)),
+                is_proven: true,
                 majority: sorted_ids(majority),
                 minority: sorted_ids(groups.concat()),
             });
@@ -107,6 +110,7 @@ pub async fn of_node(
         majority: vec![other.id.clone()],
         minority: vec![id.to_owned()],
         is_decided: false,
+        is_proven: forked.is_some(),
     })
 }
 

@@ -358,15 +358,21 @@ impl ChainProbe {
     }
 }
 
-/// The ids of all nodes by their public keys and addresses, in lower case.
+/// The ids of all nodes by their public keys and the addresses that they vote with, in lower case.
 pub fn identities(nodes: &Nodes, host: &dyn Host) -> BTreeMap<String, String> {
+    let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
+    let by_account = consensus.is_some_and(|facts| facts.identity == Identity::Account);
     let mut identities = BTreeMap::new();
     for node in nodes.all() {
         let Some(facts) = known::<ClientFacts>(host, &node.id, CLIENT) else {
             continue;
         };
-        let keys = [facts.node_id, facts.node_address].into_iter();
-        for identity in keys.chain(facts.account_address) {
+        let address = if by_account {
+            facts.account_address
+        } else {
+            Some(facts.node_address)
+        };
+        for identity in address.into_iter().chain([facts.node_id]) {
             identities.insert(identity.to_ascii_lowercase(), node.id.clone());
         }
     }

@@ -71,13 +71,23 @@ async fn resync(
         ));
     }
     let majority = probe.nodes.names(&fork.majority);
+    let evidence = if fork.is_proven {
+        format!(
+            "its block {} differs from that block on {majority}",
+            fork.height
+        )
+    } else {
+        format!(
+            "it imports no block from {majority} after block {}",
+            fork.height
+        )
+    };
     let plan = Plan {
         actions: vec![format!(
             "discard the blocks of {name}, and download the chain of {majority}"
         )],
         losses: vec![format!(
-            "transactions that exist only on the fork of {name}; its block {} differs from that block on {majority}",
-            fork.height
+            "transactions that exist only on the fork of {name}; {evidence}"
         )],
     };
     let mut text = plan.actions.join("\n");
