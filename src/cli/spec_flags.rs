@@ -6,7 +6,7 @@
 
 mod addons;
 mod chosen;
-mod counted;
+pub(crate) mod counted;
 mod environment;
 mod platform;
 mod plugin_flag;

@@ -1,5 +1,6 @@
 //! Turns files and flags into a request, and applies, previews or writes it. All commands that change a spec use this.
 
+mod removals;
 mod target;
 
 use std::path::PathBuf;
@@ -23,7 +24,7 @@ use chain_render::{Inputs, Resolved, connect, resolve_pinned};
 use super::{Context, leave_to_exit};
 use crate::cli::change::{DryRun, Output, Settings};
 use crate::cli::files;
-use crate::cli::spec_flags::Overlay;
+use crate::cli::spec_flags::{Overlay, counted};
 use crate::ui::events::change::print_preview;
 use crate::ui::events::local::print_written;
 use crate::ui::{Message, Printer, events};
@@ -86,6 +87,12 @@ pub async fn resolve(
         progress,
         ..
     } = context;
+    let stored_kinds = target
+        .file
+        .metadata
+        .name
+        .as_ref()
+        .map(|_| target.file.spec.kinds.clone());
     let mut loaded = if files.is_empty() {
         LoadedSpec {
             file: target.file,
@@ -162,6 +169,9 @@ pub async fn resolve(
     };
     let resolved = declined.check(complete())?;
     plugin_builds::check_accepted(&options.accept_plugins, &resolved)?;
+    if let Some(stored) = &stored_kinds {
+        counted::check_lists(stored, &resolved, engine)?;
+    }
     if settings.locked {
         plugin_builds::check_locked(&pins, &resolved)?;
     }
@@ -215,6 +225,7 @@ async fn execute(
             let can_connect = connect::is_provided(request.resolved.all());
             let plan = request.plan(engine, progress).await?;
             crate::ui::plugin_review::confirm_effects(plan.prepared(), printer)?;
+            removals::confirm(&plan, context).await?;
             if let Err(error) = local_folders::remember(&plan.prepared().head.uid, plan.resolved())
             {
                 printer.warning(&format!(

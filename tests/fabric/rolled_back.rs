@@ -23,6 +23,27 @@ async fn the_members_of_a_channel_follow_apply_and_rollback() {
     one.run("run channel-remove-org ch org=org2 --chain back");
     one.run("rollback back");
     assert_eq!(members(), 2);
-    one.run("apply back --orgs 1");
-    assert_eq!(members(), 1);
+    for (answer, expected) in [("n\n", 2), ("y\n", 1)] {
+        let program = one.program();
+        let mut terminal = assert_cmd::Command::new("script");
+        let output = terminal
+            .args([
+                "-qec",
+                r#""$PROGRAM" apply back --orgs 1 -n "$NAMESPACE""#,
+                "/dev/null",
+            ])
+            .envs(
+                program
+                    .get_envs()
+                    .filter_map(|(name, value)| Some((name, value?))),
+            )
+            .env("PROGRAM", program.get_program())
+            .env("NAMESPACE", &one.admin.namespace)
+            .env("SHELL", "/bin/sh")
+            .write_stdin(answer)
+            .output();
+        let screen = String::from_utf8(output.unwrap().stdout).unwrap();
+        screen.assert_contains("Continue? [y/N]");
+        assert_eq!(members(), expected, "{screen}");
+    }
 }

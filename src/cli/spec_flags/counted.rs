@@ -10,8 +10,12 @@ use anyhow::bail;
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use serde_json::{Map, Value, json};
 
+use chain_engine::Engine;
 use chain_model::spec::{NodeEntry, Nodes};
 use chain_plugin_sdk::folder::KindPaths;
+use chain_process::suggestion::suggest;
+use chain_render::Resolved;
+use chain_render::expand::expand;
 
 /// Maximum length to which a flag extends a list. A chain's state has room for fewer entries with keys.
 const MAX_ENTRIES: usize = 20_000;
@@ -66,6 +70,20 @@ fn merge(
     let before = std::mem::take(entries);
     let is_counted = |entry: &Value| !matches(&kind.uncounted, entry);
     if let Some(wanted) = value.as_array() {
+        // `NAME=VALUE` adds or changes an entry, and says nothing about the others.
+        let has_value = |given: &Value| given.as_object().is_some_and(|fields| fields.len() > 1);
+        if wanted.iter().any(has_value) {
+            entries.extend(before.iter().map(|entry| {
+                let given = wanted.iter().rfind(|given| name(given) == name(entry));
+                given.map_or_else(
+                    || entry.clone(),
+                    |given| merged(entry, given, [&kind.value, path_key]),
+                )
+            }));
+            let is_new = |given: &&Value| before.iter().all(|entry| name(entry) != name(given));
+            entries.extend(wanted.iter().filter(is_new).cloned());
+            return Ok(Vec::new());
+        }
         let stays = |entry: &&Value| wanted.iter().any(|it| name(it) == name(entry));
         let apart = before.iter().filter(|it| !is_counted(it) && !stays(it));
         entries.extend(apart.cloned());
@@ -126,6 +144,67 @@ fn merge(
     Ok(removed)
 }
 
+/// Refuses a flag whose list keeps none of the `stored` entries, because the user probably meant to add an entry.
+pub(crate) fn check_lists(
+    stored: &BTreeMap<String, Value>,
+    resolved: &Resolved,
+    engine: &Engine,
+) -> anyhow::Result<()> {
+    for kind in resolved
+        .stack
+        .plugin
+        .descriptor
+        .kinds
+        .iter()
+        .filter(|kind| kind.within.is_empty())
+    {
+        let listed = |kinds: &BTreeMap<String, Value>| -> Option<Vec<String>> {
+            let entries = kinds.get(&kind.key)?.as_array()?.iter();
+            Some(
+                entries
+                    .filter(|entry| !matches(&kind.uncounted, entry))
+                    .map(|entry| name(entry).to_owned())
+                    .collect(),
+            )
+        };
+        let Some(wanted) = listed(&resolved.spec.kinds).filter(|names| !names.is_empty()) else {
+            continue;
+        };
+        let is_wanted = |old: &String| wanted.iter().any(|name| name.eq_ignore_ascii_case(old));
+        // Only the stack knows the names for a count or a default. It may also add subjects that no list names.
+        let generated = || {
+            let (runtime, mut chain) = (engine.runtime().ok()?, resolved.clone());
+            let after = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
+            chain.spec.kinds.clone_from(stored);
+            let mut before = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
+            before.retain(|old| {
+                old.kind == kind.name
+                    && (is_wanted(&old.name) || after.iter().all(|new| new.id != old.id))
+            });
+            Some(before.into_iter().map(|subject| subject.name).collect())
+        };
+        let existing = listed(stored).or_else(generated).unwrap_or_default();
+        if !existing.is_empty() && !existing.iter().any(is_wanted) {
+            let (flag, wanted, existing) = (
+                format!("--{}", kind.flag),
+                wanted.join(","),
+                existing.join(","),
+            );
+            bail!(
+                "{flag} {wanted} would remove all existing {}: {existing}\nhint: to add {wanted}, run: {}\nhint: to replace the whole list, apply a file with -f",
+                kind.key,
+                suggest!(
+                    "apply",
+                    resolved.chain,
+                    flag,
+                    format!("{existing},{wanted}")
+                )
+            );
+        }
+    }
+    Ok(())
+}
+
 /// A pattern such as `org{1}`, which names entries by their number.
 struct NamePattern<'a> {
     before: &'a str,
@@ -159,10 +238,10 @@ fn name(entry: &Value) -> &str {
 
 /// An entry of the spec, with the fields of the flag's entry set in it.
 fn merged(there: &Value, value: &Value, exclusive: [&str; 2]) -> Value {
-    let (Some(there), Some(value)) = (there.as_object(), value.as_object()) else {
+    let Some(value) = value.as_object().filter(|fields| fields.len() > 1) else {
         return there.clone();
     };
-    let mut all: Map<String, Value> = there.clone();
+    let mut all: Map<String, Value> = there.as_object().cloned().unwrap_or_default();
     // These two keys exclude each other.
     if exclusive.iter().any(|key| value.contains_key(*key)) {
         all.retain(|key, _| !exclusive.contains(&key.as_str()));
@@ -296,16 +375,27 @@ mod tests {
     #[test]
     fn names_keep_what_is_said_about_them() {
         let towns = json!({"towns": [{"name": "harbour", "port": true}, {"name": "a", "x": 1}, {"name": "b"}]});
-        let (spec, gone) = after(
-            towns,
-            "towns",
-            json!([{"name": "c"}, {"name": "a", "y": 2}]),
-        );
+        let (spec, gone) = after(towns, "towns", json!([{"name": "c"}, {"name": "a"}]));
         assert_eq!(
             spec["towns"],
-            json!([{"name": "harbour", "port": true}, {"name": "c"}, {"name": "a", "x": 1, "y": 2}])
+            json!([{"name": "harbour", "port": true}, {"name": "c"}, {"name": "a", "x": 1}])
         );
         assert_eq!(gone, ["b"]);
+    }
+
+    #[test]
+    fn an_entry_with_a_value_keeps_the_other_entries() {
+        let roads = json!({"roads": ["a", {"name": "b", "x": 1}]});
+        let (spec, removed) = after(
+            roads,
+            "roads",
+            json!([{"name": "c", "x": 3}, {"name": "a", "x": 2}]),
+        );
+        assert_eq!(
+            spec["roads"],
+            json!([{"name": "a", "x": 2}, {"name": "b", "x": 1}, {"name": "c", "x": 3}])
+        );
+        assert!(removed.is_empty());
     }
 
     #[test]

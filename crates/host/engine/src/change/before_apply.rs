@@ -43,6 +43,23 @@ impl Plan {
         Ok(())
     }
 
+    /// Describes what the plan takes off the ledger: the steps of the hook `before-apply`, and the subjects that have a hook
+    /// `before-remove`. Fails if a plugin refuses the change.
+    pub async fn ledger_removals(&self) -> Result<Vec<String>> {
+        let reports = Box::pin(self.call_before_apply(true, &Progress::default())).await?;
+        let steps = reports
+            .iter()
+            .flat_map(|report| report.text.lines())
+            .map(str::to_owned);
+        let removed = self.prepared.changes.removed.iter().filter(|subject| {
+            let record = self.prepared.head.subjects.get(&subject.id);
+            record.is_some_and(|record| record.due.contains("before-remove"))
+        });
+        Ok(steps
+            .chain(removed.map(|subject| format!("remove {} from the network", subject.name)))
+            .collect())
+    }
+
     /// Lets the plugins change the ledger. Returns whether they stored state, which the rendered objects then lack.
     pub(super) async fn update_ledger(&mut self, progress: &Progress) -> Result<bool> {
         let reports = self.call_before_apply(false, progress).await?;
