@@ -246,3 +246,57 @@ fn numbers_of_a_fabric_network_go_together_with_its_entries() {
     );
     said.assert_contains("--users 1 removes alice of org1");
 }
+
+#[test]
+fn a_flag_never_removes_a_whole_list_by_accident() {
+    let place = Place::new();
+    place.run("create x --stack fabric --peers 1 --orderers 1 --channel c --chaincode a=example/a:1,b=example/b:1 --output-dir out");
+    let apply = |flags: &str, code: i32| {
+        let result = place
+            .command(&format!("apply x {flags} --output-dir out"))
+            .assert()
+            .code(code);
+        String::from_utf8_lossy(&result.get_output().stderr).into_owned()
+    };
+    apply("--orgs org3", 1).assert_contains("apply x --orgs org1,org2,org3");
+    apply("--channel d", 1).assert_contains("apply x --channel c,d");
+    let messages = apply(
+        "--chaincode a=example/a:2 --orgs org1,org2,org3 --max-message-count 50",
+        0,
+    );
+    messages.assert_contains("`maxMessageCount` applies only to new channels");
+    messages.assert_contains("run channel-update CHANNEL maxMessageCount=50 --chain x");
+    let manifests = std::fs::read_to_string(place.path().join("out/x.yaml")).unwrap();
+    manifests.assert_contains("example/a:2");
+    manifests.assert_contains("example/b:1");
+    apply("", 0).assert_lacks("applies only");
+}
+
+#[test]
+fn a_fixed_option_names_the_way_to_change_a_running_chain() {
+    for (stack, flag, remedy) in [
+        (
+            "evm",
+            "--consensus-block-period 2",
+            "blockPeriod: 2} to the client's option `transitions`",
+        ),
+        (
+            "evm",
+            "--client-gas-limit 9000000",
+            "apply x --client-target-gas-limit 9000000",
+        ),
+        (
+            "cita-cloud",
+            "--controller-block-interval 2",
+            "run set-block-interval seconds=2 --chain x",
+        ),
+    ] {
+        let place = Place::new();
+        place.run(&format!(
+            "create x --stack {stack} --nodes 1 --output-dir out"
+        ));
+        let error = place.refused(&format!("apply x {flag} --output-dir out"), 1);
+        error.assert_contains(remedy);
+        error.assert_lacks("new chain");
+    }
+}

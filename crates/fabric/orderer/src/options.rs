@@ -26,7 +26,8 @@ pub(crate) struct PodOptions {
 pub fn for_new_channels<T: JsonSchema>() -> Value {
     let mut schema = schema::of::<T>();
     if let Some(Value::Object(properties)) = schema.get_mut("properties") {
-        for property in properties.values_mut() {
+        for property in properties.values_mut().filter_map(Value::as_object_mut) {
+            property.insert("x-chain-applies-to".to_owned(), "new channels".into());
             if let Some(Value::String(description)) = property.get_mut("description") {
                 description.push_str("; applies only to new channels");
             }

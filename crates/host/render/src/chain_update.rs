@@ -4,6 +4,7 @@
 //! trace. A transaction then stores [`Prepared::records`]. The next run completes an interrupted commit: the state lists the new
 //! subjects, and existing keys are reused.
 
+mod advice;
 mod changed_options;
 mod checks;
 mod commit;
@@ -290,6 +291,9 @@ pub async fn prepare_from<S: Store>(
     outcome
         .notes
         .extend(key_warnings.into_iter().chain(old_keys));
+    outcome
+        .notes
+        .extend(advice::limited_effects(resolved, last.as_ref()));
     let mut changed_defaults = Vec::new();
     for replacement in &replacements {
         replacement.check_outcome(&known.public, &mut outcome)?;

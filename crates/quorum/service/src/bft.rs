@@ -13,6 +13,9 @@ use crate::Nodes;
 use crate::facts::{ConsensusFacts, Identity, ProposerPolicy};
 use crate::member::{self, MILLIS_PER_SECOND};
 
+const BY_TRANSITION: &str = "to change a running chain, add {block: FUTURE_BLOCK, {option}: {value}} to the client's option `transitions`; \
+    Besu with Shanghai or later needs `time: UNIX_TIME` instead of `block`";
+
 /// The options.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -20,9 +23,11 @@ pub struct Options {
     /// seconds between blocks
     #[default = 5]
     #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
+    #[schemars(extend("x-chain-change-hint" = BY_TRANSITION))]
     pub block_period: u64,
     /// seconds before an empty block is produced (default: the block period)
     #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
+    #[schemars(extend("x-chain-change-hint" = BY_TRANSITION))]
     pub empty_block_period: Option<u64>,
     /// seconds before a consensus round times out
     #[default = 10]

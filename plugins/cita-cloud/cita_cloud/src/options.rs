@@ -26,6 +26,7 @@ pub struct Options {
     /// comma-separated addresses of all genesis validators; parties that create a chain together must use the same list and order
     /// (default: the chain's own nodes)
     #[schemars(extend("x-chain-fixed" = true))]
+    #[schemars(extend("x-chain-change-hint" = "to add a validator, run: run add-validator validator=NODE --chain {chain}"))]
     pub authorities: Option<String>,
     /// first NodePort of the chain, used for the RPC; the executor of node i uses this port + 5 + 5*i; `expose.port` takes
     /// precedence

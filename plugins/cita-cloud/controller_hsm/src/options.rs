@@ -16,6 +16,7 @@ pub struct Options {
     /// seconds between blocks
     #[default = 3]
     #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
+    #[schemars(extend("x-chain-change-hint" = "to change a running chain, run: run set-block-interval seconds={value} --chain {chain}"))]
     pub block_interval: u32,
     /// maximum number of future blocks for which a transaction can be valid
     #[default = 100]
@@ -39,6 +40,7 @@ pub struct Options {
     /// comma-separated addresses of the genesis validators of an imported chain, in their original order (default: all initial
     /// nodes)
     #[schemars(pattern("^(0x)?[0-9a-fA-F]+(,(0x)?[0-9a-fA-F]+)*$"), extend("x-chain-fixed" = true))]
+    #[schemars(extend("x-chain-change-hint" = "to add a validator, run: run add-validator validator=NODE --chain {chain}"))]
     validators: Option<String>,
     /// accept validator addresses of an unexpected length, to repair a chain whose consensus is being changed
     pub danger: bool,

@@ -16,6 +16,7 @@ pub struct Options {
     /// seconds between blocks; the actual interval can be up to one second longer
     #[default(SysConfig::BLOCK_INTERVAL)]
     #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
+    #[schemars(extend("x-chain-change-hint" = "to change a running chain, run: run set-block-interval seconds={value} --chain {chain}"))]
     pub block_interval: u32,
     /// blocks between proposal and finality; must be 0, because this release produces no blocks with any other value
     #[schemars(range(max = u32::MAX))]

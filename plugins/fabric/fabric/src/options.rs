@@ -6,6 +6,9 @@ use fabric_service::fault::refuse;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+const BY_UPDATE: &str =
+    "for each existing channel, run: run channel-update CHANNEL {option}={value} --chain {chain}";
+
 /// What to do when another chain already has objects with the same names.
 const NAME_TAKEN_HINT: &str = "choose other organization names (--orgs, --orderer-org), or put all organizations in the \
     chain's namespace with --namespaces one";
@@ -70,18 +73,22 @@ pub struct Options {
     /// how long an orderer waits for more transactions before it cuts a block, in new channels
     #[default = "250ms"]
     #[schemars(pattern(r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$"))]
+    #[schemars(extend("x-chain-applies-to" = "new channels", "x-chain-change-hint" = BY_UPDATE))]
     pub batch_timeout: String,
     /// maximum number of transactions in a block
     #[default = 500]
     #[schemars(range(min = 1, max = 1_000_000))]
+    #[schemars(extend("x-chain-applies-to" = "new channels", "x-chain-change-hint" = BY_UPDATE))]
     pub max_message_count: u32,
     /// maximum size of a block, in bytes
     #[default(10 * 1024 * 1024)]
     #[schemars(range(min = 1024, max = 102_760_448))]
+    #[schemars(extend("x-chain-applies-to" = "new channels", "x-chain-change-hint" = BY_UPDATE))]
     pub absolute_max_bytes: u32,
     /// preferred size of a block, in bytes; no transaction is added beyond it
     #[default(2 * 1024 * 1024)]
     #[schemars(range(min = 1024, max = 102_760_448))]
+    #[schemars(extend("x-chain-applies-to" = "new channels", "x-chain-change-hint" = BY_UPDATE))]
     pub preferred_max_bytes: u32,
     /// name of the consortium whose members can create channels (1.4 only)
     #[default = "SampleConsortium"]

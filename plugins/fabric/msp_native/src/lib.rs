@@ -48,13 +48,16 @@ struct Options {
     /// validity of orderer, peer and user certificates, in days from the date of issue
     #[default(DAYS)]
     #[schemars(range(min = 1, max = 36500))]
+    #[schemars(extend("x-chain-applies-to" = "new and renewed certificates"))]
     days: i64,
     /// validity of CA certificates, in days from the date of issue
     #[default(DAYS)]
     #[schemars(range(min = 1, max = 36500))]
+    #[schemars(extend("x-chain-applies-to" = "new and renewed certificates"))]
     authority_days: i64,
     /// validity of new node and user certificates, such as 90s or 12h; overrides days
     #[schemars(pattern("^[1-9][0-9]{0,5}[smh]$"))]
+    #[schemars(extend("x-chain-applies-to" = "new and renewed certificates"))]
     validity: Option<String>,
     /// folder with existing CAs and identities, such as crypto-config or organizations
     #[schemars(extend("format" = "folder", "x-chain-keys" = import::FILES, "x-chain-cached" = true))]

@@ -45,6 +45,7 @@ pub struct Options {
     pub balance: String,
     /// gas limit of the genesis block (default: 100000000; higher with Raft, or GoQuorum before 22.7)
     #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true, "x-chain-previous-default" = gas_limit::PREVIOUS))]
+    #[schemars(extend("x-chain-change-hint" = "to change the limit of new blocks, run: apply {chain} --client-target-gas-limit {value}"))]
     pub gas_limit: Option<u64>,
     /// block gas limit that the validators approach, by 1/1024 per block (default: keep the current limit)
     #[schemars(range(min = 1_000_000, max = MAX_SAFE_INTEGER), extend("x-chain-shared" = true))]

@@ -54,6 +54,7 @@ pub struct Options {
     pub balance: String,
     /// gas limit of the genesis block (default: 100000000; higher with Raft, or GoQuorum before 22.7)
     #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true, "x-chain-previous-default" = gas_limit::PREVIOUS))]
+    #[schemars(extend("x-chain-change-hint" = "to change a running QBFT or IBFT chain, add {block: FUTURE_BLOCK, gasLimit: {value}} to the option `transitions`"))]
     pub gas_limit: Option<u64>,
     /// scrypt parameters for new keystore files; light is sufficient, because the passwords are random
     pub keystore: ScryptStrength,

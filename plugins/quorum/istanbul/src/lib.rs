@@ -21,6 +21,7 @@ pub const KIND: &str = "istanbul";
 struct Options {
     /// block at which the chain switches from IBFT to QBFT (default: never)
     #[schemars(range(min = 1, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
+    #[schemars(extend("x-chain-change-hint" = "to switch a running chain, add {block: {value}, consensus: qbft} to the client's option `transitions`"))]
     qbft_block: Option<u64>,
 }
 

@@ -13,9 +13,11 @@ use chain_render::{advisories, exclusive};
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 21] = [
+const KEYS: &[&str] = &[
     chain_render::options::ALIASES,
     "x-chain-allow-empty",
+    "x-chain-applies-to",
+    "x-chain-change-hint",
     "x-chain-bulk",
     "x-chain-cached",
     "x-chain-secret",

@@ -9,6 +9,8 @@ mod features;
 mod hooks;
 mod leaks;
 mod objects;
+#[cfg(test)]
+mod option_changes;
 mod outputs;
 mod permissions;
 mod predictable;

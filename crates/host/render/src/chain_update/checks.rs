@@ -80,7 +80,13 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
             if was != is {
                 let role = if role.is_empty() { None } else { Some(&*role) };
                 let plugin = service.plugin.name();
-                return Err(changed(plugin, role, name, was, is));
+                let mut error = changed(plugin, role, name, was, is);
+                let remedy = is
+                    .and_then(|value| super::advice::hint(&resolved.chain, name, property, value));
+                if let (ChainUpdateError::Fixed { hint, .. }, Some(remedy)) = (&mut error, remedy) {
+                    *hint = format!("keep the initial value; {remedy}");
+                }
+                return Err(error);
             }
         }
     }

@@ -1,0 +1,67 @@
+//! What a plugin's schema says about changing an option of an existing chain.
+
+use chain_model::state::Revision;
+use chain_process::suggestion::Suggestion;
+use chain_runtime::contract::{Diagnostic, Severity};
+use serde_json::Value;
+
+use super::recorded_entry;
+use crate::options::properties;
+use crate::resolve::Resolved;
+
+/// Returns the option's `x-chain-change-hint`. The words after `run: ` become a command.
+pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Option<String> {
+    let hint = schema.get("x-chain-change-hint")?.as_str()?;
+    let value = value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned);
+    let fill = |text: &str| {
+        text.replace("{chain}", chain)
+            .replace("{option}", name)
+            .replace("{value}", &value)
+    };
+    Some(match hint.split_once("run: ") {
+        Some((text, words)) => format!(
+            "{}run: {}",
+            fill(text),
+            Suggestion::chain(words.split(' ').map(fill))
+        ),
+        None => fill(hint),
+    })
+}
+
+/// Warns about each changed option that has `x-chain-applies-to`. Returns each warning with the name of its plugin.
+pub(super) fn limited_effects(
+    resolved: &Resolved,
+    last: Option<&Revision>,
+) -> Vec<(String, Diagnostic)> {
+    let Some(last) = last else { return Vec::new() };
+    let services = resolved
+        .services
+        .iter()
+        .filter_map(|service| Some((service, recorded_entry(last, service)?)));
+    let mut warnings = Vec::new();
+    for (service, recorded) in services.chain([(&resolved.stack, &last.spec)]) {
+        let changed =
+            properties(&service.plugin.descriptor.options).filter_map(|(name, schema)| {
+                let scope = schema.get("x-chain-applies-to")?.as_str()?;
+                let old = recorded
+                    .get("options")
+                    .and_then(|options| options.get(name));
+                let new = service.options.public.get(name);
+                // An upgrade or another plugin adds options with their defaults.
+                let is_changed = old != new
+                    && (old.is_some()
+                        || service.options.given.contains(name) && new != schema.get("default"));
+                is_changed.then(|| Diagnostic {
+                    severity: Severity::Warning,
+                    code: "limited-effect".to_owned(),
+                    path: String::new(),
+                    message: format!("option `{name}` applies only to {scope}"),
+                    hint: new.and_then(|value| hint(&resolved.chain, name, schema, value)),
+                })
+            });
+        warnings.extend(changed.map(|warning| (service.plugin.name().to_owned(), warning)));
+    }
+    warnings
+}
