@@ -13,7 +13,7 @@ async fn a_template_client_has_the_quorum_check_votes_and_funded_accounts() {
     user.run(&format!("plugin install {CLIENT} -y"));
     user.run("create demo --stack evm --client client_custom --nodes 4 --wait");
     user.fails("stop demo node0 node1")
-        .assert_contains("3 of 4 validators");
+        .assert_contains("of 4 validators, 3 must run");
     user.fails("scale demo --nodes 3")
         .assert_contains("run remove-validator");
     // Simulated pods do not respond, so the stack cannot plan the votes. The key must not change without them.
@@ -33,9 +33,14 @@ async fn a_template_consensus_has_its_declared_rule_or_the_strictest_rule() {
             "inherit-declared",
             ", quorum: majority",
             "node0 node1",
-            "2 of 3 validators",
+            "of 3 validators, 2 must run",
         ),
-        ("inherit-unknown", "", "node0", "3 of 3 validators"),
+        (
+            "inherit-unknown",
+            "",
+            "node0",
+            "of 3 validators, 3 must run",
+        ),
     ] {
         let user = Operator::new(plane(), namespace).await;
         let manifest = format!(

@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use chain_render::inheritance::is_listed;
 use chain_render::operate::{OperateError, OperationCall, OperationScope, about, run_operation};
 use chain_render::secrets::{Secrets, SecretsUser};
 use chain_runtime::PluginError;
@@ -196,11 +197,15 @@ impl Driver<'_> {
             .subject(subject)
             .expect("the subject exists")
             .kind;
+        let services: Vec<_> = applied.resolved.all().collect();
         let found = applied.resolved.all().find_map(|service| {
             let mut operations = service.plugin.descriptor.operations.iter();
             let found =
                 operations.find(|operation| operation.name == name && about(operation) == kind);
-            Some((service, found?))
+            Some((
+                service,
+                found.filter(|operation| is_listed(service, operation, &services))?,
+            ))
         });
         let (service, operation) =
             found.unwrap_or_else(|| panic!("{subject} has no operation {name}"));
