@@ -15,7 +15,7 @@ use super::{Operator, plane, volumes, write_data, write_keys};
 /// Party alpha with three of four validators at block 9. Party beta has the fourth validator.
 struct Alpha {
     user: Operator,
-    results: Results,
+    results: [Results; 3],
     beta_enode: String,
     _routes: JoinSet<()>,
 }
@@ -52,13 +52,14 @@ impl Alpha {
             .filter_map(|facts| facts.get("client")?.get("nodeAddress"))
             .collect();
         assert_eq!(validators.len(), 4);
-        let results =
-            Results::new(json!({"istanbul_getValidators": validators, "admin_peers": []}).into());
+        let results = [(); 3].map(|()| {
+            Results::new(json!({"istanbul_getValidators": validators, "admin_peers": []}).into())
+        });
         let (pods, mut routes) = (
             plane().pods_folder().join(&user.admin.namespace),
             JoinSet::new(),
         );
-        for index in 0..3 {
+        for (index, results) in results.iter().enumerate() {
             let node =
                 Node::with_results(&pods.join(format!("q-node{index}-0")), 9, results.clone())
                     .await;
@@ -85,9 +86,12 @@ impl Alpha {
     fn set_beta(&self, height: Option<u64>) {
         let peer = height
             .map(|_| json!({"enode": self.beta_enode, "protocols": {"eth": {"head": "0x1"}}}));
-        let mut results = self.results.lock().unwrap();
-        results["admin_peers"] = peer.into_iter().collect();
-        results["eth_getBlockByHash"] = json!({"number": format!("{:#x}", height.unwrap_or(0))});
+        for results in &self.results {
+            let mut results = results.lock().unwrap();
+            results["admin_peers"] = peer.iter().cloned().collect();
+            results["eth_getBlockByHash"] =
+                json!({"number": format!("{:#x}", height.unwrap_or(0))});
+        }
     }
 }
 
@@ -114,6 +118,17 @@ async fn commands_name_the_absent_validator_of_another_party() {
         user.run("status q -o jsonpath={.otherParties.members[0].state}"),
         "unknown"
     );
+
+    // Only node0 sees beta, so beta disappears whenever node0 stops.
+    alpha.set_beta(Some(9));
+    for results in &alpha.results[1..] {
+        results.lock().unwrap()["admin_peers"] = json!([]);
+    }
+    let error = user.fails("backup q -o q.age -R backup.pub");
+    error.assert_contains("the copy is postponed");
+    error.assert_contains("beta-node0 of party beta is down");
+    assert_eq!(running(user).await.len(), 3);
+
     alpha.set_beta(Some(9));
     user.run("stop node0");
 }

@@ -233,6 +233,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     browser.wait("document.querySelector('.chart').innerText.includes('Time between blocks')");
     browser.wait("/^0 to [0-9.]+ m?s$/.test(document.querySelector('.chart .scale').innerText)");
     browser.wait("document.querySelector('#links').textContent.startsWith('4 of 4 nodes ready')");
+    browser.wait("document.querySelector('#verdict').textContent.includes('the loss of 1 voter')");
 
     // Height and chart go on by themselves.
     let height = "document.querySelector('#ledgers .height').textContent";

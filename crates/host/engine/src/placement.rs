@@ -112,7 +112,9 @@ impl Engine {
                 };
                 let (chain, hosts, mut view) = found?;
                 if status.ready > 0 {
-                    status.faults.extend(recorded_quorum_faults(&chain, &view));
+                    status
+                        .faults
+                        .extend(recorded_quorum_faults(&chain, &view).await);
                     status.fault_tolerance =
                         hosts.with_members(&chain, status).tolerance(&view.needs);
                 }
@@ -242,7 +244,7 @@ pub(crate) async fn check(
     let mut findings = if probe {
         Vec::new()
     } else {
-        recorded_quorum_faults(chain, &view)
+        recorded_quorum_faults(chain, &view).await
     };
     let needs = view.needs;
     let mut stopped = chain.stopped()?;

@@ -264,6 +264,15 @@ fn has_moved(from: Running, to: Running) -> bool {
     from == Running::No && to == Running::Ready
 }
 
+/// Returns whether a workload of another tool still runs in place of a stopped node.
+pub(crate) async fn is_under_way(stored: &ChainContext) -> Result<bool> {
+    for member in Member::all(stored).await? {
+        if member.places(stored).await?.0 != Running::No {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -114,7 +114,10 @@ pub(crate) async fn other_parties(
 
 /// Like [`stopped_quorums`], from the stored voters. Those may be outdated if other parties vote too. A stopped chain needs no
 /// quorum, and nodes that a command has paused have their own findings.
-pub(crate) fn recorded_quorum_faults(stored: &ChainContext, view: &NetworkView) -> Vec<Finding> {
+pub(crate) async fn recorded_quorum_faults(
+    stored: &ChainContext,
+    view: &NetworkView,
+) -> Vec<Finding> {
     let running = stored.running().unwrap_or_default();
     let journal = stored.head.journal();
     if view.is_shared
@@ -124,7 +127,15 @@ pub(crate) fn recorded_quorum_faults(stored: &ChainContext, view: &NetworkView) 
     {
         return Vec::new();
     }
-    stopped_quorums(stored, &view.needs.quorums, &running)
+    let faults = stopped_quorums(stored, &view.needs.quorums, &running);
+    if faults.is_empty()
+        || Box::pin(crate::take_over::is_under_way(stored))
+            .await
+            .unwrap_or(false)
+    {
+        return Vec::new();
+    }
+    faults
 }
 
 /// One fault for each consensus that lacks a quorum because voters were stopped on purpose.

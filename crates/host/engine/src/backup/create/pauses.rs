@@ -17,6 +17,9 @@ use crate::{Engine, Error, Interrupt, Progress, Result, transaction};
 use chain_cluster::volume_pod;
 use tokio::time::Instant;
 
+/// How often a node is started again because a voter of another party went down with it.
+const MAX_YIELDS: u32 = 2;
+
 /// Pauses and resumes nodes of one chain.
 pub(super) struct Pauses<'a> {
     pub engine: &'a Engine,
@@ -198,9 +201,10 @@ impl Pauses<'_> {
         let (members, start) = (batches.concat(), Instant::now());
         let nodes: BTreeSet<String> = members.iter().map(|node| node.own.id.clone()).collect();
         // A user whose backup has not begun gets the refusal at once.
-        let mut waits = self.engine.is_scheduled || self.copied.get() > 0;
+        let waits = self.engine.is_scheduled || self.copied.get() > 0;
+        let mut yields = 0;
         loop {
-            let deadline = if waits {
+            let deadline = if waits || yields > 0 {
                 start + self.request.timeout
             } else {
                 start
@@ -209,23 +213,25 @@ impl Pauses<'_> {
                 .during(plan.wait_for_parties(&nodes, deadline, self.progress))
                 .await?;
             let paused = self.pause(batches, interrupt).await;
-            let must_yield = risk == Risk::Concurrent
-                && matches!(
+            if risk != Risk::Concurrent
+                || !matches!(
                     paused,
                     Ok(()) | Err(Error::Change(ChangeError::QuorumLoss(_)))
                 )
-                && matches!(
-                    plan.party_risk(&nodes, true, self.progress).await?,
-                    Risk::Halt(_)
-                );
-            if !must_yield {
+            {
                 return paused;
+            }
+            let Risk::Halt(shortage) = plan.party_risk(&nodes, true, self.progress).await? else {
+                return paused;
+            };
+            if yields == MAX_YIELDS {
+                return Err(plan.halt_error(&shortage).into());
             }
             self.progress.emit(StatusEvent::Waiting(
                 "a voter of another party went down too, so the copy is postponed",
             ));
             self.resume(&members).await?;
-            waits = true;
+            yields += 1;
         }
     }
 

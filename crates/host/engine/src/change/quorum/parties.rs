@@ -201,7 +201,7 @@ impl Plan {
         Ok(())
     }
 
-    fn halt_error(&self, shortage: &str) -> ChangeError {
+    pub(crate) fn halt_error(&self, shortage: &str) -> ChangeError {
         ChangeError::QuorumLoss(format!(
             "chain `{}` would lose quorum: {shortage}\nhint: {ASK_PARTY}\nhint: to continue anyway and halt the chain, pass {OVERRIDE_FLAG}",
             self.prepared.head.chain
