@@ -5,7 +5,7 @@
 mod consistency;
 mod encryption;
 mod formats;
-mod nodes;
+pub mod nodes;
 mod parties;
 mod schedules;
 mod sparse;

@@ -157,9 +157,10 @@ async fn a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
     for line in ["start q --all", "start node0", "repair node0 -y"] {
         user.fails(line).assert_contains("could fork the ledger");
     }
-    user.write_file("all.yaml", "spec: {stopped: false}");
-    user.write_file("q.yaml", &user.run("get q -o yaml"));
-    user.run("apply -f q.yaml -f all.yaml");
+    let mut file: Value = serde_json::from_str(&user.run("get q -o json")).unwrap();
+    file["spec"]["stopped"] = false.into();
+    user.write_file("q.yaml", &file.to_string());
+    user.run("apply -f q.yaml");
     user.run("wait q --for=jsonpath={.ready}=1");
     for (height, reason) in [(None, "is down"), (Some(12), "is ahead")] {
         alpha.set_beta(height);

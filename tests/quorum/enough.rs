@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::Operator;
 use super::plane::plane;
+use crate::backup::nodes::{Node, Results};
 
 /// What is said of the budget of a chain.
 async fn budget(one: &Operator, name: &str) -> Value {
@@ -77,11 +78,6 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     one.run("stop --all");
 }
 
-/// Answers JSON-RPC as a node whose chain has these validators.
-fn node(validators: Vec<String>) -> u16 {
-    serve(move || json!(validators))
-}
-
 /// Answers each JSON-RPC request with the next result.
 pub(super) fn serve(result: impl Fn() -> Value + Send + 'static) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -129,8 +125,9 @@ async fn the_chain_itself_says_who_votes() {
         let address = found["facts"]["client"]["nodeAddress"].as_str();
         address.unwrap().to_owned()
     };
-    let port = node(vec![address("node0"), address("node1")]);
-    lead(&pods, &one.admin.namespace, "v-node0-0", port);
+    let results = json!({"istanbul_getValidators": [address("node0"), address("node1")]});
+    let pod = pods.join(&one.admin.namespace).join("v-node0-0");
+    Node::with_results(&pod, 9, Results::new(results.into())).await;
     let said = one.fails("stop node1");
     said.assert_contains("2 validators, 2 must run; this leaves 1: node0\n");
     one.run("apply v --nodes 2");
@@ -158,8 +155,8 @@ async fn commands_agree_about_a_lost_quorum_and_a_bad_image() {
     }
     user.run("start t --all --wait");
 
-    let mut apply = user.start("apply t --client-image nosuch:1", &[]);
-    while !user.output("status t").1.contains("nosuch:1") {
+    let mut apply = user.start("apply t --client-image nosuch:24.4.1", &[]);
+    while !user.output("status t").1.contains("nosuch:24.4.1") {
         assert_eq!(apply.try_wait().unwrap(), None);
     }
     let interrupt = std::process::Command::new("sh")
