@@ -112,7 +112,11 @@ fn ethaddress_matches_the_address_of_the_private_key_one() {
 
 #[test]
 fn the_built_file_is_reproducible_and_runs_without_the_hosts_engine() {
-    let user = author("", "      args: [{{ subject.name }}]\n", &[]);
+    let user = author(
+        "dataFormat: none\n",
+        "      args: [{{ subject.name }}]\n",
+        &[],
+    );
     let built = user.run("plugin build mine");
     assert_eq!(user.run("plugin build ./mine/"), built);
     let mut component = std::fs::read(user.path("mine.wasm")).unwrap();

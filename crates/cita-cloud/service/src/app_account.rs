@@ -50,6 +50,14 @@ const ADMIN: User = User {
     key: ADMIN_KEY,
 };
 
+/// The permissions for the variables of the hook `connect`. A derived plugin inherits them.
+#[must_use]
+pub fn permissions() -> Vec<String> {
+    ["ADDRESS", "CRYPTO", "PRIVATE_KEY"]
+        .map(|name| format!("env:CITA_CLOUD_{name}"))
+        .into()
+}
+
 /// The entries for the descriptor's `kept`.
 #[must_use]
 pub fn kept() -> [KeptSpec; 2] {

@@ -116,6 +116,7 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
         resources: container::requests("10m", "16Mi"),
         series: Release::series(),
         images: kind.images.declared(),
+        permissions: app_account::permissions(),
         ..container::descriptor(SERVICE, kind.name, kind.summary, kind.images.v4)
     };
     descriptor.kept.extend(app_account::kept());

@@ -26,7 +26,7 @@ pub use self::sdk::Sdk;
 pub use self::stack::generate_stack;
 use crate::error::{Error, Result, cannot};
 use crate::role_example::{RoleExample, RoleOfStack};
-use crate::sample_chain::SampleChainError;
+use crate::sample_chain::{SEED, SampleChain, SampleChainError};
 
 /// The plugin to generate.
 pub struct Request<'a> {
@@ -87,6 +87,16 @@ pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> 
     } = *request;
     let role = RoleOfStack::find(stack, role).ok_or_else(|| unknown_role(stack, role))?;
     name::check(name, catalog)?;
+    if let Some(extended) = required_stack(role, catalog, runtime) {
+        return generate(
+            &Request {
+                stack: &extended.descriptor,
+                ..*request
+            },
+            catalog,
+            runtime,
+        );
+    }
     let sdk = match language {
         Language::Rust { sdk } => Some(sdk::dependency(sdk)?),
         Language::JavaScript | Language::Template => None,
@@ -112,6 +122,22 @@ pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> 
         files,
         sample_error,
     })
+}
+
+/// Returns the extended stack of the role's usual plugin, if that plugin conflicts with the defaults of the role's stack.
+/// A plugin for the extended stack works in both.
+fn required_stack(
+    role: RoleOfStack<'_>,
+    catalog: &Catalog,
+    runtime: &Runtime,
+) -> Option<SharedPlugin> {
+    let usual = role
+        .usual_plugin(catalog)
+        .filter(|usual| usual.is_built_in() && usual.descriptor.stack != role.stack.stack)?;
+    let mut chain = SampleChain::file(&usual, catalog, Some(role.release));
+    chain.file.spec.stack = Some(role.stack.stack.clone());
+    SampleChain::make(chain, catalog, SEED, runtime).err()?;
+    catalog.stack(&usual.descriptor.stack).ok()
 }
 
 fn unknown_role(stack: &Descriptor, role: &str) -> Error {

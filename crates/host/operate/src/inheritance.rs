@@ -143,23 +143,27 @@ fn declarations(service: &ResolvedService, public: &PublicData) -> BTreeSet<Stri
         .clone()
         .flatten()
         .filter_map(|(name, value)| Some(format!("fact:{name}={}", value.as_str()?)));
-    [("plugin", &plugin.name), ("container", &plugin.container)]
-        .into_iter()
-        .chain(
-            plugin
-                .operations
-                .iter()
-                .flat_map(|operation| [("operation", &operation.name), ("hook", &operation.hook)]),
-        )
-        .chain(plugin.needs.iter().map(|need| ("needs", &need.role)))
-        .chain(plugin.ports.iter().map(|port| ("port", &port.purpose)))
-        .chain(plugin.images.iter().map(|image| ("image", &image.name)))
-        .chain(plugin.kept.iter().map(|item| ("kept", &item.name)))
-        .chain(keys.keys().map(|name| ("key", name)))
-        .chain(facts.flatten().map(|(name, _)| ("fact", name)))
-        .map(|(kind, name)| format!("{kind}:{name}"))
-        .chain(values)
-        .collect()
+    let known = service.plugin.base().unwrap_or(&service.plugin);
+    [
+        ("plugin", &known.descriptor.name),
+        ("container", &plugin.container),
+    ]
+    .into_iter()
+    .chain(
+        plugin
+            .operations
+            .iter()
+            .flat_map(|operation| [("operation", &operation.name), ("hook", &operation.hook)]),
+    )
+    .chain(plugin.needs.iter().map(|need| ("needs", &need.role)))
+    .chain(plugin.ports.iter().map(|port| ("port", &port.purpose)))
+    .chain(plugin.images.iter().map(|image| ("image", &image.name)))
+    .chain(plugin.kept.iter().map(|item| ("kept", &item.name)))
+    .chain(keys.keys().map(|name| ("key", name)))
+    .chain(facts.flatten().map(|(name, _)| ("fact", name)))
+    .map(|(kind, name)| format!("{kind}:{name}"))
+    .chain(values)
+    .collect()
 }
 
 #[cfg(test)]

@@ -56,6 +56,7 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
         .into_iter()
         .chain(app_account::kept())
         .collect(),
+        permissions: app_account::permissions(),
         needs: vec![need(
             Phase::Operate,
             "consensus",

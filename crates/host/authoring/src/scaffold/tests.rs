@@ -4,7 +4,6 @@ use chain_model::spec::Nodes;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::sample_chain::{SEED, SampleChain};
 
 #[test]
 fn a_file_that_exists_stays_and_nothing_is_written_beside_it() {
@@ -37,27 +36,25 @@ fn an_unknown_role_is_refused_with_the_available_roles() {
 fn output(
     catalog: &Catalog,
     plugin: &SharedPlugin,
-    role: RoleOfStack<'_>,
+    project: &Descriptor,
     runtime: &Runtime,
 ) -> Value {
-    let mut file = SampleChain::file(plugin, catalog, Some(role.release));
-    file.file.spec.stack = Some(role.stack.stack.clone());
+    let mut file = SampleChain::file(plugin, catalog, Some(&project.series[0]));
+    file.file.spec.stack = Some(project.stack.clone());
     file.file.spec.nodes = Some(Nodes::Count(5));
     let Descriptor {
         name,
         container,
         images,
         ..
-    } = &plugin.descriptor;
-    let image = images
-        .iter()
-        .any(|image| image.name == *container)
-        .then_some("example/mine:24.4.1");
+    } = &plugin.base().unwrap_or(plugin).descriptor;
+    let main = images.iter().find(|image| image.name == *container);
+    let image = main.map(|image| image.default.replace(':', "-mine:"));
     let service = serde_json::from_value(json!({"plugin": name, "image": image})).unwrap();
     file.file
         .spec
         .services
-        .insert(role.role.name.clone(), service);
+        .insert(project.role.clone(), service);
     let outcome = SampleChain::make(file, catalog, SEED, runtime)
         .unwrap()
         .outcome;
@@ -106,14 +103,15 @@ fn needs_plugins_every_project_renders_the_same_nodes_as_its_base() {
                 write(folder.path(), &files).unwrap();
                 let mut with_project = catalog.clone();
                 let project = with_project.add_file(folder.path()).expect(&case);
-                let role = RoleOfStack {
-                    stack,
-                    release,
-                    role,
-                };
-                let expected = output(&catalog, &catalog.known(base).unwrap(), role, &runtime);
+
+                let expected = output(
+                    &catalog,
+                    &catalog.known(base).unwrap(),
+                    &project.descriptor,
+                    &runtime,
+                );
                 assert!(
-                    output(&with_project, &project, role, &runtime) == expected,
+                    output(&with_project, &project, &project.descriptor, &runtime) == expected,
                     "{case}"
                 );
                 derived += 1;

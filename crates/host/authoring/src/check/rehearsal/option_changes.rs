@@ -45,6 +45,7 @@ fn other_value(name: &str, schema: &Value, current: Option<&Value>) -> Value {
         json!(true),
         json!(false),
         json!("other"),
+        json!("7"),
         json!("7s"),
         json!("7h"),
         json!("2G"),
@@ -55,7 +56,7 @@ fn other_value(name: &str, schema: &Value, current: Option<&Value>) -> Value {
     candidates
         .into_iter()
         .find(|value| Some(value) != current && validator.is_valid(value))
-        .expect(name)
+        .unwrap_or_default()
 }
 
 async fn run(
