@@ -52,9 +52,12 @@ func changeConcurrently(r *run) {
 	gamma := r.party("gamma")
 	gamma.must(partyBackup("alone.age")...)
 	gamma.awaitHealthy()
-	start := time.Now()
-	parties, outcomes := []*run{r, gamma}, make([]outcome, 2)
-	commands := [][]string{{"apply", chainName, "--client-verbosity=2", "--wait", timeoutFlag()}, partyBackup("together.age")}
+	r.runConcurrently([]*run{r, gamma}, []string{"apply", chainName, "--client-verbosity=2", "--wait", timeoutFlag()}, partyBackup("together.age"))
+}
+
+// runConcurrently starts one command for each party at the same time. A party that is refused tries again.
+func (r *run) runConcurrently(parties []*run, commands ...[]string) {
+	start, outcomes := time.Now(), make([]outcome, len(parties))
 	var group sync.WaitGroup
 	for index, party := range parties {
 		group.Go(func() { outcomes[index] = party.try(commands[index]...) })

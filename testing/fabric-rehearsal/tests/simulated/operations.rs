@@ -15,6 +15,7 @@ mod profile;
 mod renewal;
 mod repair;
 mod rotation;
+mod shared_network;
 mod spec_changes;
 mod test_transaction;
 mod upgrades;

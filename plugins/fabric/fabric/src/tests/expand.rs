@@ -412,6 +412,8 @@ fn who_joins_a_network_that_is_ordered_has_no_orderers() {
     let all = expand(&spec, &[], &BTreeMap::new(), 5).unwrap();
     assert!(all.iter().any(|it| it.id == "org/orderer"));
     spec.foreign.push(foreign("orders", true));
+    // A party that already runs orderers keeps them.
+    assert_eq!(expand(&spec, &all, &BTreeMap::new(), 5).unwrap(), all);
     let all = expand(&spec, &[], &BTreeMap::new(), 5).unwrap();
     assert!(all.iter().all(|it| it.kind != "orderer"));
     let about: Channel = extra::of(find(&all, "channel/shared")).unwrap();

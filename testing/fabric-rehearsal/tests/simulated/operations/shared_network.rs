@@ -1,0 +1,215 @@
+//! Each party observes the whole network, and a second party adds and removes its orderers.
+
+use chain_rehearsal::TextAssertions as _;
+use fabric_rehearsal::driver::Responder as _;
+
+use super::health::{ORDERER0, ORDERER1, assert_error, health, make_block, running};
+use super::members::give_away;
+use super::*;
+
+const OF_ALPHA: [&str; 2] = ["org/orderer", "org/org1"];
+const BETAS_PEER: &str = "peer/peer0.org2";
+const BETAS_ORDERER: &str = "orderer/orderer0.ordb";
+
+/// Alpha has the orderers and org1, and beta has org2.
+fn parties(orderers: u32) -> (Network, Network, Ledger) {
+    let (mut alpha, ledger) = brought_up(Spec::new(
+        Release::V2_5,
+        Orderers::Raft,
+        &kinds(orderers, 1),
+    ));
+    let mut beta = alpha.clone();
+    give_away(&mut alpha, &["org/org2"]);
+    give_away(&mut beta, &OF_ALPHA);
+    (alpha, beta, ledger)
+}
+
+fn view(party: &mut Network, ledger: &mut Ledger, args: &Value) -> Value {
+    serde_json::from_str(&run_operation(party, ledger, "orderer-quorum", "chain", args).table)
+        .unwrap()
+}
+
+fn member(party: &mut Network, ledger: &mut Ledger, id: &str) -> Value {
+    let view = view(party, ledger, &json!({"details": true}));
+    let found = view["members"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|member| member["id"] == id);
+    found.unwrap_or_else(|| panic!("{view}")).clone()
+}
+
+fn notes(party: &mut Network, ledger: &mut Ledger) -> String {
+    format!("{:?}", health(party, ledger, &[]))
+}
+
+#[test]
+fn a_party_without_orderers_checks_ordering_or_reports_that_it_cannot() {
+    let (_, mut beta, mut ledger) = parties(3);
+    assert_eq!(health(&mut beta, &mut ledger, &[]), []);
+    ledger.stop(ORDERER0);
+    assert_eq!(health(&mut beta, &mut ledger, &[]), []);
+    assert_eq!(member(&mut beta, &mut ledger, ORDERER0)["state"], "down");
+    assert_eq!(
+        member(&mut beta, &mut ledger, ORDERER1)["heights"]["mychannel"],
+        4
+    );
+    ledger.stop(ORDERER1);
+    notes(&mut beta, &mut ledger).assert_contains(
+        "needs 2 of 3 orderers and has 1 (unavailable: orderer0.orderer, orderer1.orderer)",
+    );
+    ledger.forbids_cli = true;
+    notes(&mut beta, &mut ledger).assert_contains("ordering was not checked");
+    assert_eq!(member(&mut beta, &mut ledger, ORDERER0)["state"], "unknown");
+}
+
+#[test]
+fn a_peer_is_compared_with_the_peers_of_other_parties() {
+    let (mut alpha, mut beta, mut ledger) = parties(1);
+    ledger.forbids_cli = true;
+    ledger.isolate(BETAS_PEER);
+    make_block(&mut alpha, &mut ledger, 11);
+    notes(&mut beta, &mut ledger).assert_contains("stuck at block 4 of 5");
+}
+
+#[test]
+fn a_member_without_a_bundle_is_known_without_running_nodes() {
+    let (mut alpha, _, mut ledger) = parties(1);
+    alpha.topology.subjects.retain(|subject| !subject.foreign);
+    make_block(&mut alpha, &mut ledger, 11);
+    let offline = view(&mut alpha, &mut ledger, &json!({"ready": []}));
+    assert_eq!(
+        offline["members"],
+        json!([{"id": "Org2MSP.peer", "party": "Org2MSP", "state": "unknown"}])
+    );
+    assert_eq!(alpha.log.requests.len(), 0);
+    // A restore needs the height while the orderers are down.
+    ledger.stop(ORDERER0);
+    assert_eq!(
+        member(&mut alpha, &mut ledger, "peer0.org2:7051")["heights"]["mychannel"],
+        5
+    );
+}
+
+#[test]
+fn both_parties_detect_a_fork_and_one_repair_ends_it() {
+    let (mut alpha, mut beta, mut ledger) = parties(1);
+    let backup = ledger.clone();
+    for seconds in [11, 12] {
+        make_block(&mut alpha, &mut ledger, seconds);
+    }
+    ledger.restore(&backup, &[BETAS_PEER]);
+    for (seconds, at_alpha, at_beta) in [
+        (
+            21,
+            "has 6 blocks, but the orderers have 4",
+            "ahead of the orderers",
+        ),
+        (
+            22,
+            "has 6 blocks, but the orderers have 5",
+            "hash of block 4",
+        ),
+        (23, "hash of block 5", "hash of block 5"),
+        (
+            24,
+            "cannot get the endorsements",
+            "crashes because its blocks differ",
+        ),
+    ] {
+        notes(&mut alpha, &mut ledger).assert_contains(at_alpha);
+        assert!(assert_error(
+            &health(&mut beta, &mut ledger, &[])[..1],
+            at_beta,
+            "repair peer0.org2"
+        ));
+        let mut repaired = ledger.clone();
+        let args = json!({"ready": running(&ledger, &[])});
+        run_operation(&mut beta, &mut repaired, "peer-repair", BETAS_PEER, &args);
+        repaired.sleep(5_000);
+        for party in [&mut alpha, &mut beta] {
+            assert_eq!(health(party, &mut repaired, &[]), []);
+        }
+        make_block(&mut alpha, &mut ledger, seconds);
+    }
+}
+
+fn submit(alpha: &mut Network, ledger: &mut Ledger, pending: &Report) {
+    pending.text.assert_contains("when the update is submitted");
+    run(
+        alpha,
+        ledger,
+        "channel-submit",
+        CHANNEL,
+        &json!({}),
+        &pending.files,
+        &Faults::none(),
+    )
+    .unwrap();
+}
+
+#[test]
+fn a_second_party_adds_an_orderer_and_removes_it() {
+    let (mut alpha, mut beta, mut ledger) = parties(2);
+    let orgs = json!([{"name": "orderer", "ordering": true}, {"name": "org1"}, {"name": "org2"}, {"name": "ordb", "ordering": true, "orderers": 1}]);
+    beta.amend(&json!({"orgs": orgs})).unwrap();
+    give_away(&mut beta, &OF_ALPHA);
+    ledger.start(&beta).unwrap();
+    run_operation(&mut beta, &mut ledger, "after-ready", "chain", &json!({}));
+    let add = json!({"org": "ordb", "name": "orderer0"});
+    for _ in 0..2 {
+        let waiting = notes(&mut beta, &mut ledger);
+        waiting.assert_contains("run orderer-add org=ordb name=orderer0");
+        waiting.assert_lacks("Error");
+        assert_eq!(
+            view(&mut beta, &mut ledger, &json!({}))["quorums"][0]["voters"],
+            json!([ORDERER0, ORDERER1])
+        );
+        let pending = run_operation(&mut beta, &mut ledger, "orderer-add", "chain", &add);
+        submit(&mut alpha, &mut ledger, &pending);
+    }
+    notes(&mut beta, &mut ledger).assert_contains("peers do not use it yet");
+    run_operation(&mut beta, &mut ledger, "orderer-add", "chain", &add);
+    for party in [&mut alpha, &mut beta] {
+        assert_eq!(health(party, &mut ledger, &[]), []);
+    }
+
+    // Without the CLI, Raft's count shows how many consenters are down, but not which.
+    for (forbids_cli, absent) in [
+        (false, ORDERER0),
+        (true, "consenter 2 of channel mychannel"),
+    ] {
+        let mut degraded = ledger.clone();
+        degraded.forbids_cli = forbids_cli;
+        degraded.stop(ORDERER0);
+        let seen = view(&mut beta, &mut degraded, &json!({"ready": [BETAS_ORDERER]}));
+        assert_eq!(seen["quorums"][0]["voters"].as_array().unwrap().len(), 3);
+        assert_eq!(seen["quorums"][0]["away"], json!([absent]));
+    }
+
+    let pending = run_operation(
+        &mut beta,
+        &mut ledger,
+        "orderer-remove",
+        BETAS_ORDERER,
+        &json!({}),
+    );
+    submit(&mut alpha, &mut ledger, &pending);
+    let removed = run_operation(
+        &mut beta,
+        &mut ledger,
+        "orderer-remove",
+        BETAS_ORDERER,
+        &json!({}),
+    );
+    removed
+        .text
+        .assert_contains("removed orderer orderer0.ordb");
+    assert_eq!(
+        ledger.chain("mychannel").unwrap().root().groups["Orderer"]
+            .groups
+            .len(),
+        1
+    );
+    is_clean(&ledger, "the second party's orderer");
+}

@@ -1,0 +1,151 @@
+package real
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"chain.dev/real/client"
+)
+
+func init() {
+	registerNetwork(fabricParties("fabric-shared-recovery", 1, 1,
+		scenario{name: "orderer-down", create: createParties, steps: reportForeignOrderer},
+		scenario{name: "restore-older", create: createParties, steps: restoreBehindPartner},
+		scenario{name: "restore-current", create: createParties, steps: restoreLevelWithPartner},
+	))
+	registerNetwork(fabricParties("fabric-shared-ordering", 2, 1,
+		scenario{name: "absent-orderer", create: createSharedOrdering, steps: refuseWithAbsentOrderer},
+		scenario{name: "concurrent-changes", create: createSharedOrdering, steps: stopOrderersConcurrently},
+		scenario{name: "remove-orderer", create: createSharedOrdering, steps: removeBetasOrderer},
+	))
+}
+
+const alphasOrderer, betasOrderer = "orderer0.orderer", "orderer0.ordb"
+
+func reportForeignOrderer(r *run) {
+	r.must("stop", alphasOrderer, "--allow-quorum-loss", "--wait", timeoutFlag())
+	r.party("beta").expectUnhealthy("alpha's orderer is down", "no quorum")
+	r.must("start", alphasOrderer, "--wait", timeoutFlag())
+}
+
+// purgeShared deletes alpha's chain, and returns the command that restores the archive.
+func (r *run) purgeShared(archive string) []string {
+	r.must("delete", chainName, "--purge", "-y", "--allow-quorum-loss", timeoutFlag())
+	r.awaitStopped(r.nodes()...)
+	return []string{"restore", archive, "-i", r.writeFile(agePrivateKey), timeoutFlag()}
+}
+
+func (r *run) awaitError(text string) {
+	r.check(client.Eventually(interrupted, timeout, 5*time.Second, func() error {
+		if o := r.status(); !o.refused() || !strings.Contains(o.output, text) {
+			return fmt.Errorf("`%s` does not report %q", o.command, text)
+		}
+		return nil
+	}))
+}
+
+// restoreBehindPartner forces a fork, which both parties must detect. Beta recovers, and keeps its copy.
+func restoreBehindPartner(r *run) {
+	beta, began := r.party("beta"), time.Now()
+	r.must(partyBackup("older.age")...)
+	r.awaitCommit()
+	r.sleep(time.Minute)
+	restore := r.purgeShared("older.age")
+	r.traffic.AllowLoss(began)
+	r.expectFailure(r.try(restore...), "beta has newer blocks", "of party beta is ahead")
+	r.expectFailure(r.try("start", alphasOrderer), "the loss is not confirmed", "could fork")
+	beta.must(partyBackup("before-loss.age")...)
+	r.must(append(restore, "--allow-data-loss")...)
+	r.awaitError("has forked")
+	beta.expectUnhealthy("the ledger has forked", "repair peer0.org3")
+	// The peer crashes when the orderer passes its height.
+	beta.awaitError("crashes because its blocks differ")
+	beta.must("repair", "peer0.org3", "-y", timeoutFlag())
+	if beta.stdout("kubectl", "exec", beta.pod("peer0.org3").Name, "-c", "peer", "--", "find", "/var/hyperledger/production/.discarded", "-name", "blockfile_*") == "" {
+		r.errorf("the repair did not keep beta's blocks")
+	}
+}
+
+// restoreLevelWithPartner needs no confirmation, because no block follows the backup.
+func restoreLevelWithPartner(r *run) {
+	beta := r.party("beta")
+	// Every transaction needs the endorsement of this server.
+	const server = client.FabricChaincode + ".org3"
+	beta.must("stop", server, "--allow-quorum-loss", "--wait", timeoutFlag())
+	r.sleep(5 * time.Second)
+	r.must(partyBackup("current.age")...)
+	r.must(r.purgeShared("current.age")...)
+	beta.must("start", server, "--wait", timeoutFlag())
+}
+
+var updateFile = regexp.MustCompile(`--file (\S+\.pb)`)
+
+// signForBeta runs a command of beta that writes a channel update, which alpha signs and submits.
+func (r *run) signForBeta(args ...string) {
+	beta := r.party("beta")
+	o := beta.try(args...)
+	beta.succeed(o)
+	match := updateFile.FindStringSubmatch(o.output)
+	if match == nil {
+		r.check(fmt.Errorf("`%s` names no update file", o.command))
+	}
+	update, err := os.ReadFile(filepath.Join(beta.cluster.Home, match[1]))
+	r.check(err)
+	r.must("run", "channel-submit", client.FabricChannel, "--file", r.writeFile(string(update)))
+}
+
+// createSharedOrdering gives beta one of three consenters.
+func createSharedOrdering(r *run) {
+	createParties(r)
+	beta, start := r.party("beta"), time.Now()
+	add := []string{"run", "orderer-add", "org=ordb", "name=orderer0"}
+	beta.must("apply", chainName, "--orderer-image", image("hyperledger/fabric-orderer:2.5.16"))
+	beta.must(add...)
+	beta.awaitHealthy()
+	r.signForBeta(add...)
+	r.signForBeta(add...)
+	beta.must(add...)
+	r.expectNoFailureSince(start, "while beta added its orderer")
+	r.shareBundle(beta)
+	r.awaitCommit()
+}
+
+func refuseWithAbsentOrderer(r *run) {
+	beta := r.party("beta")
+	beta.must("stop", betasOrderer, "--wait", timeoutFlag())
+	r.expectFailure(r.try("stop", alphasOrderer), "beta's orderer is down", "of party beta is down")
+	r.awaitFinding("warning", "party-node-down", betasOrderer)
+	beta.must("start", betasOrderer, "--wait", timeoutFlag())
+	r.must("stop", alphasOrderer, "--wait", timeoutFlag())
+	for _, args := range [][]string{
+		{"stop", betasOrderer},
+		{"apply", chainName, "--orderer-logging=warning"},
+		partyBackup("refused.age"),
+		{"delete", chainName, "--purge", "-y"},
+	} {
+		beta.expectFailure(beta.try(args...), "alpha's orderer is down", "of party alpha is down")
+	}
+	r.must("start", alphasOrderer, "--wait", timeoutFlag())
+}
+
+func stopOrderersConcurrently(r *run) {
+	beta := r.party("beta")
+	beta.must(partyBackup("alone.age")...)
+	r.awaitCommit()
+	r.runConcurrently([]*run{r, beta},
+		[]string{"restart", alphasOrderer, timeoutFlag()},
+		[]string{"apply", chainName, "--orderer-logging=warning", "--wait", timeoutFlag()})
+}
+
+func removeBetasOrderer(r *run) {
+	beta := r.party("beta")
+	remove := []string{"run", "orderer-remove", betasOrderer}
+	r.signForBeta(remove...)
+	beta.must(remove...)
+	beta.awaitStopped(betasOrderer)
+	r.expectOutput("updated channel", "run", "channel-update", client.FabricChannel, "maxMessageCount=17")
+}
