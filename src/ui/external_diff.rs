@@ -31,7 +31,8 @@ pub fn show(files: &[ChangedFile], printer: &Printer) -> anyhow::Result<Option<b
     for file in files {
         for (folder, text) in [(&live, &file.live), (&merged, &file.merged)] {
             if !text.is_empty() {
-                let path = folder.0.join(&file.name);
+                // Parts of the name come from plugins and from the cluster.
+                let path = folder.0.join(file.name.replace(['/', '\\', ':'], "_"));
                 std::fs::write(&path, text)
                     .with_context(|| format!("cannot write {}", path.display()))?;
             }
