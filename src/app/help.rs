@@ -79,7 +79,16 @@ pub(crate) fn render(args: &[OsString], catalog: &Catalog) -> StyledStr {
         return short(command, catalog);
     };
     let footer = format!("Run `kubectl chain explain {stack}` to browse the stack's options.");
-    let footer = format!("{footer}\n{OPTIONS_HINT}");
+    let footer = format!(
+        "To see the flags of another plugin, select it with --ROLE PLUGIN.\n{footer}\n{OPTIONS_HINT}"
+    );
+    let words: Vec<&str> = args.iter().filter_map(|word| word.to_str()).collect();
+    let unselected = crate::cli::spec_flags::unselected_flags(&words, &stack, catalog);
+    let command = command.mut_args(|arg| {
+        let name = arg.get_id().as_str().strip_prefix("spec:");
+        let is_hidden = arg.is_hide_set() || name.is_some_and(|name| unselected.contains(name));
+        arg.hide(is_hidden)
+    });
     finish(command.mut_args(with_details), &footer)
 }
 
@@ -115,7 +124,7 @@ fn short(command: Command, catalog: &Catalog) -> StyledStr {
     let advanced = advanced.filter_map(|arg| Some(format!("--{}", arg.get_long()?)));
     let footer = format!(
         "Advanced flags:\n{}\nStacks:\n{}\n\
-         Run `kubectl chain {} --stack STACK --help` for all flags of a stack.\n\
+         Run `kubectl chain {} --stack STACK --help` for the flags of a stack.\n\
          Run `kubectl chain explain STACK` to browse its options.\n{OPTIONS_HINT}",
         definitions::wrap("  ", &advanced.collect::<Vec<_>>().join(", ")),
         explain::stack_list(catalog),

@@ -3,6 +3,7 @@
 
 mod helm;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 
 use clap::Command;
@@ -20,6 +21,7 @@ pub(super) fn improve_suggestion(
     args: &[OsString],
     catalog: &Catalog,
 ) {
+    let stack = super::stack_of(args, catalog);
     let args: Vec<&str> = args.iter().filter_map(|it| it.to_str()).collect();
     if fault.kind() == ErrorKind::InvalidSubcommand
         && let Some(ContextValue::String(word)) = fault.get(ContextKind::InvalidSubcommand)
@@ -55,6 +57,13 @@ pub(super) fn improve_suggestion(
         .and_then(|flag| {
             stack_to_install(&args, catalog)
                 .or_else(|| helm::flag_tip(flag).map(str::to_owned))
+                .or_else(|| {
+                    same_setting(
+                        flag,
+                        verb,
+                        &spec_flags::unselected_flags(&args, stack.as_ref()?, catalog),
+                    )
+                })
                 .or_else(|| flags_with_prefix(flag, verb))
                 .or_else(|| flag_of_other_stack(flag, catalog))
         })
@@ -98,6 +107,15 @@ fn flags_with_prefix(flag: &str, verb: &Command) -> Option<String> {
     (1..=6)
         .contains(&matching.len())
         .then(|| format!("did you mean '--{}'?", matching.join("' or '--")))
+}
+
+/// The suggestion for a setting that the selected plugins have under another name.
+fn same_setting(flag: &str, verb: &Command, unselected: &BTreeSet<String>) -> Option<String> {
+    let known = verb.get_arguments().filter_map(clap::Arg::get_long);
+    let same: Vec<&str> = known
+        .filter(|name| !unselected.contains(*name) && spec_flags::is_same_setting(flag, name))
+        .collect();
+    (!same.is_empty()).then(|| format!("did you mean '--{}'?", same.join("' or '--")))
 }
 
 /// Removes the flag that clap suggests, and the usage line that repeats the flag.

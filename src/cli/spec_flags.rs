@@ -12,6 +12,8 @@ mod platform;
 mod plugin_flag;
 mod selected;
 mod shared;
+mod synonyms;
+mod unselected;
 mod unused;
 mod values;
 mod working_directory;
@@ -27,6 +29,8 @@ pub use self::chosen::{install_hint, stack_name};
 use self::chosen::{plugin_of, single_service, stack_of};
 use self::environment::{from_environment, variable};
 use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
+pub(crate) use self::synonyms::is_same_setting;
+pub(crate) use self::unselected::unselected_flags;
 use self::values::{count_or_names, option_value};
 use super::number;
 use chain_engine::change::SpecOverlay;
@@ -441,7 +445,9 @@ fn set_option(
         let known: Vec<String> = properties(&plugin.options)
             .map(|(name, _)| format!("--{}-{}", kebab(role), kebab(name)))
             .collect();
-        let known = if known.is_empty() {
+        let known = if let Some(same) = known.iter().find(|known| is_same_setting(name, known)) {
+            format!("did you mean {same}?")
+        } else if known.is_empty() {
             "it has no options".to_owned()
         } else {
             format!("available options: {}", known.join(" "))
@@ -483,6 +489,15 @@ pub fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
 /// The error for a flag that only other stacks have.
 fn wrong_stack(name: &str, stack: &Descriptor, catalog: &Catalog) -> String {
     let others = stacks_with(name, catalog);
+    let own = plugin_flags(catalog, &BTreeSet::new(), Some(&stack.stack)).into_keys();
+    let same: Vec<String> = own.filter(|known| is_same_setting(name, known)).collect();
+    if !same.is_empty() {
+        return format!(
+            "stack `{}` has no flag --{name}\nhint: did you mean --{}?",
+            stack.stack,
+            same.join(" or --")
+        );
+    }
     format!(
         "--{name} is a flag of stack `{}`, but the chain uses stack `{}`\nhint: add --stack {}, or remove --{name}",
         others.join("` and `"),

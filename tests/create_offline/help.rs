@@ -160,3 +160,39 @@ fn a_stack_is_selected_by_the_name_of_its_client() {
         &["known releases: v1", "--client-image hyperledger/besu:"],
     );
 }
+
+#[test]
+fn help_lists_only_the_flags_of_the_selected_plugins() {
+    let place = Place::new();
+    let help = place.run("create --stack evm --help");
+    assert_contains(&help, &["--client-logging", "--privacy <PLUGIN>"]);
+    help.assert_lacks("--client-verbosity");
+    help.assert_lacks("--privacy-verbosity");
+    let help = place.run("create --stack evm --help --client=goquorum --privacy tessera");
+    assert_contains(&help, &["--client-verbosity", "--privacy-verbosity"]);
+    help.assert_lacks("--client-logging");
+}
+
+#[test]
+fn the_word_of_another_stack_leads_to_the_right_flag() {
+    let place = Place::new();
+    for (flags, code, right) in [
+        (
+            "--stack evm --block-interval 1",
+            2,
+            "'--consensus-block-period'",
+        ),
+        ("--stack evm --log-level debug", 2, "'--client-logging'"),
+        (
+            "--stack fabric --consensus-block-period 1",
+            2,
+            "'--batch-timeout'",
+        ),
+        ("--stack evm --client-verbosity 1", 1, "--client-logging"),
+        ("--batch-timeout 1s", 1, "--controller-block-interval"),
+    ] {
+        place
+            .refused(&format!("create --dry-run=client {flags}"), code)
+            .assert_contains(&format!("did you mean {right}?"));
+    }
+}

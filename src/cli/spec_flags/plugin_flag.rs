@@ -43,7 +43,7 @@ pub(super) struct PluginFlag {
     pub(super) heading: String,
     help: String,
     /// The plugins that have it, where several may.
-    plugins: Vec<String>,
+    pub(super) plugins: Vec<String>,
     /// The kind that shares this flag with a role: a value that is no plugin is for the kind.
     pub(super) kind: Option<CountedKind>,
     /// Whether it sets something that is true or false: without a value it is true.
