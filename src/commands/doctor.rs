@@ -112,7 +112,7 @@ fn print(
         Some(DoctorOutput::Yaml) => {
             printer.data(yaml::value(&document(diagnosis))?.as_bytes())?;
         }
-        None => printer.data(text(diagnosis).as_bytes())?,
+        None => printer.data(crate::ui::wrap::lines(&text(diagnosis), printer).as_bytes())?,
     }
     let is_wrong = |finding: &Finding| finding.severity == Severity::Error;
     Ok(!diagnosis.findings.iter().any(is_wrong))

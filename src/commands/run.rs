@@ -24,7 +24,7 @@ use chain_engine::node_arguments;
 use chain_engine::operate::{Request, ServiceOperation, operations};
 use chain_engine::stored::ChainContext;
 use chain_process::suggestion::{Suggestion, suggest};
-use chain_render::operate::{HEALTH, QUORUM, STATUS, about};
+use chain_render::operate::{QUORUM, about};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
 use chain_runtime::nearest;
@@ -39,7 +39,7 @@ use chain_runtime::nearest;
   kubectl chain run
 
   # Run an operation on one node
-  kubectl chain run status node0 --chain test-chain
+  kubectl chain run console node0 --chain test-chain
 
   # Show the arguments of an operation, then run it
   kubectl chain run add-validator --help
@@ -125,7 +125,8 @@ impl Run {
                     "the plugins of chain {chain_name} have no operations"
                 ));
             } else {
-                printer.data(table.render(false, true).as_bytes())?;
+                printer
+                    .data(crate::ui::wrap::table(&table.render(false, true), printer).as_bytes())?;
             }
             return Ok(true);
         };
@@ -168,7 +169,22 @@ fn find<'a, 'w>(
 
 /// The hint for an unknown operation: a similar name, or else the command that lists the operations.
 fn unknown_hint(known: &[ServiceOperation<'_>], name: &str, list: &Suggestion) -> String {
-    match nearest(name, known.iter().map(|(_, known)| known.name.as_str())) {
+    // Stacks have different nouns for the same task, but the same verb.
+    let same_task = || {
+        let verb = name
+            .split('-')
+            .find(|word| ["add", "remove"].contains(word))?;
+        let names = known.iter().map(|(_, known)| known.name.as_str());
+        let same: Vec<&str> = names
+            .filter(|known| {
+                known
+                    .split_once('-')
+                    .is_some_and(|(first, rest)| first == verb || rest == verb)
+            })
+            .collect();
+        (!same.is_empty()).then(|| same.join("` or `"))
+    };
+    match nearest(name, known.iter().map(|(_, known)| known.name.as_str())).or_else(same_task) {
         Some(near) => format!("did you mean `{near}`?"),
         None => format!("to list the operations, run: {list}"),
     }
@@ -226,9 +242,10 @@ fn input_files(paths: &[PathBuf]) -> anyhow::Result<Vec<Blob>> {
     paths.iter().map(read).collect()
 }
 
-/// Whether an operation is a hook that reports nothing to users. Such a hook can be run by name, but is not listed.
+/// Whether another command does the work of an operation. Such an operation can be run by name, but is not listed.
 pub(crate) fn is_internal(operation: &Operation) -> bool {
-    !["", STATUS, HEALTH, QUORUM].contains(&operation.hook.as_str())
+    !["", QUORUM].contains(&operation.hook.as_str())
+        || operation.args.get("x-chain-hidden") == Some(&true.into())
 }
 
 /// Prints a report: its text, else its table as JSON; its files into this folder.

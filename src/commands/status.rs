@@ -115,12 +115,16 @@ async fn look(
 ) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns, PartiesByChain)> {
     let selection = command.selection();
     if !command.probe {
-        let (seen, parties) = Box::pin(context.engine.status_with_parties(
+        let (mut seen, parties, mut programs) = Box::pin(context.engine.status_with_parties(
             connection,
             &selection,
             &context.progress,
         ))
         .await?;
+        for chain in &mut seen.chains {
+            let program = programs.remove(&(chain.namespace.clone(), chain.name.clone()));
+            command.show_program(chain, program.flatten());
+        }
         return Ok((seen.chains, ChainColumns::new(), parties));
     }
     let reading = context
@@ -144,6 +148,7 @@ async fn look(
         let mut probe = probe?;
         let (tolerance, others) = tolerance.unwrap_or_default();
         chain.fault_tolerance = tolerance;
+        command.show_program(chain, chain_engine::status::program(&stored.resolved));
         parties.insert((chain.namespace.clone(), chain.name.clone()), others);
         // The status itself lists the waits.
         probe
@@ -166,6 +171,13 @@ async fn look(
 }
 
 impl Status {
+    /// Replaces the stack and release with the program. Documents keep both.
+    fn show_program(&self, chain: &mut ChainStatus, program: Option<String>) {
+        if program.is_some() && !self.output.as_ref().is_some_and(Format::is_document) {
+            (chain.stack, chain.release) = (program, None);
+        }
+    }
+
     fn selection(&self) -> Selection {
         Selection {
             chain: self.chain.clone(),

@@ -9,11 +9,16 @@ const MAX_TERM_WIDTH: usize = 26;
 
 /// Appends `text` to `prefix`, wraps it at 80 columns and aligns later lines with the first. The result ends with a newline.
 pub fn wrap(prefix: &str, text: &str) -> String {
+    wrap_at(prefix, text, WIDTH)
+}
+
+/// Like [`wrap`], at any width.
+pub(super) fn wrap_at(prefix: &str, text: &str, width: usize) -> String {
     let indent = prefix.chars().count();
     let mut lines: Vec<String> = Vec::new();
     for word in sanitize::one_line(text).split_whitespace() {
         match lines.last_mut() {
-            Some(line) if indent + line.chars().count() + word.chars().count() < WIDTH => {
+            Some(line) if indent + line.chars().count() + word.chars().count() < width => {
                 line.push(' ');
                 line.push_str(word);
             }

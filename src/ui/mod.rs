@@ -30,6 +30,7 @@ pub mod schema_text;
 pub mod status;
 pub mod table;
 pub mod terminal;
+pub(crate) mod wrap;
 
 pub use age::age;
 pub use color::ColorChoice;

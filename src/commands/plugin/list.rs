@@ -95,8 +95,9 @@ impl List {
                 );
             }
             None => {
-                let mut table =
-                    Table::new(["NAME", "STACK", "ROLE", "VERSION", "SERIES", "ORIGIN"]);
+                let mut table = Table::new([
+                    "NAME", "STACK", "ROLE", "VERSION", "SERIES", "IMAGE", "ORIGIN",
+                ]);
                 for plugin in plugins {
                     add_row(&mut table, plugin, origin(plugin));
                     if let Some(built_in) = &plugin.replaces {
@@ -127,6 +128,8 @@ fn add_row(table: &mut Table, plugin: &Plugin, origin: &str) {
         version,
         series,
         releases,
+        images,
+        container,
         ..
     } = &plugin.descriptor;
     let role = if role.is_empty() { "(stack)" } else { role };
@@ -136,5 +139,9 @@ fn add_row(table: &mut Table, plugin: &Plugin, origin: &str) {
         releases.keys().map(String::as_str).collect()
     };
     let series = series.join(",");
-    table.row([name.as_str(), stack, role, version, &series, origin]);
+    let image = images.iter().find(|image| image.name == *container);
+    let image = image
+        .and_then(|image| image.default.rsplit('/').next())
+        .unwrap_or_default();
+    table.row([name.as_str(), stack, role, version, &series, image, origin]);
 }

@@ -2,6 +2,9 @@
 
 mod outcome_lines;
 mod plan;
+mod startup;
+
+use std::time::Instant;
 
 use chain_engine::change::{ChangeEvent, Choice};
 use chain_model::reasons::list;
@@ -11,6 +14,7 @@ use chain_runtime::contract::Severity;
 use self::outcome_lines::OutcomeLines;
 pub use self::outcome_lines::print_preview;
 pub use self::plan::print_diff;
+use self::startup::{STARTING, Startup};
 use crate::ui::{
     DistinctNotes, Level, Message, Printer, Progress, cluster_suffix, plugin_notes, sanitize,
 };
@@ -31,6 +35,7 @@ pub(super) struct ChangeDisplay {
     lines: OutcomeLines,
     wait_notes: DistinctNotes,
     readiness: Option<Progress>,
+    startup: Startup,
 }
 
 impl ChangeDisplay {
@@ -117,9 +122,12 @@ impl ChangeDisplay {
                 style.show_unchanged &= !is_repeated;
                 self.lines = OutcomeLines::new(style, None, objects);
                 self.wait_notes = DistinctNotes::default();
+                self.startup = Startup::default();
             }
             ChangeEvent::Object(id, outcome) => drop(self.lines.object(id, outcome, printer)),
             ChangeEvent::WaitingForObject { id, reason } => {
+                let is_hidden = self.startup.hides(&id.name, reason, Instant::now());
+                let reason = if is_hidden { STARTING } else { reason };
                 self.wait_notes.waiting(printer, &id.to_string(), id, reason);
             }
             ChangeEvent::ApplyEnded => drop(self.lines.finish(printer)),
@@ -131,6 +139,7 @@ impl ChangeDisplay {
                 };
                 for (node, reason) in states {
                     match *reason {
+                        Some(reason) if self.startup.hides(node, reason.text(), Instant::now()) => readiness.set(node, STARTING),
                         Some(reason) => readiness.set(node, reason.clone()),
                         None => readiness.done(node),
                     }

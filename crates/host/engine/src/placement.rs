@@ -73,13 +73,13 @@ impl Engine {
             .0)
     }
 
-    /// Like [`Engine::status_with_tolerance`], with what the stored state says about other parties.
+    /// Like [`Engine::status_with_tolerance`], with what the stored state says about other parties and programs.
     pub async fn status_with_parties(
         &self,
         connection: &Connection,
         selection: &Selection,
         progress: &Progress,
-    ) -> Result<(SeenChains, PartiesByChain)> {
+    ) -> Result<(SeenChains, PartiesByChain, crate::status::Programs)> {
         // The plugins of a single chain run while the API server lists its objects.
         let early = async {
             let mut heads = chain_cluster::heads(connection, Some(&connection.namespace))
@@ -125,20 +125,19 @@ impl Engine {
                 {
                     view.parties.waits = live.parties.waits;
                 }
+                let key = (status.namespace.clone(), status.name.clone());
                 Some((
-                    (status.namespace.clone(), status.name.clone()),
-                    view.parties,
+                    (key.clone(), view.parties),
+                    (key, crate::status::program(&chain.resolved)),
                 ))
             })
         });
-        let parties: Vec<_> = stream::iter(completions)
+        let details: Vec<_> = stream::iter(completions)
             .buffer_unordered(8)
             .collect()
             .await;
-        Ok((
-            SeenChains { chains, ..seen },
-            parties.into_iter().flatten().collect(),
-        ))
+        let (parties, programs) = details.into_iter().flatten().unzip();
+        Ok((SeenChains { chains, ..seen }, parties, programs))
     }
 
     async fn stored_view(

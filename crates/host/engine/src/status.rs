@@ -71,6 +71,34 @@ impl Engine {
     }
 }
 
+/// The result of [`program`], by namespace and name of the chain.
+pub type Programs = std::collections::BTreeMap<(String, String), Option<String>>;
+
+/// Returns the plugin and image tag by which users know a chain, if its stack names that role under `x-chain-program`.
+pub fn program(resolved: &chain_render::Resolved) -> Option<String> {
+    let role = resolved
+        .stack
+        .plugin
+        .descriptor
+        .options
+        .get("x-chain-program")?;
+    let service = resolved
+        .services
+        .iter()
+        .find(|service| *role == service.role)?;
+    let plugin = &service.plugin.descriptor;
+    let (_, image) = service
+        .images
+        .iter()
+        .find(|(name, _)| *name == plugin.container)?;
+    Some(
+        match image.split('@').next()?.rsplit('/').next()?.split_once(':') {
+            Some((_, tag)) => format!("{} {tag}", plugin.name),
+            None => plugin.name.clone(),
+        },
+    )
+}
+
 /// Returns whether a chain was created completely and is not deleted.
 pub fn can_be_probed(head: &Head) -> bool {
     head.revision > 0 && head.phase != Phase::Tombstone

@@ -40,7 +40,7 @@ pub fn operation(summary: &str) -> Operation {
         name: "accept".to_owned(),
         summary: summary.to_owned(),
         args: json!({
-            "type": "object", "additionalProperties": false,
+            "type": "object", "additionalProperties": false, "x-chain-hidden": true,
             "properties": {"timeout": timeout::schema(), "patience": timeout::alias_schema()},
         }),
         ..Operation::default()

@@ -26,6 +26,7 @@ pub enum Ingress {
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[allow(clippy::struct_excessive_bools, reason = "each is an option")]
+#[schemars(extend("x-chain-program" = "client"))]
 pub struct Options {
     /// Ingress for JSON-RPC: one-to-one serves each node at <node>.<host>/quorum-rpc, one-to-many at <host>/<node>/quorum-rpc; Besu
     /// supports only <node>.<host>/

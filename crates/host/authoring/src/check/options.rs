@@ -25,6 +25,8 @@ const KEYS: &[&str] = &[
     "x-chain-scope",
     "x-chain-flag",
     "x-chain-addresses",
+    "x-chain-hidden",
+    "x-chain-program",
     chain_plugin_sdk::descriptor::Operation::CHANGES,
     exclusive::CLAIM_KEY,
     NAME_TAKEN,

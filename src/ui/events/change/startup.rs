@@ -1,0 +1,50 @@
+//! Hides the conditions that pods pass through in a normal start, unless they last.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use chain_process::log_target::STEP;
+
+/// The text that replaces a hidden condition.
+pub(super) const STARTING: &str = "starting";
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
+/// Parts of the messages of Kubernetes.
+const CONDITIONS: [&str; 8] = [
+    "FailedMount",
+    "containers with incomplete status",
+    "containers with unready status",
+    "Readiness probe failed",
+    "Startup probe failed",
+    "has not observed the change",
+    "no pod has been created yet",
+    "0 of 1 pods are ready",
+];
+
+/// When each node first had such a condition.
+#[derive(Default)]
+pub(super) struct Startup(BTreeMap<String, Instant>);
+
+impl Startup {
+    pub(super) fn hides(&mut self, node: &str, reason: &str, now: Instant) -> bool {
+        CONDITIONS
+            .iter()
+            .any(|condition| reason.contains(condition))
+            && !tracing::enabled!(target: STEP, tracing::Level::INFO)
+            && now < *self.0.entry(node.to_owned()).or_insert(now) + GRACE_PERIOD
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_condition_is_shown_when_it_lasts_and_a_failure_at_once() {
+        let (mut startup, start) = (Startup::default(), Instant::now());
+        let mount = "pod demo-0: FailedMount: failed to sync secret cache";
+        assert!(startup.hides("node0", mount, start));
+        assert!(!startup.hides("node0", "ImagePullBackOff", start));
+        assert!(!startup.hides("node0", mount, start + GRACE_PERIOD));
+        assert!(startup.hides("node1", mount, start + GRACE_PERIOD));
+    }
+}
