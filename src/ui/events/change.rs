@@ -4,10 +4,11 @@ mod outcome_lines;
 mod plan;
 mod startup;
 
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 use chain_engine::change::{ChangeEvent, Choice};
-use chain_model::reasons::list;
+use chain_model::reasons::{Reason, list};
 use chain_process::suggestion::suggest;
 use chain_runtime::contract::Severity;
 
@@ -36,6 +37,8 @@ pub(super) struct ChangeDisplay {
     wait_notes: DistinctNotes,
     readiness: Option<Progress>,
     startup: Startup,
+    /// The hidden reasons by node. A reason that lasts is not reported again.
+    unshown: BTreeMap<String, Reason>,
 }
 
 impl ChangeDisplay {
@@ -138,15 +141,21 @@ impl ChangeDisplay {
                     return;
                 };
                 for (node, reason) in states {
-                    match *reason {
-                        Some(reason) if self.startup.hides(node, reason.text(), Instant::now()) => readiness.set(node, STARTING),
-                        Some(reason) => readiness.set(node, reason.clone()),
-                        None => readiness.done(node),
+                    if let Some(reason) = *reason {
+                        self.unshown.insert(node.clone(), reason.clone());
+                    } else {
+                        self.unshown.remove(node);
+                        readiness.done(node);
                     }
                 }
+                self.unshown.retain(|node, reason| {
+                    let is_hidden = self.startup.hides(node, reason.text(), Instant::now());
+                    readiness.set(node, if is_hidden { Reason::from(STARTING) } else { reason.clone() });
+                    is_hidden
+                });
                 readiness.show();
             }
-            ChangeEvent::WaitEnded => self.readiness = None,
+            ChangeEvent::WaitEnded => (self.readiness, self.unshown) = (None, BTreeMap::new()),
             ChangeEvent::ImageNotPulled(found) => {
                 let setting = match &found.flag {
                     Some(flag) => format!("--{flag}"),
