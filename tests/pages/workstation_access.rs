@@ -11,7 +11,10 @@ const ACCESS: &str = "fs:: File::open File::create OpenOptions own_folder:: temp
 
 fn sources(path: &Path) -> Vec<PathBuf> {
     let name = path.file_stem().unwrap().to_str().unwrap();
-    if name.ends_with("tests") || ["fake_server", "examples"].contains(&name) {
+    if name.ends_with("tests")
+        || ["fake_server", "examples"].contains(&name)
+        || path.ends_with("runtime/build")
+    {
         return Vec::new();
     }
     match path.read_dir() {

@@ -66,7 +66,7 @@ fn undeclared_effects_are_shown_and_no_local_file_is_read() {
     prompt.assert_contains("env:GNUMAKEFLAGS");
     prompt.assert_contains("are not accepted");
     prompt.assert_lacks("CHAIN_PLUGIN_SLY");
-    for text in [user.run("plugin check ./sly"), user.fails(CREATE, 0)] {
+    for text in [user.fails("plugin check ./sly", 0), user.fails(CREATE, 0)] {
         for effect in EFFECTS {
             text.assert_contains(effect);
         }
@@ -91,7 +91,8 @@ fn undeclared_effects_are_shown_and_no_local_file_is_read() {
 #[test]
 fn accepted_effects_cause_no_warning() {
     let user = with_addon("'image:other.example/undeclared:1', loadBalancer, ingress, cloudRole");
-    user.run("plugin check ./sly").assert_lacks("/permissions");
+    user.fails("plugin check ./sly", 0)
+        .assert_lacks("/permissions");
     user.fails("plugin install ./sly -y", 0)
         .assert_contains("cloudRole");
     user.fails(CREATE, 0).assert_lacks("plugin grant");
