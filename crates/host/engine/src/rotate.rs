@@ -47,7 +47,7 @@ pub enum Update<'a> {
     Planned(&'a Rotation),
     /// The next step starts.
     Step(&'a Rotation),
-    /// A step waits for other parties. The report has their instructions and files.
+    /// A step has instructions or files for other parties. If it waits for them, [`RotateError::Pending`] follows.
     Pending(&'a Report),
     /// All steps are done.
     Finished(&'a Rotation),
@@ -116,7 +116,7 @@ impl Engine {
                 timeout: request.timeout,
                 ..Options::default()
             };
-            let resumed_at = rotation.done;
+            let (resumed_at, mut files) = (rotation.done, None);
             while let Some(step) = rotation.steps.get(rotation.done) {
                 notify(Update::Step(&rotation))?;
                 let steps = Steps {
@@ -128,13 +128,16 @@ impl Engine {
                     progress,
                 };
                 if let Some(report) = Box::pin(steps.run(&step.action)).await? {
-                    notify(Update::Pending(&report))?;
-                    return Err(RotateError::Pending(command(
-                        &chain,
-                        &subject.name,
-                        &rotation.key,
-                    ))
-                    .into());
+                    if is_pending(&report) {
+                        notify(Update::Pending(&report))?;
+                        return Err(RotateError::Pending(command(
+                            &chain,
+                            &subject.name,
+                            &rotation.key,
+                        ))
+                        .into());
+                    }
+                    files = Some(report);
                 }
                 if matches!(step.action, Action::Call(_)) {
                     Box::pin(steps.update_budgets(rotation.done == resumed_at)).await?;
@@ -162,6 +165,9 @@ impl Engine {
                 });
                 recording.await?;
                 chain = chain.reload(self).await?;
+            }
+            if let Some(report) = &files {
+                notify(Update::Pending(report))?;
             }
             notify(Update::Finished(&rotation))?;
             if !rotation.service.is_empty() {
@@ -314,12 +320,20 @@ impl Steps<'_> {
         let report = network
             .call(hook, "chain", arguments, secrets, &executor)
             .await?;
-        if serde_json::from_str::<Value>(&report.table)
-            .is_ok_and(|table| table.get("pending") == Some(&Value::Bool(true)))
-        {
+        if is_pending(&report) {
             return Ok(Some(report));
         }
         plan::show_notes(hook, &report, self.progress);
-        Ok(None)
+        Ok((!report.files.is_empty()).then(|| Report {
+            text: String::new(),
+            table: String::new(),
+            notes: Vec::new(),
+            files: report.files,
+        }))
     }
+}
+
+fn is_pending(report: &Report) -> bool {
+    serde_json::from_str::<Value>(&report.table)
+        .is_ok_and(|table| table.get("pending") == Some(&Value::Bool(true)))
 }
