@@ -147,6 +147,17 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         assert_eq!(said.trim(), "1");
     }
 
+    // Beta replaces its own key alone, and a script still finds the update.
+    beta.run("rotate User1@ptwo");
+    let update = beta.home.path().join("shared-update.pb");
+    alpha
+        .run(&format!(
+            "run channel-submit shared --file {}",
+            update.display()
+        ))
+        .assert_contains("already has this configuration");
+    std::fs::remove_file(update).unwrap();
+
     // A change that both must sign: signed in one home, submitted from the other.
     let sequence = picture(&front.ledger(), "shared").sequence;
     let wish = alpha

@@ -10,9 +10,12 @@ import (
 
 func init() {
 	registerNetwork(fabricParties("fabric-two-companies", 1, 2,
-		scenario{name: "admit", create: createParties, steps: invokeAcrossParties},
+		scenario{name: "admit", steps: admitAndInvoke, seamless: true},
 		scenario{name: "upgrade-chaincode", create: createParties, steps: upgradeAcrossParties, seamless: true},
 		scenario{name: "revoke-own-key", create: createParties, steps: revokeWithoutOrderers, seamless: true},
+		scenario{name: "rotate-own-peer", create: createParties, seamless: true, steps: func(r *run) {
+			r.party("beta").must("rotate", "peer0.org3", timeoutFlag())
+		}},
 	))
 }
 
@@ -23,7 +26,8 @@ func (r *run) expectOutput(text string, args ...string) {
 	}
 }
 
-func invokeAcrossParties(r *run) {
+func admitAndInvoke(r *run) {
+	admitToFabric(r)
 	if output := r.stdout(binary, "status"); strings.Contains(output, "waiting for") {
 		r.errorf("the admission is incomplete:\n%s", output)
 	}

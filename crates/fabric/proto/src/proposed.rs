@@ -1,5 +1,6 @@
-//! The one message here that is not of Fabric: a proposal on its way between organisations, as a file.
+//! Messages that parties exchange, and that Fabric does not define.
 
+use crate::configuration::ConfigUpdateEnvelope;
 use crate::peer::{ProposalResponse, SignedProposal};
 
 /// A signed proposal with the answers that it has so far. It has no private input and no key in it.
@@ -17,4 +18,13 @@ pub struct ProposedTransaction {
     /// Sequence of the definition of the chaincode that is called, when the proposal was made; 0 when none was needed.
     #[prost(int64, tag = "4")]
     pub sequence: i64,
+}
+
+/// An extension that is appended to an encoded `ConfigUpdate`. Fabric stores it in the block, and ignores it. The field
+/// `isolated_data` is no alternative, because `configtxlator` cannot decode a block that uses it.
+#[derive(Clone, PartialEq, Eq, ::prost::Message)]
+pub struct UpdateAttachment {
+    /// A signed update that another party submits later.
+    #[prost(message, optional, tag = "1000")]
+    pub next_update: Option<ConfigUpdateEnvelope>,
 }

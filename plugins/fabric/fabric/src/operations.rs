@@ -571,7 +571,8 @@ impl Start<'_> {
             }));
             async move {
                 let mut report = work.await?;
-                for file in receipts.take() {
+                // A later update of a channel makes the earlier file outdated.
+                for file in receipts.take().into_iter().rev() {
                     if report.files.iter().all(|other| other.name != file.name) {
                         report.files.push(file);
                     }

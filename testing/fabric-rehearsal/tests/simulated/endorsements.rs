@@ -124,7 +124,7 @@ fn each_file_says_what_it_does_and_what_is_typed() {
         "chaincode basic 1.0, sequence 1, with policy AND('Org1MSP.peer', 'Org2MSP.peer')";
     for (number, words) in [
         (0, vec!["is approved by this party"]),
-        (1, vec!["nothing to submit"]),
+        (1, vec!["approves, for Org2MSP,", "is already in channel"]),
         (
             3,
             vec![
@@ -222,7 +222,7 @@ fn files_of_another_kind_say_where_they_belong() {
         .run_operation(ONE, "channel-update", CHANNEL, &wish, &[])
         .unwrap();
     let none = json!({});
-    let other = [made[3].clone(), made[5].clone()].concat();
+    let other = [&made[3][..1], &made[5][..]].concat();
     for (operation, files, word) in [
         (
             "chaincode-endorse",
@@ -357,11 +357,11 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
     let wish = parties
         .run_operation(1, "chaincode-deploy", BASIC, &none, &[])
         .unwrap();
-    let early = parties.run_operation(0, "chaincode-endorse", CHANNEL, &none, &wish.files);
+    let early = parties.run_operation(0, "chaincode-endorse", CHANNEL, &none, &wish.files[..1]);
     let text = format!("{:?}", early.unwrap_err());
     text.assert_contains("no peer in channel mychannel");
     let answer = parties
-        .run_operation(2, "chaincode-endorse", CHANNEL, &none, &wish.files)
+        .run_operation(2, "chaincode-endorse", CHANNEL, &none, &wish.files[..1])
         .unwrap();
     let ready = signed_only(&parties, 1, &answer.files);
     for _ in 0..2 {
@@ -431,7 +431,11 @@ fn private_input_goes_into_no_file() {
     assert!(!bytes.windows(6).any(|it| it == b"secret"));
     ready.text.assert_contains("is committed in block");
     let done = parties.run_operation(ONE, "channel-submit", CHANNEL, &json!({}), &ready.files);
-    assert!(done.unwrap().text.ends_with("is already committed\n2"));
+    assert!(
+        done.unwrap()
+            .text
+            .ends_with("is already in channel mychannel\n2")
+    );
     assert_eq!(sums(&mut parties), ["2", "2"]);
     assert_eq!(audit_faults(&parties.ledger), None);
 }

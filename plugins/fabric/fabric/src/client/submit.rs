@@ -75,7 +75,7 @@ pub fn lacks_channel(error: &NodeError) -> bool {
 
 impl OperationContext {
     /// Submits a transaction that brings about a state, and waits until all `endorsers` have its block. If the state is
-    /// there already, that is a success too. The caller queries the state again afterwards.
+    /// there already, that is a success too. The caller queries the state again afterwards. Returns the ID of a new transaction.
     pub async fn submit_and_wait(
         &self,
         channel: &Channel,
@@ -83,16 +83,16 @@ impl OperationContext {
         signer: &Identity,
         endorsers: &[&Node],
         says: &str,
-    ) -> Result<(), Diagnostics> {
+    ) -> Result<Option<String>, Diagnostics> {
         let mut retry = NodeRetry::new(self);
         loop {
             let attempt = self.attempt(channel, call, signer, endorsers, says, &mut retry);
             match attempt.await {
-                Ok(()) => return Ok(()),
+                Ok(id) => return Ok(Some(id)),
                 // Another run was faster, and some peers may not have its block yet.
                 Err(err) if err.verdict == Verdict::Done => {
                     self.runner()?.sleep(&channel.id, "", PAUSES_MS.1).await;
-                    return Ok(());
+                    return Ok(None);
                 }
                 Err(err) => retry.wait_or_fail(&channel.id, err).await?,
             }
@@ -197,11 +197,13 @@ impl OperationContext {
         endorsers: &[&Node],
         says: &str,
         retry: &mut NodeRetry,
-    ) -> Result<(), NodeError> {
+    ) -> Result<String, NodeError> {
         let stamp = self.stamp();
         let agreed = self.endorse(channel, call, signer, endorsers, says, &stamp);
-        self.commit_endorsed(channel, &agreed.await?, signer, endorsers, retry)
-            .await
+        let agreed = agreed.await?;
+        self.commit_endorsed(channel, &agreed, signer, endorsers, retry)
+            .await?;
+        Ok(agreed.prepared.tx_id)
     }
 
     /// Submits an endorsed transaction, and waits until all `endorsers` have it. Fails if the transaction is invalid.

@@ -96,7 +96,7 @@ pub async fn apply<E>(
 where
     E: Fn(&mut ConfigGroup) -> Result<(), Diagnostics>,
 {
-    apply_with(context, channel, edit, |_, update| Ok(unsigned(&update))).await
+    apply_with(context, channel, edit, |_, update| Ok(unsigned(update))).await
 }
 
 /// Like [`apply`], but `wrap` turns the update into an envelope, and may add data or signatures.
@@ -104,7 +104,7 @@ pub async fn apply_with(
     context: &OperationContext,
     channel: &Channel,
     edit: impl Fn(&mut ConfigGroup) -> Result<(), Diagnostics>,
-    wrap: impl Fn(&Config, ConfigUpdate) -> Result<ConfigUpdateEnvelope, Diagnostics>,
+    wrap: impl Fn(&Config, &ConfigUpdate) -> Result<ConfigUpdateEnvelope, Diagnostics>,
 ) -> Result<ChangeOutcome, Diagnostics> {
     let mut sent: Option<ChangeSummary> = None;
     for _ in 0..MAX_DRAFTS {
@@ -123,7 +123,7 @@ pub async fn apply_with(
             lines: differences(&block.group, &wanted),
             notes: check_result(context, channel, &block.group, &wanted)?,
         };
-        let mut envelope = wrap(&block.config, update.clone())?;
+        let mut envelope = wrap(&block.config, &update)?;
         let signed = sign(context, &block.config, &update, &mut envelope)?;
         let is_enough = signed.missing.as_ref().is_some_and(MemberSet::is_empty);
         if !is_enough || !context.can_submit(channel).await {

@@ -3,7 +3,7 @@
 //! The hook `quorum` has no key to read a channel's configuration, and BFT orderers report the number of consenters only as it
 //! was when they started. So operations that change the consenters record the result.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::Diagnostics;
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,9 @@ pub struct Votes {
     /// What other parties must do.
     #[serde(skip_serializing_if = "Waits::is_empty")]
     pub waits: Waits,
+    /// The transaction ID of the latest approval, by `CHAINCODE/MSP_ID`, if this party has no orderer.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub approvals: BTreeMap<String, String>,
     /// The other parties in the newest configuration that an operation has read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parties: Option<Parties>,

@@ -19,6 +19,7 @@ use fabric_proto::configuration::{
     AnchorPeer, AnchorPeers, Config, ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope,
 };
 use fabric_proto::peer::{CollectionConfigKind, DefinedChaincode, QueryChaincodeDefinitionsResult};
+use fabric_proto::proposed::UpdateAttachment;
 use fabric_service::fault::at as fault_at;
 use fabric_transaction::definition::EndorsementPolicy;
 use fabric_transaction::proposal::lifecycle;
@@ -36,8 +37,6 @@ use crate::files::missing_endorsements::Rule;
 use crate::names::comma_separated;
 use crate::operations::current_peers::highest_peer;
 
-/// The key of the second update in the `isolated_data` of the first update.
-const PRESIGNED: &str = "chain.dev/after-admission";
 /// How many addresses of a new member are tested.
 const MAX_ANCHORS: usize = 3;
 /// The time limit for new peers to discover the other members.
@@ -163,7 +162,7 @@ pub async fn add(
     };
     let outcome = change::apply_with(context, channel, edit, |config, update| match unreachable {
         None => with_second_update(context, config, update),
-        Some(_) => Ok(unsigned(&update)),
+        Some(_) => Ok(unsigned(update)),
     });
     let mut outcome = outcome.await?;
     match &mut outcome {
@@ -250,9 +249,10 @@ async fn policies_to_pin(
 fn with_second_update(
     context: &OperationContext,
     config: &Config,
-    mut first: ConfigUpdate,
+    first: &ConfigUpdate,
 ) -> Result<ConfigUpdateEnvelope, Diagnostics> {
-    let next = review(config, &first)
+    let mut result = unsigned(first);
+    let next = review(config, first)
         .map_err(fault_at("channel", ""))?
         .result;
     if let Some(root) = &next.channel_group
@@ -262,11 +262,14 @@ fn with_second_update(
             .map_err(fault_at("channel", ""))?;
         let mut envelope = unsigned(&second);
         change::sign(context, &next, &second, &mut envelope)?;
-        first
-            .isolated_data
-            .insert(PRESIGNED.to_owned(), envelope.encode_to_vec());
+        result.config_update.extend(
+            UpdateAttachment {
+                next_update: Some(envelope),
+            }
+            .encode_to_vec(),
+        );
     }
-    Ok(unsigned(&first))
+    Ok(result)
 }
 
 /// Searches the config blocks of the admission for the attached update.
@@ -278,12 +281,11 @@ async fn find_second_update(
     while !pinned::names(&block.group).is_empty() {
         let envelope = open_envelope(block.config_envelope.last_update.as_ref()?).ok()?;
         let envelope = ConfigUpdateEnvelope::decode(envelope.data.as_slice()).ok()?;
-        if let Some(second) = ConfigUpdate::decode(envelope.config_update.as_slice())
+        if let Some(second) = UpdateAttachment::decode(envelope.config_update.as_slice())
             .ok()?
-            .isolated_data
-            .get(PRESIGNED)
+            .next_update
         {
-            return ConfigUpdateEnvelope::decode(second.as_slice()).ok();
+            return Some(second);
         }
         block = Source::find(context, channel)
             .await?
@@ -323,7 +325,7 @@ pub async fn complete(
     };
     let outcome = change::apply_with(context, channel, edit, |_, update| {
         // Only the signatures come from the ledger. This party signs nothing but the update that it computed.
-        let envelope = unsigned(&update);
+        let envelope = unsigned(update);
         Ok(presigned
             .clone()
             .filter(|signed| signed.config_update == envelope.config_update)

@@ -239,7 +239,7 @@ async fn run_steps(
         let step = next(&spec_definition, &state).map_err(fault_at("chaincode", ""))?;
         let sequence = state.committed.map_or(0, |committed| committed.sequence);
         if matches!(step, Step::Commit { .. } | Step::Wait(_)) {
-            receipts::add_approvals(context, channel, &chaincode.about.name, sequence + 1);
+            receipts::add_approvals(context, channel, &chaincode.about.name, sequence + 1).await;
         }
         match step {
             Step::Install(all) => install(context, chaincode, &all).await?,
@@ -263,7 +263,7 @@ async fn run_steps(
             }
             Step::Wait(waiting) => return Ok(Deployed::Waiting(waiting)),
             Step::Done => {
-                receipts::add_approvals(context, channel, &chaincode.about.name, sequence);
+                receipts::add_approvals(context, channel, &chaincode.about.name, sequence).await;
                 receipts::add_commit(context, channel, &chaincode.about.name, sequence);
                 return Ok(Deployed::Committed(sequence));
             }
@@ -556,9 +556,10 @@ pub async fn approve(
             definition.name, definition.version, definition.sequence
         );
         work.push(async move {
-            context
+            let id = context
                 .submit_and_wait(channel, &call, admin, &[peer], &says)
-                .await
+                .await?;
+            receipts::record_approval(context, channel, &definition.name, org, id).await
         });
     }
     join_all(work).await.into_iter().collect()

@@ -86,10 +86,11 @@ pub async fn disable(
         if let Some(definition) = context.retry(&peer.id, enabled).await? {
             let call = lifecycle::approve(&channel.name, &definition.approve_args(None));
             let says = format!("disabling chaincode {name} for {}", org.msp_id);
-            context
+            let id = context
                 .submit_and_wait(channel, &call, admin, &[peer], &says)
                 .await?;
-            receipts::add_approvals(context, channel, name, definition.sequence);
+            receipts::record_approval(context, channel, name, org, id).await?;
+            receipts::add_approvals(context, channel, name, definition.sequence).await;
         }
     }
     Ok(())

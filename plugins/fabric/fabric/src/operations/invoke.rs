@@ -329,12 +329,13 @@ pub async fn invoke(
         warning("invoke", "", message).hint("to send another transaction, run the same command again")
     });
     if gateway_orgs.is_empty() {
-        receipts::add_ready(
+        receipts::add_transaction(
             context,
             channel,
             &format!("{name}-invoke-{:.8}", done.transaction),
-            &result,
-        );
+            Some(&done.transaction),
+        )
+        .await;
     }
     Ok(Report {
         notes: resumed.into_iter().chain(write_error).collect(),

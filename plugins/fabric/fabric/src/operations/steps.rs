@@ -149,7 +149,7 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
     } else {
         format!("is approved by {}", by.join(", "))
     };
-    receipts::add_approvals(context, channel, name, sequence);
+    receipts::add_approvals(context, channel, name, sequence).await;
     let mut done = report(
         format!("chaincode {name} {version} (sequence {sequence}) {who}"),
         &json!({"chaincode": name, "version": version, "sequence": sequence, "approvedNow": by}),
