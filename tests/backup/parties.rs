@@ -26,7 +26,9 @@ impl Alpha {
             Operator::new(plane(), &format!("{test}-a")).await,
             Operator::new(plane(), &format!("{test}-b")).await,
         );
-        let flags = "--stack quorum --consensus qbft --expose-type ClusterIP";
+        // With a long block period, no health check waits for a block.
+        let flags =
+            "--stack quorum --consensus qbft --consensus-block-period 120 --expose-type ClusterIP";
         user.run(&format!("create q {flags} --nodes 3"));
         beta.write_file(
             "alpha.yaml",

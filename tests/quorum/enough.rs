@@ -159,11 +159,9 @@ async fn commands_agree_about_a_lost_quorum_and_a_bad_image() {
     while !user.output("status t").1.contains("nosuch:24.4.1") {
         assert_eq!(apply.try_wait().unwrap(), None);
     }
-    let interrupt = std::process::Command::new("sh")
-        .args(["-c", &format!("kill -INT {}", apply.id())])
-        .status();
-    assert!(interrupt.unwrap().success());
+    apply.kill().unwrap();
     apply.wait().unwrap();
+    user.output("doctor t --no-probe --fix --force-unlock");
     for line in ["status t", "doctor t --no-probe"] {
         let report = user.output(line).1;
         report.assert_contains("kubectl chain rollback t");

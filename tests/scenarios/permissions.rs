@@ -65,7 +65,7 @@ fn the_published_roles_cover_the_life_of_a_chain() {
     run_as(
         &mut world,
         "viewer",
-        "get; status; describe; history; events; logs node0; metrics; images",
+        "get; status; describe; history; events; logs node0; metrics; images; wait",
     );
     grant(&world, "viewer", &published("cluster"), "list nodes");
     world

@@ -8,11 +8,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 pub use self::condition::Condition;
-use crate::operate::{OperationError, health};
+use crate::operate::{OperationError, OperationEvent, health};
 use crate::status::{ChainStatus, SeenChains, Selection, StatusError, StatusEvent, can_be_probed};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress};
 use chain_cluster::Connection;
+use chain_cluster::rights::Right;
+use chain_runtime::contract::{Diagnostic, Severity};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -110,7 +112,7 @@ impl Engine {
         Ok(names)
     }
 
-    /// Waits until `status --probe` would succeed.
+    /// Waits until `status --probe` would succeed, as far as the user may check that.
     async fn wait_for_probe(
         &self,
         chain: &ChainContext,
@@ -120,7 +122,12 @@ impl Engine {
     ) -> crate::Result<()> {
         let mut reported = BTreeSet::new();
         loop {
-            let probe = self.probe(chain, status, &Progress::default()).await?;
+            let mut probe = self.probe(chain, status, &Progress::default()).await?;
+            if probe.is_unreachable && !may_forward_ports(chain).await? {
+                probe.node_faults.clear();
+                progress.emit(OperationEvent::HealthWarning(Diagnostic { severity: Severity::Warning, code: "health".to_owned(), path: String::new(),
+message: "the nodes were not queried, because you lack the permission pods/portforward".to_owned(), hint: None }));
+            }
             let problems = [probe.network_faults, probe.node_faults].concat();
             let Some(first) = problems.first() else {
                 return Ok(());
@@ -135,6 +142,21 @@ impl Engine {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+/// Returns whether the user may query the chain's first node.
+async fn may_forward_ports(chain: &ChainContext) -> crate::Result<bool> {
+    let Some(node) = chain.nodes().next() else {
+        return Ok(true);
+    };
+    let rights = chain
+        .clusters
+        .of(&node.cluster)?
+        .rights(&node.namespace)
+        .await?;
+    Ok(rights
+        .missing(&Right::each("", "pods/portforward", &["get", "create"]))
+        .is_empty())
 }
 
 /// Returns why the first of the chains does not meet the condition, or `None` if all do.
