@@ -69,6 +69,41 @@ fn carry(from: &Operator, to: &Operator, part: &str, sent: &mut Vec<Vec<u8>>) ->
     name.clone()
 }
 
+/// Follows the guide's procedure. Alpha has the default ordering organization, which beta's bundle must not replace.
+fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
+    let sign = |command: &str| {
+        let output = beta.run(command);
+        let mut words = output
+            .split_whitespace()
+            .skip_while(|word| *word != "--file");
+        let file = carry(beta, alpha, words.nth(1).expect(&output), &mut Vec::new());
+        alpha.run(&format!("run channel-submit shared --file {file}"));
+    };
+    beta.fails("run orderer-add")
+        .assert_contains("orderer-add org=NAME");
+    let add = "run orderer-add org=pordb name=orderer0";
+    beta.run(add).assert_contains(add);
+    sign(add);
+    sign(add);
+    beta.run(add)
+        .assert_contains("orderer0.pordb is a consenter");
+    alpha.write_file(
+        "beta.yaml",
+        &beta.run("export pair --party beta --reach cluster"),
+    );
+    alpha.run("join -f beta.yaml");
+    let status = alpha.run("status pair");
+    status.assert_contains("orderer0.porder");
+    status.assert_contains("beta-orderer0.pordb");
+    let remove = "run orderer-remove orderer0.pordb";
+    sign(remove);
+    beta.run(remove)
+        .assert_contains("removed orderer orderer0.pordb");
+    alpha
+        .run("run channel-update shared batchTimeout=3s")
+        .assert_contains("updated channel");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() {
     let front = Front::of(plane(), "pair");
@@ -190,6 +225,8 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     alpha.run(r#"run chaincode-invoke kv --chain pair call=["add","n","1"]"#);
     let said = beta.run(r#"run chaincode-query kv --chain pair call=["get","n"]"#);
     assert_eq!(said.trim(), "2");
+
+    add_and_remove_orderer(&alpha, &beta);
 
     // Nothing that went from home to home has a key in it.
     let secrets = secrets(&alpha, "pair").await;

@@ -174,6 +174,30 @@ fn a_second_party_adds_an_orderer_and_removes_it() {
         assert_eq!(health(party, &mut ledger, &[]), []);
     }
 
+    // After a restore of alpha's quorum, beta's orderer is the node that has forked.
+    let mut forked = ledger.clone();
+    let call = json!({"call": "add n 1", "orgs": ["org1", "org2"]});
+    run_operation(&mut alpha, &mut forked, "chaincode-invoke", BASIC, &call);
+    forked.restore(&ledger, &[BETAS_ORDERER, BETAS_PEER]);
+    run_operation(
+        &mut alpha,
+        &mut forked,
+        "anchor-set",
+        CHANNEL,
+        &json!({"peers": ["other.example:7051"]}),
+    );
+    notes(&mut alpha, &mut forked).assert_contains("has forked");
+    let plan = json!({"plan": true, "ready": running(&forked, &[])});
+    run_operation(
+        &mut beta,
+        &mut forked,
+        "orderer-repair",
+        BETAS_ORDERER,
+        &plan,
+    )
+    .table
+    .assert_contains("that differ from");
+
     // Without the CLI, Raft's count shows how many consenters are down, but not which.
     for (forbids_cli, absent) in [
         (false, ORDERER0),

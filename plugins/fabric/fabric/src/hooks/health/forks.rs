@@ -14,7 +14,7 @@ use fabric_transaction::deliver::Seek;
 use fabric_transaction::failure::Verdict;
 use fabric_transaction::proposal::{Call, prepare, system};
 
-use super::consensus::active;
+use super::consensus::{active, needed};
 use super::survey::{ChannelState, Member, Problem};
 use super::view::Remote;
 use crate::client::blocks::{BlockSelector, from_peer, reader_identity};
@@ -43,8 +43,8 @@ pub async fn check(context: &OperationContext, state: &mut ChannelState<'_>) {
     }
 }
 
-/// Compares the newest blocks of other parties' nodes with this party's blocks. Without an own consenter, their orderers are the
-/// reference.
+/// Compares the newest blocks of other parties' nodes with this party's blocks. Their orderers are the reference if they are a
+/// quorum, or if this party has no consenter.
 async fn between_parties(
     context: &OperationContext,
     state: &ChannelState<'_>,
@@ -60,20 +60,23 @@ async fn between_parties(
         .filter_map(|orderer| Some((orderer, orderer.tip.clone()?)))
         .collect();
     let (mut references, mut problems) = (active(context, state), Vec::new());
-    if references.is_empty() {
+    if references.is_empty() || tips.len() >= needed(context, state) {
         let newest = std::mem::take(&mut tips)
             .into_iter()
             .max_by_key(|(_, tip)| tip.0);
-        for peer in &state.peers {
+        for own in std::mem::take(&mut references)
+            .into_iter()
+            .chain(&state.peers)
+        {
             if let Some((orderer, tip)) = &newest
-                && differs(peer, tip).await
+                && differs(own, tip).await
             {
                 problems.push((
-                    peer.node.id.clone(),
+                    own.node.id.clone(),
                     Problem::Forked(tip.0, orderer.name.clone()),
                 ));
-            } else if peer.is_working() {
-                references.push(peer);
+            } else if own.is_working() {
+                references.push(own);
             }
         }
     }

@@ -99,6 +99,10 @@ impl OrdererRepair {
             let others = Others::of(context, survey, state, target);
             if has_lost_data || !is_intact(own) {
                 repair.add(context, state, &others, target.node)?;
+                if let Some(Problem::Forked(_, other)) = &own.problem {
+                    let channel = &state.channel.name;
+                    repair.plan.losses.push(format!("the orderer's blocks of channel {channel} that differ from those of {other}"));
+                }
             } else {
                 unaffected.push((state, others));
             }
