@@ -133,10 +133,10 @@ fn only_a_new_production_chain_keeps_rpc_inside_the_cluster() {
         ("--stack evm", &["p2p"][..]),
         (
             "--stack evm --expose-peers-only=false",
-            &["p2p", "rpc", "ws"],
+            &["graphql", "p2p", "rpc", "ws"],
         ),
         (
-            "--stack quorum --consensus raft --privacy tessera",
+            "--stack quorum --consensus raft --consensus-fragile --privacy tessera",
             &["p2p", "raft", "tm"],
         ),
         ("--release v4.0.0", &["network", "syncthing"]),

@@ -96,18 +96,21 @@ async fn exported_ports_survive_rollback_and_restore() {
     let advice = doctor(&alpha);
     advice.assert_lacks("ClusterIP");
     advice.assert_contains("--expose-peers-only=true");
-    messages(&alpha, "apply --expose-peers-only=true").assert_lacks(OUTDATED);
+    messages(&alpha, "apply ports --expose-peers-only=true").assert_lacks(OUTDATED);
     for flag in ["--expose-type ClusterIP", "--expose-port 30068"] {
         alpha
-            .fails(&format!("apply {flag}"))
+            .fails(&format!("apply ports {flag}"))
             .assert_contains("the other parties (beta) could not connect");
     }
-    messages(&alpha, "apply --expose-type ClusterIP --allow-quorum-loss")
-        .assert_contains("changed the address of node0");
+    messages(
+        &alpha,
+        "apply ports --expose-type ClusterIP --allow-quorum-loss",
+    )
+    .assert_contains("changed the address of node0");
     doctor(&alpha).assert_contains("bundle-outdated");
-    messages(&alpha, "rollback").assert_lacks(OUTDATED);
+    messages(&alpha, "rollback ports").assert_lacks(OUTDATED);
     assert_eq!(node_port(&alpha, "node0", "p2p").await, 30078);
-    alpha.run("apply").assert_lines_end_with(" unchanged");
+    alpha.run("apply ports").assert_lines_end_with(" unchanged");
 
     crate::backup::write_keys(&alpha);
     alpha.run("stop --all --allow-quorum-loss");

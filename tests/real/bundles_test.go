@@ -33,14 +33,14 @@ func checkBundles(r *run) {
 	expect(r.try("join", "-f", gamma.exportBundle()), digest, true)
 
 	expect(gamma.try("doctor", "--profile=production"), "ClusterIP", false)
-	expect(gamma.try("apply", "--expose-peers-only"), outdated, false)
+	expect(gamma.try("apply", chainName, "--expose-peers-only"), outdated, false)
 	exported := ports()
 	if !regexp.MustCompile(`^p2p \d+$`).MatchString(exported) {
 		r.errorf("gamma publishes %s", exported)
 	}
-	gamma.expectFailure(gamma.try("apply", "--expose-type=ClusterIP"), "other parties use the port", "could not connect")
-	expect(gamma.try("apply", "--expose-type=ClusterIP", "--allow-quorum-loss"), outdated, true)
-	expect(gamma.try("rollback", timeoutFlag()), outdated, false)
+	gamma.expectFailure(gamma.try("apply", chainName, "--expose-type=ClusterIP"), "other parties use the port", "could not connect")
+	expect(gamma.try("apply", chainName, "--expose-type=ClusterIP", "--allow-quorum-loss"), outdated, true)
+	expect(gamma.try("rollback", chainName, timeoutFlag()), outdated, false)
 
 	archive, passphrase := filepath.Join(r.t.TempDir(), "backup.age"), filepath.Join(r.t.TempDir(), "passphrase")
 	r.check(os.WriteFile(passphrase, []byte("correct horse battery staple"), 0o600))
@@ -52,7 +52,7 @@ func checkBundles(r *run) {
 	}
 
 	transition := `--client-transitions=[{"block": 1000000, "blockPeriod": 5}]`
-	expect(gamma.try("apply", transition, timeoutFlag()), "changed the shared rules", true)
+	expect(gamma.try("apply", chainName, transition, timeoutFlag()), "changed the shared rules", true)
 	expect(r.try("join", "-f", gamma.exportBundle()), "transitions is not set", true)
 	r.awaitHealthy()
 	expect(r.doctor(), "in the bundle of party `gamma`", true)

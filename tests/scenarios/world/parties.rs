@@ -231,11 +231,13 @@ impl Parties {
     /// Rotates a key with only the commands that `rotate` prints.
     fn rotate(&mut self, party: &str, node: &str) -> Checked {
         self.start_all()?;
+        let mut is_reported = false;
         for attempt in 1.. {
             let outcome = self
                 .party(party)
                 .step(&format!("try rotate {node}"))?
                 .remove(0);
+            is_reported |= outcome.output.contains("need a new bundle");
             self.follow(party, &outcome.output)?;
             if outcome.succeeded() {
                 break;
@@ -246,6 +248,11 @@ impl Parties {
                 "the rotation does not finish"
             );
         }
+        require!(
+            "diagnosis",
+            is_reported,
+            "nothing asked for a bundle with the new key"
+        );
         let network = self.worlds[0].network();
         require!(
             "keys",
