@@ -70,10 +70,7 @@ func (r *run) runConcurrently(parties []*run, commands ...[]string) {
 		}
 		party.succeed(outcomes[index])
 	}
-	// Both parties can stop a validator in the same instant. One of them then yields, which takes a restart and a longer round.
-	if pause := r.traffic.Settle(start, time.Now()).LongestPause; pause > 2*r.pauseLimit() {
-		r.errorf("no transaction was committed for %s", pause)
-	}
+	r.expectShortPause(r.traffic.Settle(start, time.Now()))
 }
 
 var printedCommand = regexp.MustCompile(`(?m)hint: (?:ask (.+) to run: )?kubectl[ -]chain (.+?)(?: -n \S+)?(?: > (\S+))?$`)
@@ -91,6 +88,9 @@ func rotateWithPrintedCommands(r *run) {
 		}
 		for _, match := range printedCommand.FindAllStringSubmatch(o.output, -1) {
 			names, args, file := strings.Split(match[1], " and "), strings.Fields(match[2]), match[3]
+			if match[1] != "" && !strings.HasSuffix(match[0], " -n NAMESPACE") {
+				r.errorf("a command for another party has beta's namespace: %s", match[0])
+			}
 			var bundle string
 			if file != "" {
 				bundle, count = beta.stdout(binary, args...), count+1

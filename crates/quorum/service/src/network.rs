@@ -91,6 +91,14 @@ impl NetworkView {
             } else {
                 liveness(probe, member, &peers, &signatures)
             };
+            // A GoQuorum node without a vote announces no blocks, so its height is from the time when it connected.
+            if !(member.votes || member.has_forked)
+                && signatures.is_current
+                && probe.timing.is_regular()
+                && peer.is_some_and(|peer| peer.is_behind)
+            {
+                member.height = None;
+            }
             // Validators rarely announce blocks. An old signature alone says nothing about how far ahead a node is.
             if member.state == Liveness::Alive
                 && (member.height.is_some() || signatures.is_fresh(&member.id))

@@ -139,7 +139,7 @@ pub fn request_to_others(probe: &ChainProbe, view: &NetworkView) -> String {
     let voters = view.others().filter(|member| member.votes);
     match parties(voters.map(|member| member.id.as_str())) {
         Some(parties) => format!(
-            "; {parties} must run `kubectl chain run {NAME} --chain {}` at the same time",
+            "; {parties} must run `kubectl chain run {NAME} --chain {} -n NAMESPACE` at the same time",
             probe.nodes.topology.chain
         ),
         None if probe.joins_network => {

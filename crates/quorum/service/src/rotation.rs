@@ -33,6 +33,7 @@ pub const ACCOUNT: &str = "account";
 /// The container of GoQuorum, which rereads its list of permitted nodes at each connection.
 pub const GOQUORUM: &str = "quorum";
 
+const BUNDLE: &str = "bundle.yaml";
 const NODE_ID: &str = "node-id";
 const PERMITTED_NODES: &str = "/etc/quorum/nodes/permissioned-nodes.json";
 /// The kubelet updates a mounted `ConfigMap` within about two minutes.
@@ -192,13 +193,7 @@ pub fn start(
                     None
                 };
                 let mut report = vote.in_rotation(bundle.clone()).run(runner).await?;
-                if let Some(wait) = bundle {
-                    if vote::is_decided(&report) {
-                        let message = format!("{} must {}", wait.party, wait.action);
-                        report
-                            .notes
-                            .push(warning(NAME, "", message).hint(vote::instruction(&wait)));
-                    }
+                if let Some(wait) = bundle.filter(|_| !vote::is_decided(&report)) {
                     let message = format!("send a bundle with the new key to {}", wait.party);
                     report.notes.insert(
                         0,
@@ -357,15 +352,10 @@ async fn missing_bundle(runner: &StepRunner, probe: &ChainProbe, id: &str) -> Op
     Some(Wait::new(
         parties(ids().filter(|id| !connected.contains(&party_of(id))))?,
         format!("accept the new key of {}", probe.nodes.name(id)),
-        format!("kubectl chain join -f {}", bundle_file(&probe.nodes)),
+        format!("kubectl chain join -f {BUNDLE} -n NAMESPACE"),
     ))
 }
 
-fn bundle_file(nodes: &Nodes) -> String {
-    let namespace = nodes.chain().map_or("", |chain| &chain.namespace);
-    format!("{}-{namespace}-bundle.yaml", nodes.topology.chain)
-}
-
 fn export_command(nodes: &Nodes) -> String {
-    format!("{} > {}", nodes.chain_command("export"), bundle_file(nodes))
+    format!("{} > {BUNDLE}", nodes.chain_command("export"))
 }

@@ -392,7 +392,7 @@ impl Vote {
         }
         // Another party may know the node by another name, or with an older key.
         let command = format!(
-            "kubectl chain run {verb}-validator validator={target} --chain {}",
+            "kubectl chain run {verb}-validator validator={target} --chain {} -n NAMESPACE",
             self.probe.nodes.topology.chain
         );
         let action = format!(
@@ -447,7 +447,7 @@ impl Vote {
 }
 
 /// Returns the hint for a wait.
-pub(crate) fn instruction(wait: &Wait) -> String {
+fn instruction(wait: &Wait) -> String {
     if wait.command.is_empty() {
         format!("ask {} to {}", wait.party, wait.action)
     } else {

@@ -95,6 +95,23 @@ fn a_stopped_validator_is_down_at_once_even_during_a_halt() {
 }
 
 #[test]
+fn the_old_height_of_a_non_validator_counts_only_during_a_halt() {
+    let [mut network, _] = networks();
+    network
+        .voters
+        .members
+        .remove(&fixture::client(3).node_address.to_lowercase());
+    network.ledger.stuck.insert(GAMMA.to_owned(), 15);
+    pass(&mut network, 10);
+    assert_eq!(
+        member(&mut network, GAMMA),
+        json!({"id": GAMMA, "state": "alive"})
+    );
+    network.now_ms += 600_000;
+    assert_eq!(member(&mut network, GAMMA)["heights"][""], 15);
+}
+
+#[test]
 fn signatures_outweigh_connections() {
     for mut network in networks() {
         network.indirect.insert(GAMMA.to_owned());
@@ -167,8 +184,9 @@ fn votes_of_all_parties_are_counted() {
             pending
                 .text
                 .assert_starts_with(&format!("{cast} of 3 required votes"));
-            let command =
-                format!("kubectl chain run remove-validator validator={address} --chain demo");
+            let command = format!(
+                "kubectl chain run remove-validator validator={address} --chain demo -n NAMESPACE"
+            );
             assert_eq!(
                 pending.notes[0].hint,
                 Some(format!("ask alpha to run: {command}"))
@@ -225,10 +243,10 @@ fn a_rotation_asks_for_the_bundle_before_the_vote() {
         assert_eq!(
             hints,
             [
-                "kubectl chain export demo -n ns > demo-ns-bundle.yaml",
-                "ask alpha and gamma to run: kubectl chain join -f demo-ns-bundle.yaml",
+                "kubectl chain export demo -n ns > bundle.yaml",
+                "ask alpha and gamma to run: kubectl chain join -f bundle.yaml -n NAMESPACE",
                 &format!(
-                    "ask alpha to run: kubectl chain run add-validator validator={address} --chain demo"
+                    "ask alpha to run: kubectl chain run add-validator validator={address} --chain demo -n NAMESPACE"
                 ),
             ]
         );

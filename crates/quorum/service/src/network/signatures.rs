@@ -29,7 +29,7 @@ pub(super) struct Signatures {
     /// Whether every working validator has signed one of the blocks.
     is_complete: bool,
     /// Whether the next block is not overdue.
-    is_current: bool,
+    pub is_current: bool,
 }
 
 impl Signatures {
