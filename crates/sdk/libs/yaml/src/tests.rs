@@ -267,3 +267,20 @@ fn many_keys_are_read_soon() {
     let text: String = (0..40_000).map(|n| format!("k{n}: 1\n")).collect();
     assert_eq!(parse(&text).entries().len(), 40_000);
 }
+
+#[test]
+fn a_list_of_names_and_values_is_a_map() {
+    let read = |text: &str| {
+        Node::parse(text)
+            .unwrap()
+            .read::<std::collections::BTreeMap<String, String>>()
+            .ok()
+    };
+    assert_eq!(read("[{name: A, value: b}]").unwrap()["A"], "b");
+    assert_eq!(
+        read("[{name: A, value: 1}, {key: B, value: c}]"),
+        read("{A: 1, B: c}")
+    );
+    assert_eq!(read("{name: A, value: b}").unwrap()["name"], "A");
+    assert_eq!(read("[{name: A, valueFrom: {secretKeyRef: {}}}]"), None);
+}

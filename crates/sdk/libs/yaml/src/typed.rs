@@ -3,6 +3,7 @@
 //!
 //! - A single value is accepted for a list, and a list of one item for a single value.
 //! - A word is accepted for a map with the key `name`.
+//! - A list of `{name, value}` pairs is accepted for a map with arbitrary keys.
 //! - Numbers and booleans may have quotes, and text may have none.
 
 mod access;
@@ -86,6 +87,24 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for CountOrListVisitor<T> {
         let one = T::deserialize(MapAccessDeserializer::new(map))?;
         Ok(CountOrList::List(vec![one]))
     }
+}
+
+/// Reads a list such as Kubernetes' `[{name: A, value: b}]` as the entries of a map.
+fn named_values(node: &Node) -> Option<Vec<Entry>> {
+    let items = match &node.kind {
+        Kind::List(items) if !items.is_empty() => items,
+        _ => return None,
+    };
+    let entries = items.iter().map(|item| {
+        let name = item.get("name").or_else(|| item.get("key"))?;
+        let value = item.get("value").filter(|_| item.entries().len() == 2)?;
+        Some(Entry {
+            key: name.text()?.to_owned(),
+            mark: item.mark,
+            value: Rc::new(value.clone()),
+        })
+    });
+    entries.collect()
 }
 
 /// The methods for integers, with messages for values that do not fit.
@@ -248,7 +267,12 @@ impl<'de> Deserializer<'de> for LocatedNode<'_, '_> {
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {
-        self.deserialize_struct("", &[], visitor)
+        let Some(entries) = named_values(self.node) else {
+            return self.deserialize_struct("", &[], visitor);
+        };
+        self.refuse_tag()?;
+        let read = visitor.visit_map(Entries::new(&entries, &self));
+        read.map_err(|fault: DeserializeError| fault.at(&self))
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
