@@ -20,10 +20,34 @@ async fn a_template_client_has_the_quorum_check_votes_and_funded_accounts() {
     user.fails("rotate node1")
         .assert_contains("no node reports the validators");
     user.run("connect demo --secret app");
-    user.kubectl(&["get", "secret/app"], "-ojson")
+    user.kubectl(&["get", "secret/demo-app"], "-ojson")
         .assert_contains("PRIVATE_KEYS");
     user.run("doctor demo --no-probe -o json")
         .assert_contains("with plugin client_custom, the chain lacks: a ban on");
+
+    // Another party gets the same genesis file, and no accounts that the file does not fund.
+    let partner = Operator::new(plane(), "inherit-partner").await;
+    partner.run(&format!("plugin install {CLIENT} -y"));
+    partner.write_file(
+        "alpha.yaml",
+        &user.run("export demo --party alpha --reach cluster"),
+    );
+    partner.run("join -f alpha.yaml --stack evm --client client_custom --nodes 1");
+    let genesis_of = |party: &Operator| {
+        party.kubectl(
+            &["get", "configmaps"],
+            r"-ojsonpath={.items[*].data.stack\.genesis\.json}",
+        )
+    };
+    let genesis = genesis_of(&user);
+    genesis.assert_contains("extraData");
+    assert_eq!(genesis_of(&partner), genesis);
+    partner
+        .kubectl(&["get", "configmaps"], "-ojson")
+        .assert_contains("@demo-node0.inherit-client");
+    partner
+        .run("connect demo -o env")
+        .assert_lacks("PRIVATE_KEY");
 }
 
 #[tokio::test(flavor = "multi_thread")]

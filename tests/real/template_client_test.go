@@ -57,18 +57,20 @@ func connectAndTest(r *run) {
 	r.must("test", chainName)
 	r.must("run", "accept")
 	r.awaitFinding("warning", "plugin-limits", templateClient)
-	for method, isServed := range map[string]bool{"eth_chainId": true, "admin_nodeInfo": false} {
+	for method, expected := range map[string]string{"eth_chainId": `"result"`, "istanbul_discard": "disabled:"} {
 		o := r.exec(interrupted, "kubectl", "exec", r.pod("node0").Name, "-c", "client", "--", "wget", "-qO-", "--header=Content-Type: application/json",
 			fmt.Sprintf(`--post-data={"jsonrpc": "2.0", "id": 1, "method": %q}`, method), "http://"+r.pod("node1").Workload+":8545")
-		if strings.Contains(o.output, `"result"`) != isServed {
-			r.errorf("the proxy must serve only the application APIs to other pods: %s", o)
+		if !strings.Contains(o.output, expected) {
+			r.errorf("the proxy must let other pods read, but not vote: %s", o)
 		}
 	}
 }
 
+// rotateTemplateKey kills a rotation. A second user, who has not installed the plugin, resumes it.
 func rotateTemplateKey(r *run) {
 	old := r.item("node/node1", "client.node.pub")
-	r.must("rotate", "node1", timeoutFlag())
+	r.interruptRotation(2, "node1")
+	r.must("rotate", "node1", "--accept-plugin", templateClient, timeoutFlag())
 	if r.item("node/node1", "client.node.pub") == old {
 		r.errorf("node1 still has its old key")
 	}
