@@ -212,7 +212,7 @@ impl Steps<'_> {
         .await
     }
 
-    /// Returns the hook's report if the step waits for other parties.
+    /// Returns the hook's report if the step waits for other parties, or has files for them.
     async fn run(&self, action: &Action) -> Result<Option<Report>> {
         let id = &self.subject.id;
         let replace = |prefix: &str| {

@@ -15,6 +15,7 @@ use fabric_channel::read::organization_group;
 use fabric_channel::tree::APPLICATION;
 use fabric_channel::update::{compute_update, review, unsigned};
 use fabric_proto::Message as _;
+use fabric_proto::common::SignatureHeader;
 use fabric_proto::configuration::{
     AnchorPeer, AnchorPeers, Config, ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope,
 };
@@ -30,6 +31,7 @@ use crate::client::discovery::DiscoveredPeer;
 use crate::client::{blocks, hint};
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::current::Source;
+use crate::config::membership::Membership;
 use crate::config::org_definition::OrgDefinition;
 use crate::config::pinned;
 use crate::config::waits::{self, Until};
@@ -318,7 +320,27 @@ pub async fn complete(
         );
         return waits::set(context, channel, Until::Admitted, Some(wait)).await;
     }
-    let presigned = find_second_update(context, channel, block).await;
+    let membership = Membership::of(&block.group, context.now_ms());
+    let mut presigned = find_second_update(context, channel, block).await;
+    if let Some(ConfigUpdateEnvelope {
+        config_update,
+        signatures,
+    }) = &mut presigned
+    {
+        // The signer's certificate may have been revoked since.
+        signatures.retain(|signed| {
+            let (header, update) = (signed.signature_header.as_slice(), config_update.as_slice());
+            SignatureHeader::decode(header).is_ok_and(|signer| {
+                membership
+                    .verify_signer(
+                        &signer.creator,
+                        &[header, update].concat(),
+                        &signed.signature,
+                    )
+                    .is_ok()
+            })
+        });
+    }
     let edit = |root: &mut ConfigGroup| {
         *root = pinned::unpinned(root);
         Ok(())
