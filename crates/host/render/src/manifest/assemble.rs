@@ -453,6 +453,7 @@ impl<'a> Assembler<'a> {
                 finisher.finish(id, object, unmounted, problems)
             },
         );
+        problems.extend(finisher.final_problems());
         self.problems = problems;
         done
     }

@@ -26,6 +26,15 @@ pub struct Finisher<'a> {
 }
 
 impl<'a> Finisher<'a> {
+    /// Returns the problems that are known only after all objects are finished.
+    pub(super) fn final_problems(&self) -> Vec<Problem> {
+        if self.layout.is_partial {
+            Vec::new()
+        } else {
+            self.patches.unknown_containers()
+        }
+    }
+
     /// Checks what concerns the objects together. They are sorted.
     pub fn new(
         layout: &'a ChainLayout,

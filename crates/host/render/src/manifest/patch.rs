@@ -4,16 +4,29 @@
 //! deletes a field; a list entry with `$patch: delete` goes; other lists are replaced. What identifies an object cannot
 //! be patched.
 
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
 use serde_json::{Map, Value};
 
 use super::input::Patch;
 use super::lists::{ListKind, entry_key, list_kind_at};
 use super::problem::Problem;
+use super::schema::{self, Extent, SchemaError};
 use chain_model::object::{get, is_sidecar, list, push, text};
 use chain_model::state::ObjectId;
 
 /// The patches that can be applied, each with its place in the user's list.
-pub struct Patches<'a>(Vec<(usize, &'a Patch)>);
+pub struct Patches<'a> {
+    usable: Vec<(usize, &'a Patch)>,
+    /// Whether any pod has a container that a patch names, by the patch's index and the container's name.
+    containers: Mutex<BTreeMap<(usize, String), bool>>,
+}
+
+const POD_SPECS: [&str; 2] = [
+    "/spec/template/spec",
+    "/spec/jobTemplate/spec/template/spec",
+];
 
 impl<'a> Patches<'a> {
     /// Checks the patches. If all `objects` are known, a patch that fits none of them is a spelling mistake.
@@ -36,25 +49,137 @@ impl<'a> Patches<'a> {
             };
             problems.push(problem(index, patch, why));
         }
-        Self(usable)
+        Self {
+            usable,
+            containers: Mutex::default(),
+        }
     }
 
     /// Whether there is a patch for an object.
     pub fn has_one_for(&self, id: &ObjectId) -> bool {
-        self.0.iter().any(|(_, patch)| fits(patch, id))
+        self.usable.iter().any(|(_, patch)| fits(patch, id))
     }
 
     /// Applies those that fit an object, in their order.
     pub fn apply(&self, id: &ObjectId, object: &mut Value, problems: &mut Vec<Problem>) {
-        for (index, patch) in self.0.iter().filter(|(_, patch)| fits(patch, id)) {
-            let changes = redirect_to_sidecars(object, patch.patch.clone());
-            if let Err(why) = merge(&patch.kind, object, &changes, &mut Vec::new()) {
+        if !self.has_one_for(id) {
+            return;
+        }
+        let original = container_names(object);
+        let fitting = || self.usable.iter().filter(|(_, patch)| fits(patch, id));
+        for (index, patch) in fitting() {
+            let mut changes = redirect_to_sidecars(object, patch.patch.clone());
+            for pod in POD_SPECS {
+                if let Some(volumes) = changes.pointer_mut(&format!("{pod}/volumes")) {
+                    parse_modes(volumes);
+                }
+            }
+            let merged = merge(&patch.kind, object, &changes, &mut Vec::new());
+            if let Some(why) = merged.err().or_else(|| type_error(object, changes.clone())) {
                 problems.push(problem(*index, patch, why));
             }
             super::requests::cap_patched(object, &changes);
             one_limit(object, &patch.patch);
         }
+        // A container without an image was meant for other pods.
+        for pointer in container_lists() {
+            if let Some(Value::Array(containers)) = object.pointer_mut(&pointer) {
+                containers.retain(|container| {
+                    container.get("image").is_some()
+                        || original
+                            .iter()
+                            .any(|name| name == text(container, &["name"]))
+                });
+            }
+        }
+        let existing = [original, container_names(object)].concat();
+        let mut found = self
+            .containers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        for (index, patch) in fitting() {
+            for name in container_names(&patch.patch) {
+                let exists = existing.contains(&name);
+                *found.entry((*index, name)).or_default() |= exists;
+            }
+        }
     }
+
+    /// Reports the patched containers that no pod has. Call it after all objects are patched.
+    pub(super) fn unknown_containers(&self) -> Vec<Problem> {
+        let found = self
+            .containers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let unknown =
+            found
+                .iter()
+                .filter(|(_, exists)| !**exists)
+                .filter_map(|((index, name), _)| {
+                    let (_, patch) = self.usable.iter().find(|(own, _)| own == index)?;
+                    Some(problem(
+                        *index,
+                        patch,
+                        format!("no pod has the container `{name}`; to add it, set its image"),
+                    ))
+                });
+        unknown.collect()
+    }
+}
+
+fn container_lists() -> impl Iterator<Item = String> {
+    POD_SPECS
+        .into_iter()
+        .flat_map(|pod| [format!("{pod}/containers"), format!("{pod}/initContainers")])
+}
+
+/// The containers of a workload, or those that a patch adds or changes.
+fn container_names(workload: &Value) -> Vec<String> {
+    let containers = container_lists()
+        .filter_map(|pointer| workload.pointer(&pointer)?.as_array())
+        .flatten();
+    containers
+        .filter(|container| container.get("$patch").is_none())
+        .filter_map(|container| Some(container.get("name")?.as_str()?.to_owned()))
+        .collect()
+}
+
+/// Converts the file modes of volumes, such as `0440`, to numbers. YAML 1.2 reads them as text, but kubectl as octal numbers.
+fn parse_modes(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(parse_modes),
+        Value::Object(fields) => {
+            let is_file = fields.contains_key("path");
+            for (key, field) in fields {
+                let is_mode = key == "defaultMode" || (key == "mode" && is_file);
+                let digits = field
+                    .as_str()
+                    .and_then(|text| text.strip_prefix('0'))
+                    .filter(|_| is_mode);
+                match digits
+                    .and_then(|digits| u32::from_str_radix(digits.trim_start_matches('o'), 8).ok())
+                {
+                    Some(mode) => *field = mode.into(),
+                    None => parse_modes(field),
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Describes the first value of a patch whose type the API server would refuse.
+fn type_error(object: &Value, mut patch: Value) -> Option<String> {
+    for key in ["apiVersion", "kind"] {
+        patch
+            .as_object_mut()?
+            .insert(key.to_owned(), object.get(key)?.clone());
+    }
+    let errors = schema::check(&patch, Extent::Part)?;
+    errors
+        .iter()
+        .find(|error| matches!(error, SchemaError::Type { .. }))
+        .map(ToString::to_string)
 }
 
 fn fits(patch: &Patch, id: &ObjectId) -> bool {
