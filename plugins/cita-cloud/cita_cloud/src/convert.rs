@@ -9,7 +9,7 @@ mod cloud_config;
 use chain_plugin_sdk::descriptor::Format;
 use chain_plugin_sdk::serde_json::{Map, Value, json};
 use chain_plugin_sdk::{Blob, Convert, Diagnostic, Diagnostics, Severity, error, warning};
-use cita_cloud_service::{RELEASE, STACK};
+use cita_cloud_service::STACK;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -35,6 +35,13 @@ const OTHER_PLUGINS: [(&str, &str); 4] = [
     ("executor", "executor_chaincode_ext"),
     ("storage", "storage_tikv"),
     ("kms", "kms_eth"),
+];
+
+/// The plugins that only v5.0.0 has, by role.
+const V5_PLUGINS: [(&str, &str); 3] = [
+    ("network", "network_direct"),
+    ("consensus", "consensus_bft"),
+    ("storage", "storage_rocksdb"),
 ];
 
 /// The repositories of the project's images.
@@ -91,6 +98,7 @@ impl Convert for Converter {
             name: &file.name,
             text,
             notes: Diagnostics::new(),
+            major: 4,
         };
         let services = reader.services()?;
         reader.notes.push(Diagnostic {
@@ -104,7 +112,7 @@ impl Convert for Converter {
         });
         let chain = json!({
             "metadata": {},
-            "spec": {"stack": STACK, "release": RELEASE, "services": services},
+            "spec": {"stack": STACK, "release": format!("v{}.0.0", reader.major), "services": services},
         });
         Ok((chain.to_string(), reader.notes))
     }
@@ -118,6 +126,8 @@ struct Reader<'a> {
     name: &'a str,
     text: &'a str,
     notes: Diagnostics,
+    /// The major version of the release that the images belong to.
+    major: u32,
 }
 
 /// A table under `services`.
@@ -153,6 +163,12 @@ impl Reader<'_> {
                 }
                 (name, _) => self.warn_of_unknown_key(key.span().start, name),
             }
+        }
+        let mut images = tables
+            .iter()
+            .filter_map(|(_, table)| text((*table)?, "docker_image"));
+        if images.any(|(image, _)| requires_v5(image)) {
+            self.major = 5;
         }
         let mut services = Map::new();
         for (index, (at, table)) in tables.into_iter().enumerate() {
@@ -211,6 +227,7 @@ impl Reader<'_> {
         let name = split_tag(image).0.rsplit('/').next();
         let other = OTHER_PLUGINS
             .iter()
+            .chain(V5_PLUGINS.iter().filter(|_| self.major == 5))
             .find(|(role, plugin)| *role == service_table.role && name == Some(*plugin));
         let service_table = &ServiceTable {
             plugin: other.map_or(service_table.plugin, |(_, plugin)| *plugin),
@@ -263,7 +280,13 @@ impl Reader<'_> {
         let of_project = PROJECT_REPOSITORIES
             .iter()
             .any(|project| place == format!("{project}{name}"));
-        if name != service_table.plugin && (of_project || OTHER_IMPLEMENTATIONS.contains(&name)) {
+        let release = format!("v{}.0.0", self.major);
+        // v5.0.0 renamed the controller's image.
+        let is_renamed = self.major == 5 && name == "controller";
+        if name != service_table.plugin
+            && !is_renamed
+            && (of_project || OTHER_IMPLEMENTATIONS.contains(&name))
+        {
             let reason = format!(
                 "{name} is not {}, but will start with that plugin's command and files",
                 service_table.plugin
@@ -282,18 +305,20 @@ impl Reader<'_> {
                 return true;
             }
             None | Some("latest") => {
-                let reason =
-                    "pods will pull the latest image, which works only if that image is v4.0.0";
-                self.warn(at, &path, reason, "pin the image to a version tag");
+                let reason = format!(
+                    "pods will pull the latest image, which works only if that image is {release}"
+                );
+                self.warn(at, &path, &reason, "pin the image to a version tag");
             }
             Some(tag) => {
                 let generation = generation(tag);
-                let fits = |it: u32| it == 4 || (it == 5 && service_table.role == "executor");
+                let fits =
+                    |it: u32| it == self.major || (it == 5 && service_table.role == "executor");
                 if let Some(other) = generation.filter(|it| !fits(*it)) {
                     let reason = format!(
-                        "the image has major version {other}, but will start with the command and files of {RELEASE}"
+                        "the image has major version {other}, but will start with the command and files of {release}"
                     );
-                    let hint = format!("use a {} {RELEASE} image", service_table.plugin);
+                    let hint = format!("use a {} {release} image", service_table.plugin);
                     self.warn(at, &path, &reason, &hint);
                 }
             }
@@ -350,6 +375,18 @@ fn split_tag(image: &str) -> (&str, Option<&str>) {
         Some((place, tag)) if !tag.contains('/') => (place, Some(tag)),
         _ => (image, None),
     }
+}
+
+/// Whether an image works only in v5.0.0.
+fn requires_v5(image: &str) -> bool {
+    let (place, tag) = split_tag(image);
+    let (name, major) = (
+        place.rsplit('/').next().unwrap_or(place),
+        tag.and_then(generation),
+    );
+    let is_new = V5_PLUGINS.iter().any(|(_, plugin)| *plugin == name);
+    (is_new && major.is_none_or(|major| major == 5))
+        || (name.starts_with("controller") && major == Some(5))
 }
 
 /// The first number of a version: 4 of `v4.0.0-mill2`.

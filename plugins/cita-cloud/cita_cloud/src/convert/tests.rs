@@ -180,3 +180,20 @@ fn other_implementations_are_their_plugins_and_a_tikv_keeps_its_place() {
     );
     assert!(!notes.iter().any(|it| it.contains("ignored")), "{notes:#?}");
 }
+
+#[test]
+fn images_of_v5_select_that_release_and_its_plugins() {
+    let text = PUBLISHED
+        .replace("consensus_raft", "consensus_bft:v5.0.0")
+        .replace("controller_poc", "controller:v5.0.0");
+    let (chain, notes) = read(&text).unwrap();
+    assert_eq!(chain["spec"]["release"], "v5.0.0");
+    assert_eq!(
+        chain["spec"]["services"]["consensus"]["plugin"],
+        "consensus_bft"
+    );
+    assert!(
+        notes.iter().all(|note| !note.contains("will start with")),
+        "{notes:#?}"
+    );
+}
