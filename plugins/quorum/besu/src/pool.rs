@@ -36,6 +36,8 @@ const SELECTION_TIME_MS: u64 = 5000;
 
 /// Besu's default for that time otherwise, in percent of the block period.
 const SELECTION_TIME_PERCENT: u64 = 75;
+/// Earlier releases exit if they get `--profile`.
+const FIRST_WITH_PROFILES: Version = Version::new(24, 2, 0);
 
 /// The flags for the option `profile`. Besu does not start with both its enterprise profile and the layered pool, because the
 /// profile sets one of [`SEQUENCED_FLAGS`].
@@ -46,6 +48,8 @@ pub fn profile(options: &Options, version: Option<&Version>) -> Vec<(&'static st
         ENTERPRISE_SETTINGS
             .map(|(name, value)| (name, value.to_owned()))
             .into()
+    } else if version.is_some_and(|version| *version < FIRST_WITH_PROFILES) {
+        Vec::new()
     } else {
         vec![("profile", options.profile.clone())]
     }
