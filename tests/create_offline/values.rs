@@ -300,3 +300,56 @@ fn a_fixed_option_names_the_way_to_change_a_running_chain() {
         error.assert_lacks("new chain");
     }
 }
+
+#[test]
+fn kubernetes_notation_keeps_its_meaning() {
+    let place = Place::new();
+    let patches = |pod: &str| {
+        format!(
+            "patches: [{{target: {{kind: StatefulSet}}, patch: {{spec: {{template: {{spec: {pod}}}}}}}}}]"
+        )
+    };
+    let pod = "{containers: [{name: peer, workingDir: /patched}], volumes: [{name: v, secret: {secretName: s, defaultMode: 0440, items: [{key: k, path: p, mode: 0400}]}}]}";
+    let chaincode = "{name: a, image: 'example/a:1', env: [{name: UNIT, value: kg}]}";
+    place.write("chain.yaml", &format!("spec: {{stack: fabric, orgs: 1, peers: 1, channels: [c], chaincodes: [{chaincode}], {}}}", patches(pod)));
+    let objects = place.run("create x -f chain.yaml --users Ann,Bo --dry-run=client -o yaml");
+    assert_eq!(objects.matches("/patched").count(), 1);
+    for expected in ["defaultMode: 288", "mode: 256", "name: UNIT", "user-ann"] {
+        objects.assert_contains(expected);
+    }
+    for (pod, error) in [
+        (
+            "{containers: [{name: pear, workingDir: /}]}",
+            "no pod has the container `pear`",
+        ),
+        (
+            "{containers: [{name: peer, env: [{name: A, value: 1}]}]}",
+            "expected a string, found a number",
+        ),
+    ] {
+        said_of(&place, "fabric", &patches(pod)).assert_contains(error);
+    }
+}
+
+#[test]
+fn client_arguments_stay_whole() {
+    let place = Place::new();
+    let spec = json!({"stack": "evm", "services": {"client": {"options": {"extraArgs": "--identity=a,b"}}}});
+    for (flags, expected) in [
+        ("", json!(["--identity=a,b"])),
+        (
+            "--client-extra-args=--a=1,2 --client-extra-args=--b",
+            json!(["--a=1,2", "--b"]),
+        ),
+    ] {
+        assert_eq!(
+            spec_after(&place, &spec, flags).0["services"]["client"]["options"]["extraArgs"],
+            expected
+        );
+    }
+    place
+        .run(
+            "create x --stack evm --client-image hyperledger/besu:23.10.2 --dry-run=client -o yaml",
+        )
+        .assert_lacks("--profile");
+}

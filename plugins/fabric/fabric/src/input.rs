@@ -131,6 +131,14 @@ pub struct Org {
     pub locality: Option<String>,
 }
 
+/// A user, as the flag `--users` lists it.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct User {
+    /// The user's name.
+    pub name: String,
+}
+
 /// An orderer or a peer.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]

@@ -43,6 +43,10 @@ fn defaults_are_filled_in_and_secrets_taken_out() {
 #[test]
 fn a_list_is_typed_with_commas_or_as_json() {
     let words = json!({"type": "array", "items": {"type": "string"}});
+    assert_eq!(
+        from_text(&words, "--a=1,2,--b,3,4,-c"),
+        json!(["--a=1,2", "--b", "3,4", "-c"])
+    );
     assert_eq!(from_text(&words, "a, b"), json!(["a", "b"]));
     assert_eq!(from_text(&words, r#"["a,b"]"#), json!(["a,b"]));
     let entries = json!({"type": "array", "items": {"type": "object"}});

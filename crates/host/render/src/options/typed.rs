@@ -20,13 +20,19 @@ pub fn from_text(schema: &Value, text: &str) -> Value {
             .map_or_else(|_| text.into(), Value::from),
         Some("array") => {
             // Entries that are objects have commas of their own.
-            if let Ok(Value::Array(list)) = serde_json::from_str(text) {
-                return Value::Array(list);
+            if text.trim_start().starts_with(['[', '{'])
+                && let Ok(Value::Array(values)) = serde_json::from_str(&format!("[{text}]"))
+            {
+                let items = |value| match value {
+                    Value::Array(items) => items,
+                    single => vec![single],
+                };
+                return values.into_iter().flat_map(items).collect();
             }
             let items = schema.get("items").cloned().unwrap_or_default();
-            text.split(',')
-                .filter(|part| !part.is_empty())
-                .map(|part| from_text(&items, part.trim()))
+            split_list(text)
+                .iter()
+                .map(|part| from_text(&items, part))
                 .collect()
         }
         Some("object") => serde_json::from_str(text).unwrap_or_else(|_| text.into()),
@@ -34,10 +40,46 @@ pub fn from_text(schema: &Value, text: &str) -> Value {
     }
 }
 
+/// Splits a list at its commas. In a list of command-line arguments, the value of a flag keeps its commas.
+fn split_list(text: &str) -> Vec<String> {
+    let is_flag = |part: &str| part.starts_with('-') && part.parse::<f64>().is_err();
+    let mut parts = text
+        .split(',')
+        .filter(|part| !part.is_empty())
+        .map(str::trim)
+        .peekable();
+    let has_arguments = parts.peek().is_some_and(|first| is_flag(first));
+    let mut items: Vec<String> = Vec::new();
+    for part in parts {
+        match items.last_mut() {
+            Some(last)
+                if has_arguments
+                    && !is_flag(part)
+                    && (!is_flag(last) || last.contains(['=', ' '])) =>
+            {
+                last.extend([",", part])
+            }
+            _ => items.push(part.to_owned()),
+        }
+    }
+    items
+}
+
 /// Converts quoted numbers and booleans in `value`, at any depth. A string stays a string wherever `schema` allows one.
 ///
 /// `root` is the schema that `$ref`s point into.
 pub(super) fn unquote(root: &Value, schema: &Value, value: &mut Value) {
+    // A single value and a one-item list are interchangeable.
+    match (schema.get("type").and_then(Value::as_str), &mut *value) {
+        (_, Value::Null) | (Some("array"), Value::Array(_)) => {}
+        (Some("array"), single) => *single = Value::Array(vec![single.take()]),
+        (Some("string" | "integer" | "number" | "boolean"), Value::Array(items))
+            if items.len() == 1 && schema.get("format").is_none() =>
+        {
+            *value = items.remove(0)
+        }
+        _ => {}
+    }
     unquote_by(root, &[schema], value);
 }
 

@@ -193,7 +193,14 @@ fn resolve_org(
     {
         node.host.clone_from(&entry.host);
     }
-    let all = input::several(spec, key::USERS)?.filter(|_| !entry.ordering);
+    let all = input::several::<input::User>(spec, key::USERS)?
+        .filter(|_| !entry.ordering)
+        .map(|users| match users {
+            Several::Count(count) => Several::Count(count),
+            Several::List(users) => {
+                Several::List(users.into_iter().map(|user| user.name).collect())
+            }
+        });
     let usual = if entry.ordering { 0 } else { USERS };
     let numbered = |count: u32| (1..=count).map(|n| format!("User{n}")).collect();
     let listed = entry.users.as_ref().or(all.as_ref());
