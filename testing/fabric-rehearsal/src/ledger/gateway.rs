@@ -239,7 +239,14 @@ impl Ledger {
                 endorsers.push(identity);
             }
         }
-        if !satisfy(&chain, &chaincode, &endorsers) {
+        // The Gateway ignores the policy if the request names the organizations.
+        let has_endorsed = |org: &String| endorsers.iter().any(|peer| peer.msp_id == *org);
+        let is_complete = request
+            .endorsing_organizations
+            .iter()
+            .map(has_endorsed)
+            .min();
+        if !is_complete.unwrap_or_else(|| satisfy(&chain, &chaincode, &endorsers)) {
             return Ok(aborted(
                 "failed to collect enough transaction endorsements",
                 errors,

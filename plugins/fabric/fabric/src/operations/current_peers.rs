@@ -11,6 +11,7 @@ use fabric_transaction::failure::Verdict;
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
 use crate::client::retry::NodeRetry;
+use crate::config::parties::has_foreign_orderers;
 
 /// How often the time limit starts again while a peer is making progress, in milliseconds.
 const PROGRESS_INTERVAL_MS: u64 = 30_000;
@@ -83,7 +84,7 @@ pub async fn highest_peer<'a>(
     })
 }
 
-/// The greatest height among the orderers of this party, or among its peers if it has no orderer.
+/// The greatest height among the orderers of this party. Its peers count too if other parties have orderers.
 pub async fn channel_height(
     context: &OperationContext,
     channel: &Channel,
@@ -97,10 +98,10 @@ pub async fn channel_height(
         Ok(joined.height)
     });
     let mut heights: Vec<Result<u64, NodeError>> = join_all(orderers.collect::<Vec<_>>()).await;
-    if heights.is_empty() {
+    if heights.is_empty() || has_foreign_orderers(&context.network) {
         let peers = context.members(channel);
         let peers = peers.map(|member| peer_heights(context, channel, member));
-        heights = join_all(peers.collect::<Vec<_>>()).await.concat();
+        heights = [join_all(peers).await.concat(), heights].concat();
     }
     match heights.iter().flatten().max() {
         Some(height) => Ok(*height),

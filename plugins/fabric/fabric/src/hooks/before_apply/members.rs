@@ -15,6 +15,7 @@ use super::SpecChange;
 use crate::client::context::{Channel, Org};
 use crate::config::change::{self, ChangeOutcome};
 use crate::config::current::Source;
+use crate::config::parties::has_foreign_orderers;
 use crate::files::missing_endorsements::Rule;
 use crate::first_block::channel_release;
 use crate::operations::chaincode::definition_of;
@@ -146,9 +147,10 @@ impl SpecChange {
         let Some((step, operation)) = steps.first() else {
             return Ok(());
         };
-        let has_orderer = context.orderers(channel).next().is_some();
+        let orders_alone =
+            context.orderers(channel).next().is_some() && !has_foreign_orderers(&context.network);
         let Some(config) =
-            config.filter(|_| !has_orderer || source.is_some_and(|source| !source.node.is_peer()))
+            config.filter(|_| !orders_alone || source.is_some_and(|source| !source.node.is_peer()))
         else {
             return self.unreachable(channel, step);
         };
