@@ -65,8 +65,11 @@ fn the_published_roles_cover_the_life_of_a_chain() {
     run_as(
         &mut world,
         "viewer",
-        "get; status; describe; history; events; logs node0; metrics; images; wait",
+        "get; status; describe; history; events; logs node0; metrics; images",
     );
+    world
+        .expect("wait --as viewer", &[0])
+        .assert_contains("the nodes were not queried");
     grant(&world, "viewer", &published("cluster"), "list nodes");
     world
         .run("status --as viewer")
