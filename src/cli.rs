@@ -8,6 +8,7 @@ pub mod connect;
 pub mod files;
 pub(crate) mod force_unlock;
 pub mod format;
+pub(crate) mod input_file;
 pub mod number;
 pub mod passphrase;
 pub(crate) mod positionals;

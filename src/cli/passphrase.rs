@@ -17,8 +17,7 @@ const NO_TERMINAL: &str = "standard input is not a terminal";
 /// The file cannot be read, there is no terminal, or the passphrase is empty or was not confirmed.
 pub fn read(file: Option<&Path>, confirm: bool, hint: &str) -> anyhow::Result<SecretString> {
     let passphrase: SecretString = if let Some(path) = file {
-        let text = std::fs::read_to_string(path);
-        let text = text.with_context(|| format!("cannot read {}", path.display()))?;
+        let text = super::input_file::text(path)?;
         text.lines().next().unwrap_or_default().into()
     } else {
         if !std::io::stdin().is_terminal() {

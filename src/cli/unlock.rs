@@ -29,7 +29,7 @@ impl UnlockArgs {
         let mut keys = Vec::new();
         for path in &self.identity {
             let name = path.display().to_string();
-            let content = std::fs::read(path).with_context(|| format!("cannot read {name}"))?;
+            let content = super::input_file::text_or_binary(path)?;
             keys.extend(parse_identities(&content, &name, &prompts).context(name)?);
         }
         if let Some(unlock) = restore::unlock(backup, keys)? {

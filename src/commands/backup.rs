@@ -168,7 +168,7 @@ impl Backup {
         }
         for path in &self.recipients_file {
             let name = path.display().to_string();
-            let text = std::fs::read_to_string(path).context(format!("cannot read {name}"))?;
+            let text = crate::cli::input_file::text(path)?;
             keys.extend(parse_recipients(&text, &prompts).context(name)?);
         }
         if keys.is_empty() && !self.recipients_file.is_empty() {

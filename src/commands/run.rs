@@ -231,8 +231,7 @@ fn target<'a>(
 /// Reads the files that the user names for an operation.
 fn input_files(paths: &[PathBuf]) -> anyhow::Result<Vec<Blob>> {
     let read = |path: &PathBuf| {
-        let bytes =
-            std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+        let bytes = crate::cli::input_file::text_or_binary(path)?;
         let name = path
             .file_name()
             .map(|it| it.to_string_lossy().into_owned())

@@ -10,7 +10,6 @@ use crate::commands::Context;
 use crate::ui::Table;
 use chain_process::suggestion::suggest;
 use chain_registry::index::{PluginIndex, PluginIndexes};
-use chain_signature::Signer;
 
 /// Add, list, update and remove plugin indexes
 ///
@@ -91,7 +90,11 @@ impl Index {
             Self::AddEntry(command) => return command.run(context).await,
             Self::Add(command) => {
                 let indexes = indexes?;
-                let key = command.key.as_deref().map(Signer::named).transpose()?;
+                let key = command
+                    .key
+                    .as_deref()
+                    .map(crate::cli::input_file::signer)
+                    .transpose()?;
                 let index = indexes.add(&command.name, &command.place)?;
                 // Without its key it would lead to plugins that nobody has signed.
                 let stored = trusted_keys()?.set(&index.publisher(), key.as_ref());

@@ -1,6 +1,5 @@
 //! `kubectl chain plugin run`: one call of a plugin by itself.
 
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -81,14 +80,11 @@ impl Run {
 
 /// The text of a file, or of standard input.
 fn read(path: &Path) -> anyhow::Result<String> {
-    let mut text = String::new();
-    let result = if path == Path::new("-") {
-        std::io::stdin().read_to_string(&mut text)
+    if path == Path::new("-") {
+        std::io::read_to_string(std::io::stdin()).context("cannot read standard input")
     } else {
-        std::fs::File::open(path).and_then(|mut file| file.read_to_string(&mut text))
-    };
-    result.with_context(|| format!("cannot read {}", path.display()))?;
-    Ok(text)
+        crate::cli::input_file::text(path)
+    }
 }
 
 /// A plugin by its file or name, and a catalog with it and the others.

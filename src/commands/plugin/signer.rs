@@ -78,7 +78,7 @@ impl SignerFlags {
         } else if let Some(pattern) = &self.certificate_identity_regexp {
             Signer::Certificate(CertificateIdentity::like(pattern, issuer)?)
         } else if let Some(key) = &self.key {
-            Signer::named(key)?
+            crate::cli::input_file::signer(key)?
         } else {
             return Ok(None);
         };

@@ -41,7 +41,9 @@ impl TokenFile {
 }
 
 fn read(path: &Path) -> io::Result<HeaderValue> {
-    let text = std::fs::read_to_string(path)?;
+    let Ok(Ok(text)) = chain_model::spec::text::decode_unicode(std::fs::read(path)?) else {
+        return Err(io::Error::other("the file is not valid UTF-8"));
+    };
     if text.trim().is_empty() {
         return Err(io::Error::other("the file is empty"));
     }

@@ -53,11 +53,16 @@ impl Unlock {
 
     /// Uses a passphrase.
     pub fn passphrase(passphrase: SecretString) -> Self {
-        let mut identity = age::scrypt::Identity::new(passphrase);
-        identity.set_max_work_factor(MAX_WORK_FACTOR);
+        // Earlier releases took the byte order mark of a file as part of the passphrase.
+        let with_mark = SecretString::from(["\u{feff}", passphrase.expose_secret()].concat());
+        let identities = [passphrase, with_mark].map(|passphrase| -> Identity {
+            let mut identity = age::scrypt::Identity::new(passphrase);
+            identity.set_max_work_factor(MAX_WORK_FACTOR);
+            Box::new(identity)
+        });
         Self {
             is_passphrase: true,
-            ..Self::keys(vec![Box::new(identity)])
+            ..Self::keys(identities.into())
         }
     }
 }
@@ -71,8 +76,15 @@ impl age::Identity for Unlock {
         let file_key = if let Some(cached) = self.file_key.get() {
             cached
         } else {
-            let mut identities = self.identities.iter();
-            match identities.find_map(|identity| identity.unwrap_stanzas(stanzas))? {
+            let mut results = self
+                .identities
+                .iter()
+                .filter_map(|identity| identity.unwrap_stanzas(stanzas));
+            let result = match results.next()? {
+                Err(DecryptError::DecryptionFailed) if self.is_passphrase => results.next()?,
+                result => result,
+            };
+            match result {
                 Ok(file_key) => self.file_key.get_or_init(|| file_key),
                 Err(error) => return Some(Err(error)),
             }

@@ -36,7 +36,7 @@ pub fn is_valid_name(name: &str) -> bool {
     !name.is_empty() && !name.starts_with('.') && name.chars().all(is_allowed)
 }
 
-/// Reads a UTF-8 file. Removes a byte order mark and converts Windows line endings, so that all checkouts build the same plugin.
+/// Reads a text file. Removes a byte order mark and converts Windows line endings, so that all checkouts build the same plugin.
 pub fn read_text(path: &Path) -> Result<String, PluginError> {
     let mut bytes = Vec::new();
     std::fs::File::open(path)
@@ -48,7 +48,13 @@ pub fn read_text(path: &Path) -> Result<String, PluginError> {
     if bytes.len() > MAX_BUNDLE_BYTES {
         return Err(too_large(path));
     }
-    let text = str::from_utf8(&bytes).map_err(|_| invalid(path, "expected UTF-8 text"))?;
+    let text = String::from_utf8(bytes).or_else(|error| {
+        let decoded = chain_model::spec::text::decode_unicode(error.into_bytes());
+        decoded
+            .ok()
+            .and_then(Result::ok)
+            .ok_or_else(|| invalid(path, "expected UTF-8 text"))
+    })?;
     Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
 }
 

@@ -295,3 +295,13 @@ fn errors_name_what_the_file_needs() {
         assert!(message(other).starts_with("is not a backup"));
     }
 }
+
+#[test]
+fn a_passphrase_that_was_saved_with_a_byte_order_mark_opens_without_it() {
+    let mut recipient = age::scrypt::Recipient::new("\u{feff}rye".into());
+    recipient.set_work_factor(2);
+    let sealed = age::encrypt(&recipient, b"keys").unwrap();
+    let open = |passphrase: &str| age::decrypt(&Unlock::passphrase(passphrase.into()), &sealed);
+    assert_eq!(open("rye").unwrap(), b"keys");
+    assert!(matches!(open("oats"), Err(DecryptError::DecryptionFailed)));
+}
