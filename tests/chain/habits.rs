@@ -323,3 +323,30 @@ async fn run_omits_internal_hooks_and_aligns_tables() {
     let offsets: Vec<_> = lines.map(|line| line.find("demo-node")).collect();
     assert_eq!(offsets, [header.find("INTERNAL"); 10], "{table}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_warning_of_the_api_server_is_shown_once() {
+    let admin = plane().namespace("habits-warning").await;
+    let tool = Tool::new(&admin.namespace);
+    let rule = "{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway}";
+    let file = tool.path("chain.yaml");
+    std::fs::write(
+        &file,
+        format!(
+            "spec: {{stack: evm, nodes: 2, placement: {{topologySpreadConstraints: [{rule}]}}}}"
+        ),
+    )
+    .unwrap();
+    for line in [
+        &format!("create demo -f {} --wait", file.display()),
+        "doctor --no-probe",
+    ] {
+        let warnings = text(&tool.output(line).stderr);
+        assert_eq!(
+            warnings.matches("warning: Kubernetes: ").count(),
+            1,
+            "{line}: {warnings}"
+        );
+        warnings.assert_contains("labelSelector");
+    }
+}

@@ -52,6 +52,7 @@ pub mod rights;
 mod rollout;
 pub mod routes;
 pub mod scheduling;
+mod server_warnings;
 pub mod silence;
 pub mod snapshots;
 pub mod spread;

@@ -23,9 +23,15 @@ struct Silence {
     is_reported: bool,
 }
 
-/// Sets the function that shows reports to the user. Only the first call has an effect.
+/// Sets the function that shows reports and the warnings of servers to the user. Only the first call has an effect.
 pub fn report_to(reporter: impl Fn(&str) + Send + Sync + 'static) {
     let _ = REPORTER.set(Box::new(reporter));
+}
+
+pub(super) fn report(text: &str) {
+    if let Some(reporter) = REPORTER.get() {
+        reporter(text);
+    }
 }
 
 /// Returns whether the server was reported and has not responded since.
@@ -54,7 +60,7 @@ pub(super) async fn observe<T, E>(
             silence.is_reported |= is_due;
             is_due
         });
-        if is_due && let Some(report) = REPORTER.get() {
+        if is_due {
             report(&format!(
                 "the API server {server} has not responded for {} s{route}; still waiting",
                 REPORT_AFTER.as_secs()

@@ -162,6 +162,7 @@ fn pools(
                 let result = response.await;
                 if let Ok(response) = &result {
                     crate::clock::observe(&server, sent_ms, response);
+                    crate::server_warnings::report(response.headers());
                 }
                 if let Some(log) = log {
                     log.finish(&result);
