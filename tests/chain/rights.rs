@@ -19,6 +19,13 @@ async fn edit_is_enough_to_create_change_and_delete_and_view_to_look() {
     let said = tool.fails("create mine --nodes 1 --expose-type ClusterIP --as bob", 1);
     said.assert_contains("Role");
     said.assert_contains("create");
+    let error = tool.fails(
+        "create net --stack fabric --orgs far,away --orderer-org remote --as alice",
+        1,
+    );
+    error.assert_contains("add --namespaces one");
+    error.assert_contains("the same Role in far, remote");
+    assert_eq!(error.matches("kind: Role").count(), 1, "{error}");
     let said = tool.fails("get --as stranger", 1);
     assert!(
         said.contains("forbidden") || said.contains("not allowed to"),

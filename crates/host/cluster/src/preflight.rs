@@ -70,19 +70,15 @@ pub async fn before_claim(
     connection: &Connection,
     checks: &ClaimChecks<'_>,
 ) -> Result<Vec<Finding>, ClusterError> {
-    let rights = checks
-        .namespaces
-        .iter()
-        .map(|namespace| check_rights(connection, checks, namespace));
     let (version, rights, claims) = try_join3(
         connection.get_path("/version"),
-        try_join_all(rights),
+        check_rights(connection, checks),
         check_claims(connection, checks),
     )
     .await?;
     let mut findings = claims;
     findings.extend(check_version(&version));
-    findings.extend(rights.into_iter().flatten());
+    findings.extend(rights);
     sort(&mut findings);
     Ok(findings)
 }

@@ -64,7 +64,7 @@ impl Ingress {
 #[allow(clippy::struct_excessive_bools, reason = "each is an option")]
 pub struct Options {
     /// use one namespace per organization (perOrg), or the chain's namespace for all (one)
-    #[schemars(extend("x-chain-fixed" = true, "x-chain-name-taken" = NAME_TAKEN_HINT, "type" = null))]
+    #[schemars(extend("x-chain-fixed" = true, "x-chain-name-taken" = NAME_TAKEN_HINT, "x-chain-single-namespace" = "one", "type" = null))]
     pub namespaces: Namespaces,
     /// name of the ordering organization, if no listed organization has `ordering: true`
     #[default = "orderer"]

@@ -27,6 +27,7 @@ const KEYS: &[&str] = &[
     "x-chain-addresses",
     "x-chain-hidden",
     "x-chain-program",
+    "x-chain-single-namespace",
     chain_plugin_sdk::descriptor::Operation::CHANGES,
     exclusive::CLAIM_KEY,
     NAME_TAKEN,

@@ -47,13 +47,40 @@ pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
     needed
 }
 
+/// Returns the findings about missing permissions. Namespaces that lack the same permissions share one finding and one Role.
 pub(super) async fn check_rights(
     connection: &Connection,
     checks: &ClaimChecks<'_>,
-    namespace: &str,
-) -> Result<Option<Finding>, ClusterError> {
-    let rights = connection.rights(namespace).await?;
-    Ok(rights_finding(&rights, checks, namespace))
+) -> Result<Vec<Finding>, ClusterError> {
+    let reviews = checks
+        .namespaces
+        .iter()
+        .map(|namespace| connection.rights(namespace));
+    let reviews = futures::future::try_join_all(reviews).await?;
+    let mut groups: Vec<(&str, Finding, Vec<&str>)> = Vec::new();
+    for (namespace, rights) in checks.namespaces.iter().zip(&reviews) {
+        let same = groups.iter_mut().find(|(first, finding, _)| {
+            rights_finding(rights, checks, first).as_ref() == Some(finding)
+        });
+        match same {
+            Some((_, _, others)) => others.push(namespace),
+            None => groups.extend(
+                rights_finding(rights, checks, namespace)
+                    .map(|finding| (namespace.as_str(), finding, Vec::new())),
+            ),
+        }
+    }
+    let findings = groups.into_iter().map(|(_, mut finding, others)| {
+        if !others.is_empty() {
+            finding.message = format!(
+                "{}; you need the same Role in {}",
+                finding.message,
+                others.join(", ")
+            );
+        }
+        finding
+    });
+    Ok(findings.collect())
 }
 
 /// The finding for rights that a user lacks.

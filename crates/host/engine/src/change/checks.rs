@@ -5,9 +5,12 @@ use std::io;
 
 use chain_cluster::preflight::{self, ClaimChecks, Finding, NamespaceState, Severity};
 use chain_cluster::{ClusterError, Connection, network_policy, platform};
+use chain_model::finding::Code;
 use chain_model::state::{Head, Phase};
 use chain_render::chain_update::Prepared;
 use chain_render::exclusive::is_node_port;
+use chain_render::options::properties;
+use chain_runtime::flags::kebab;
 use futures::future::{join3, try_join, try_join_all};
 use tokio::task::JoinHandle;
 
@@ -126,9 +129,31 @@ impl<'a> ClusterChecks<'a> {
         Ok(states)
     }
 
+    /// Returns how a new chain can do without its other namespaces, if its stack has an option for that.
+    fn single_namespace_hint(&self) -> Option<String> {
+        let plan = self.plan;
+        let mut options = properties(&plan.request.resolved.stack.plugin.descriptor.options);
+        let (name, value) = options.find_map(|(name, schema)| {
+            Some((name, schema.get("x-chain-single-namespace")?.as_str()?))
+        })?;
+        (plan.prepared.stored.is_none() && plan.parts.iter().any(|part| part.namespaces.len() > 1))
+            .then(|| {
+                format!(
+                    "if you have permissions in one namespace only, add --{} {value}",
+                    kebab(name)
+                )
+            })
+    }
+
     /// Reports warnings and collects replaceable values. Fails if there are other errors.
     pub async fn report(&mut self, cluster: &str, findings: Vec<Finding>) -> Result<()> {
         let (mut problems, mut hints) = (Vec::new(), Vec::new());
+        if findings
+            .iter()
+            .any(|finding| finding.code == Code::Permissions && finding.severity == Severity::Error)
+        {
+            hints.extend(self.single_namespace_hint());
+        }
         for mut finding in findings {
             if self.plan.may_replace(&finding) {
                 self.replaceable.push(finding);
