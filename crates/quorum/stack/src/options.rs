@@ -33,15 +33,18 @@ pub struct Options {
     pub ingress: Ingress,
     /// host name of the Ingress, or the parent domain of the per-node host names
     #[schemars(pattern(DNS_NAME))]
+    #[schemars(extend("x-chain-applies-to" = "a chain with the option `ingress`", "x-chain-enabled-by" = "ingress"))]
     pub ingress_host: Option<String>,
     /// Ingress class (default: the cluster's default class)
     #[schemars(pattern(DNS_NAME))]
+    #[schemars(extend("x-chain-applies-to" = "a chain with the option `ingress`", "x-chain-enabled-by" = "ingress"))]
     pub ingress_class: Option<String>,
     /// existing Secret with the TLS certificate of the Ingress
     #[schemars(pattern(DNS_NAME), extend("format" = "secret-ref"))]
     pub ingress_tls_secret: Option<String>,
     /// also route WebSocket connections, at quorum-ws
     #[default = true]
+    #[schemars(extend("x-chain-applies-to" = "a chain with the option `ingress`", "x-chain-enabled-by" = "ingress"))]
     pub ingress_ws: bool,
     /// expose the privacy managers to other parties at <node>-tm.<host>, without TLS; requires one-to-one
     pub ingress_privacy: bool,

@@ -14,11 +14,13 @@ pub struct Options {
     /// per node: the cert.pem of an existing Syncthing device; set it with `deviceKeyFile` in the node's `services.stack.options`
     /// (default: generated)
     #[schemars(extend("format" = "file"))]
+    #[schemars(extend("x-chain-applies-to" = "new nodes"))]
     device_certificate: Option<String>,
     /// per node: the key.pem of the existing Syncthing device
     #[schemars(extend("x-chain-secret" = true))]
     device_key: Option<String>,
     /// per node: the expected Syncthing device ID, which must match the certificate
+    #[schemars(extend("x-chain-applies-to" = "new nodes"))]
     device_id: Option<String>,
 }
 

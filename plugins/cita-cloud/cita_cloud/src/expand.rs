@@ -157,7 +157,11 @@ fn options(spec: &ExpandSpec) -> Result<Options, Diagnostics> {
         && let Some((name, _)) = older.into_iter().find(|(_, is_set)| *is_set)
     {
         let message = format!("`{name}` is supported only in releases before 6.7");
-        let hint = "in release 6.7, use the `metrics` command for metrics and the `exec` command for a shell";
+        let hint = if name == "portBlocks" {
+            "remove the option; release 6.7 does not publish its peer ports"
+        } else {
+            "in release 6.7, use the `metrics` command for metrics and the `exec` command for a shell"
+        };
         return Err(vec![
             error("release", &format!("/options/{name}"), message).hint(hint),
         ]);

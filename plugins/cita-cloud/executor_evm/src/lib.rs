@@ -32,6 +32,7 @@ pub struct Executor;
 struct Options {
     /// how to enable container logs: `log4rs` uses executor-log4rs.yaml (v5.0.0 and later), `flag` passes --stdout (builds from
     /// April 2021)
+    #[schemars(extend("x-chain-applies-to" = "releases before 6.7"))]
     log_to: LogTo,
 }
 

@@ -31,6 +31,7 @@ pub struct Options {
     authority_key: Option<String>,
     /// per node: a TLS certificate issued by the CA for the hostname that peers connect to (default: generated)
     #[schemars(extend("format" = "file"))]
+    #[schemars(extend("x-chain-applies-to" = "new nodes"))]
     certificate: Option<String>,
     /// per node: private key of the TLS certificate
     #[schemars(extend("x-chain-secret" = true))]

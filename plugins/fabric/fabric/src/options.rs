@@ -119,6 +119,7 @@ pub struct Options {
     pub ingress: Ingress,
     /// class of the Ingresses (default: the controller's standard class)
     #[schemars(length(min = 1))]
+    #[schemars(extend("x-chain-applies-to" = "a chain with the option `ingress`", "x-chain-enabled-by" = "ingress"))]
     pub ingress_class: Option<String>,
 }
 

@@ -82,6 +82,7 @@ pub struct Options {
     /// use the bootnodes of the genesis file if `bootnodes` is empty; off for chains that were created without it
     #[default = true]
     #[schemars(extend("x-chain-previous-default" = false))]
+    #[schemars(extend("x-chain-applies-to" = "a chain with the option `genesis`", "x-chain-enabled-by" = "genesis"))]
     pub genesis_bootnodes: bool,
     /// serve WebSocket on port 8546
     #[default = true]

@@ -57,6 +57,7 @@ pub struct Options {
     #[schemars(extend("x-chain-change-hint" = "to change a running QBFT or IBFT chain, add {block: FUTURE_BLOCK, gasLimit: {value}} to the option `transitions`"))]
     pub gas_limit: Option<u64>,
     /// scrypt parameters for new keystore files; light is sufficient, because the passwords are random
+    #[schemars(extend("x-chain-applies-to" = "new accounts"))]
     pub keystore: ScryptStrength,
     /// client version, if the image tag does not contain one
     #[schemars(pattern(r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$"))]

@@ -41,12 +41,14 @@ pub struct Options {
     /// user of the external database (default: tessera)
     #[default = "tessera"]
     #[schemars(extend("default" = null))]
+    #[schemars(extend("x-chain-applies-to" = "a chain with the option `jdbcUrl`", "x-chain-enabled-by" = "jdbcUrl"))]
     pub jdbc_user: String,
     /// PEM certificates of the CAs that signed the node certificates; enables TLS between peers (default: no TLS)
     #[schemars(extend("format" = "file"))]
     pub tls_authority: Option<String>,
     /// PEM certificate of a node, valid for the host name that its peers connect to
     #[schemars(extend("format" = "file"))]
+    #[schemars(extend("x-chain-applies-to" = "a chain with the option `tlsAuthority`", "x-chain-enabled-by" = "tlsAuthority"))]
     pub tls_certificate: Option<String>,
 }
 

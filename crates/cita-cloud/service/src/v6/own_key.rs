@@ -21,6 +21,7 @@ pub(crate) struct Options {
     private_key: Option<String>,
     /// per node: the account's node_address file, used to check that the key belongs to the chain's crypto family
     #[schemars(extend("format" = "file"))]
+    #[schemars(extend("x-chain-applies-to" = "new nodes"))]
     node_address: Option<String>,
 }
 

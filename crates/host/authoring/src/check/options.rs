@@ -18,6 +18,7 @@ const KEYS: &[&str] = &[
     "x-chain-allow-empty",
     "x-chain-applies-to",
     "x-chain-change-hint",
+    "x-chain-enabled-by",
     "x-chain-bulk",
     "x-chain-cached",
     "x-chain-secret",

@@ -1,5 +1,6 @@
 //! What a plugin's schema says about changing an option of an existing chain.
 
+use chain_model::object::{get, text};
 use chain_model::state::Revision;
 use chain_process::suggestion::Suggestion;
 use chain_runtime::contract::{Diagnostic, Severity};
@@ -53,7 +54,13 @@ pub(super) fn limited_effects(
                 let is_changed = old != new
                     && (old.is_some()
                         || service.options.given.contains(name) && new != schema.get("default"));
-                is_changed.then(|| Diagnostic {
+                let switch = text(schema, &["x-chain-enabled-by"]);
+                let is_enabled = service.options.public.get(switch)
+                    != get(
+                        &service.plugin.descriptor.options,
+                        &["properties", switch, "default"],
+                    );
+                (is_changed && !is_enabled).then(|| Diagnostic {
                     severity: Severity::Warning,
                     code: "limited-effect".to_owned(),
                     path: String::new(),

@@ -6,7 +6,7 @@ use chain_model::spec::LoadedSpec;
 use chain_model::state::lock::LockRequest;
 use chain_model::state::memory::MemoryStore;
 use chain_render::chain_update::{ChainUpdateError, Prepared, Verb, prepare};
-use chain_render::options::{is_file, is_folder, properties, validator};
+use chain_render::options::{is_file, properties, validator};
 use chain_render::run::CallOrder;
 use chain_render::{Inputs, Resolved, resolve};
 use chain_runtime::{Catalog, Runtime, SharedPlugin};
@@ -27,12 +27,11 @@ static FIXTURE: LazyLock<Value> = LazyLock::new(|| {
 /// Returns a value that fits the schema and differs from the current value.
 fn other_value(name: &str, schema: &Value, current: Option<&Value>) -> Value {
     let mut candidates = Vec::from_iter(FIXTURE["values"].get(name).cloned());
-    if is_file(schema) || is_folder(schema) {
-        let path = if is_file(schema) { "/cert.pem" } else { "" };
-        return candidates.pop().unwrap_or(json!(format!(
-            "{}/../../../tests/fixtures/fabric/scratch/org1/ca{path}",
-            env!("CARGO_MANIFEST_DIR")
-        )));
+    if is_file(schema) {
+        return json!(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../../tests/fixtures/fabric/scratch/org1/ca/cert.pem"
+        ));
     }
     candidates.extend(schema["enum"].as_array().into_iter().flatten().cloned());
     candidates.extend(
@@ -95,7 +94,10 @@ async fn silent_options(
         );
     }
     let resolved = |spec: Value| {
-        let mut loaded = LoadedSpec::default();
+        let mut loaded = LoadedSpec {
+            path: Some("chain.yaml".into()),
+            ..LoadedSpec::default()
+        };
         loaded.file.spec = serde_json::from_value(spec).unwrap();
         resolve(
             Inputs {
@@ -136,7 +138,9 @@ async fn silent_options(
         .find(|service| service.plugin.name() == plugin.name())
         .unwrap();
     let mut silent = Vec::new();
-    for (name, schema) in properties(&descriptor.options) {
+    for (name, schema) in
+        properties(&descriptor.options).filter(|(name, _)| FIXTURE["elsewhere"].get(name).is_none())
+    {
         let value = other_value(name, schema, service.options.public.get(name));
         let case = format!("{}.{name}={value}", plugin.name());
         let mut spec = spec.clone();
@@ -149,7 +153,7 @@ async fn silent_options(
         let changed = match resolved(spec) {
             Ok(changed) => changed,
             Err(error) => {
-                silent.push(format!("INVALID {case}: {error}"));
+                silent.push(format!("{case}: {error}"));
                 continue;
             }
         };
@@ -164,8 +168,11 @@ async fn silent_options(
                     silent.push(case);
                 }
             }
-            Err(ChainUpdateError::Fixed { .. }) => {}
-            Err(error) => silent.push(format!("REFUSED {case}: {error}")),
+            Err(error)
+                if ["\nhint: ", name]
+                    .iter()
+                    .any(|part| error.to_string().contains(part)) => {}
+            Err(error) => silent.push(format!("{case}: {error}")),
         }
     }
     silent
