@@ -168,7 +168,7 @@ fn help_lists_only_the_flags_of_the_selected_plugins() {
     assert_contains(&help, &["--client-logging", "--privacy <PLUGIN>"]);
     help.assert_lacks("--client-verbosity");
     help.assert_lacks("--privacy-verbosity");
-    let help = place.run("create --stack evm --help --client=goquorum --privacy tessera");
+    let help = place.run("create --stack evm --help --client=goquorum --privacy constellation");
     assert_contains(&help, &["--client-verbosity", "--privacy-verbosity"]);
     help.assert_lacks("--client-logging");
 }
