@@ -53,7 +53,8 @@ fn shell(line: &str, folder: &Path, home: &Path) -> Process {
     shell
 }
 
-/// Runs the `console` blocks of a guide, which must push a plugin. Returns the reader's home and the number of commands.
+/// Runs the `console` blocks of a guide, and writes the blocks whose first line names a file. The guide must push a plugin.
+/// Returns the reader's home and the number of commands.
 fn follow(page: &str) -> (tempfile::TempDir, usize) {
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
     let guide = std::fs::read_to_string(checkout.join(page)).unwrap();
@@ -61,29 +62,38 @@ fn follow(page: &str) -> (tempfile::TempDir, usize) {
     let (home, work) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     write_kubectl(home.path());
 
-    let blocks = guide.split("```console\n").skip(1);
-    let blocks = blocks.map(|rest| rest.split("```").next().unwrap_or_default());
     let mut folder = work.path().to_path_buf();
-    let mut ran = 0;
-    for line in blocks.flat_map(str::lines) {
-        let Some(command) = line.strip_prefix("$ ") else {
-            continue;
-        };
-        if let Some(below) = command.strip_prefix("cd ") {
-            folder = folder.join(below);
-            // The sample plugins have the same dependencies, so nothing else is downloaded.
-            let lock = checkout.join("sample-plugins/Cargo.lock");
-            std::fs::copy(lock, folder.join("Cargo.lock")).unwrap();
-            continue;
+    let (mut ran, mut printed) = (0, String::new());
+    for (language, code) in crate::support::pages::fenced(&guide) {
+        let comment = code.lines().next().and_then(|line| line.split_once(' '));
+        if let Some(("#" | "//", name)) = comment {
+            std::fs::write(folder.join(name), code.as_bytes()).unwrap();
         }
-        let command = command
-            .replace("registry.example", &registry.address)
-            .replace("../chain", checkout.to_str().unwrap());
-        let output = shell(&command, &folder, home.path()).output().unwrap();
-        let out = String::from_utf8_lossy(&output.stdout);
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{command}\n{out}\n{said}");
-        ran += 1;
+        for line in code
+            .lines()
+            .filter(|line| language == "console" && *line != "...")
+        {
+            let Some(command) = line.strip_prefix("$ ") else {
+                printed.assert_contains(line);
+                continue;
+            };
+            if let Some(below) = command.strip_prefix("cd ") {
+                folder = folder.join(below);
+                // The sample plugins have the same dependencies, so nothing else is downloaded.
+                let lock = checkout.join("sample-plugins/Cargo.lock");
+                std::fs::copy(lock, folder.join("Cargo.lock")).unwrap();
+                continue;
+            }
+            let command = command
+                .replace("registry.example", &registry.address)
+                .replace("../chain", checkout.to_str().unwrap());
+            let output = shell(&command, &folder, home.path()).output().unwrap();
+            let out = String::from_utf8_lossy(&output.stdout);
+            let said = String::from_utf8_lossy(&output.stderr);
+            assert!(output.status.success(), "{command}\n{out}\n{said}");
+            printed = format!("{out}{said}");
+            ran += 1;
+        }
     }
     assert!(registry.count("PUT") > 0, "the plugin was pushed");
     (home, ran)
