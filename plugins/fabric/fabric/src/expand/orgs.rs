@@ -111,10 +111,9 @@ pub fn read(
         && channels.iter().all(|channel| channel.block.is_some())
         && !existing.iter().any(|subject| subject.kind == kind::ORDERER);
     // The bundle of another party never removes running orderers.
-    let implicit = Some(format!("{}/{}", kind::ORG, options.orderer_org));
-    let is_running = existing
-        .iter()
-        .any(|subject| subject.kind == kind::ORDERER && subject.parent == implicit);
+    let implicit = format!("{}/{}", kind::ORG, options.orderer_org);
+    let is_running = existing.iter().any(|subject| subject.id == implicit)
+        && entries.iter().all(|org| org.name != options.orderer_org);
     if !only_joins
         && !entries.iter().any(|org| org.ordering)
         && (is_running || ordering_elsewhere(spec).is_empty())

@@ -414,15 +414,17 @@ fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
     for orderer in &mut state.orderers {
         let Some(ledger) = &orderer.ledger else {
             // A new orderer cannot join until the other parties have added its organization.
-            let is_outside = match &state.config {
-                Some(config) => !parties::orders(config, orderer.org),
+            let is_outside = match &consenters {
+                Some(consenters) => !consenters.iter().any(|entry| entry.is(orderer.node)),
                 None => {
-                    parties::is_newcomer(context, state.channel, orderer.org)
-                        && (is_non_voter(context, state.channel, &orderer.node.id)
-                            || !parties::is_recorded(context, state.channel))
+                    is_non_voter(context, state.channel, &orderer.node.id)
+                        || !parties::is_recorded(context, state.channel)
                 }
             };
-            if orderer.is_serving && state.foreign > 0 && is_outside {
+            if orderer.is_serving
+                && is_outside
+                && parties::is_newcomer(context, state.channel, orderer.org)
+            {
                 orderer.problem = Some(Problem::NotConsenter);
             }
             continue;
