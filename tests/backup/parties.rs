@@ -146,13 +146,12 @@ async fn a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
     user.run("delete q -y --purge --allow-quorum-loss");
 
     let restore = "restore q.age -i key.txt";
-    let mut killed = user.start(restore, &[]);
-    while running(user).await.is_empty() {
-        assert_eq!(killed.try_wait().unwrap(), None);
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    killed.kill().unwrap();
-    killed.wait().unwrap();
+    // Three writes create the workloads, and the fourth write starts one of them.
+    user.command(&format!("{restore} --timeout 30s"))
+        .env("CHAIN_CRASH_AT", "4,after,statefulset")
+        .assert()
+        .code(chain_process::crash::EXIT_CODE);
+    assert_eq!(running(user).await.len(), 1);
     user.output("doctor q --fix --force-unlock")
         .1
         .assert_contains("kubectl chain restore FILE");
@@ -168,7 +167,7 @@ async fn a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
         alpha.set_beta(height);
         user.fails(&format!("{restore} --timeout 2s"))
             .assert_contains(&format!("beta-node0 of party beta {reason}"));
-        assert_eq!(running(user).await, ["q-node2"]);
+        assert_eq!(running(user).await.len(), 1);
     }
 
     alpha.set_beta(Some(9));
