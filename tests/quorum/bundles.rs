@@ -116,14 +116,14 @@ async fn exported_ports_survive_rollback_and_restore() {
     alpha.run("stop --all --allow-quorum-loss");
     alpha.run("backup ports -o ports.age -R backup.pub --volumes none");
     for is_taken in [false, true] {
-        alpha.run("delete ports --purge -y");
+        alpha.run("delete ports --purge -y --allow-quorum-loss");
         if is_taken {
             beta.kubectl(
                 &["create", "service", "nodeport", "other", "--tcp=1"],
                 "--node-port=30078",
             );
         }
-        let restored = messages(&alpha, "restore ports.age -i key.txt");
+        let restored = messages(&alpha, "restore ports.age -i key.txt --allow-data-loss");
         assert_eq!(restored.contains(OUTDATED), is_taken, "{restored}");
         assert_eq!(node_port(&alpha, "node0", "p2p").await != 30078, is_taken);
     }
