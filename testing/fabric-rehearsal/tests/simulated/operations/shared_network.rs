@@ -176,16 +176,20 @@ fn a_second_party_adds_an_orderer_and_removes_it() {
 
     // After a restore of alpha's quorum, beta's orderer is the node that has forked.
     let mut forked = ledger.clone();
-    let call = json!({"call": "add n 1", "orgs": ["org1", "org2"]});
-    run_operation(&mut alpha, &mut forked, "chaincode-invoke", BASIC, &call);
+    let mut append_block = |ledger: &mut Ledger, anchor: &str| {
+        run_operation(
+            &mut alpha,
+            ledger,
+            "anchor-set",
+            CHANNEL,
+            &json!({"peers": [anchor]}),
+        )
+        .text
+        .assert_contains("updated channel");
+    };
+    append_block(&mut forked, "lost.example:7051");
     forked.restore(&ledger, &[BETAS_ORDERER, BETAS_PEER]);
-    run_operation(
-        &mut alpha,
-        &mut forked,
-        "anchor-set",
-        CHANNEL,
-        &json!({"peers": ["other.example:7051"]}),
-    );
+    append_block(&mut forked, "new.example:7051");
     notes(&mut alpha, &mut forked).assert_contains("has forked");
     let plan = json!({"plan": true, "ready": running(&forked, &[])});
     run_operation(
