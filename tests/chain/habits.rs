@@ -301,7 +301,7 @@ async fn scale_changes_an_existing_chain_and_get_watches_it() {
 async fn run_omits_internal_hooks_and_aligns_tables() {
     let admin = plane().namespace("habits-run").await;
     let tool = Tool::new(&admin.namespace);
-    tool.run("create demo --stack evm --nodes 2 --client-image example/besu:99.1");
+    tool.run("create demo --stack evm --nodes 2 --client-image example/besu:99.1 --wait");
     let listed = tool.run("run");
     listed.assert_contains("\nvalidators ");
     for hidden in ["catch-up", "health", "accept"] {
@@ -309,7 +309,6 @@ async fn run_omits_internal_hooks_and_aligns_tables() {
     }
     tool.fails("run orderer-add", 1)
         .assert_contains("did you mean `add-validator`?");
-    tool.run("wait demo");
     tool.run("status").assert_contains(": besu 99.1, formed");
     tool.run("status -o json")
         .assert_contains("\"stack\": \"evm\"");

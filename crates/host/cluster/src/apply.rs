@@ -36,6 +36,7 @@ pub(super) use items::Item;
 pub use pods::PodSample;
 pub use preview::{
     Preview, Samples, compared_outcomes, planned_outcomes, preview, preview_samples,
+    request_warnings,
 };
 
 /// Workloads of which only so many may be down at once.

@@ -14,7 +14,7 @@ use crate::compare::recreated::is_recreated;
 use crate::compare::{covers, is_ours_alone};
 use crate::connect::Connection;
 use crate::error::ClusterError;
-use crate::live::{is_of_chain, is_terminating};
+use crate::live::{LiveObjects, is_of_chain, is_terminating};
 use chain_model::state::ObjectId;
 
 /// The preview of one object.
@@ -201,6 +201,26 @@ pub async fn preview_samples(
         new_objects: ids(|item| item.live.is_none()),
         new_workloads: ids(adds_pods),
     })
+}
+
+/// Sends one pod of each shape as a dry run, so that the server repeats its warnings about workloads that do not change.
+///
+/// # Errors
+/// As [`preview`].
+pub async fn request_warnings(
+    connection: &Connection,
+    plan: &ApplyPlan<'_>,
+) -> Result<(), ClusterError> {
+    let kinds = kinds_of(connection, plan).await?;
+    let live = LiveObjects::default();
+    let items = items(connection, plan, &kinds, &live)?;
+    let workloads = items.iter().filter(|item| starts_pods(item));
+    try_pods(
+        connection,
+        workloads.map(|item| (item, shape(item.object))).collect(),
+    )
+    .await;
+    Ok(())
 }
 
 /// Whether a live object is a mutable `ConfigMap` that nobody but this chain has written. Nothing in it can be in the way of a

@@ -78,6 +78,7 @@ impl Plan {
             check_claims(&self.prepared, connection, &part.namespaces, claims, false).await?;
         let plan = self.apply_plan(part);
         findings.extend(preflight::before_apply(connection, &plan, &states).await?);
+        Box::pin(chain_cluster::apply::request_warnings(connection, &plan)).await?;
         findings.retain(|finding| finding.severity != Severity::Reserved);
         findings.extend(capacity::check(connection, &part.objects, &self.chain.uid).await?);
         // The checks above have reported the objects that the API server refuses.
