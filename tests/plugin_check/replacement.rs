@@ -154,3 +154,14 @@ fn a_plugin_that_would_replace_a_key_is_refused() {
     user.write("mine/plugin.yaml", manifest.as_bytes());
     apply(&user, "--storage ./mine").assert_lacks("ignores the key");
 }
+
+#[test]
+fn a_genesis_path_that_the_first_release_stored_for_a_node_is_not_read() {
+    let user = with_chain("--stack quorum --nodes 1");
+    let path = user.path("out/state/demo/revisions/1.json");
+    let mut revision: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    revision["spec"]["nodes"] =
+        serde_json::json!([{"services": {"client": {"options": {"genesis": "missing.json"}}}}]);
+    std::fs::write(&path, revision.to_string()).unwrap();
+    apply(&user, "").assert_lacks("missing.json");
+}

@@ -137,6 +137,23 @@ pub fn check(
     check_in(schema, given, &source)
 }
 
+/// Removes the paths that the first release stored for a node's fixed file options. The chain's value applies to such an option.
+pub(crate) fn remove_stored_paths(
+    schema: &Value,
+    of_node: &mut Map<String, Value>,
+    loaded: &LoadedSpec,
+) {
+    for (name, _) in
+        properties(schema).filter(|(_, property)| is_file(property) && is_fixed(property))
+    {
+        let text = of_node.get(name).and_then(Value::as_str);
+        if text.is_some_and(|text| !text.contains('\n') && loaded.user_input(name, text).is_none())
+        {
+            of_node.remove(name);
+        }
+    }
+}
+
 /// Like [`check`], for options of `loaded`, which knows their origin.
 pub(crate) fn check_in(
     schema: &Value,

@@ -313,13 +313,14 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
                 None => base.plugin.clone(),
             };
             let mut given = given.clone();
-            crate::options::rename(&plugin.descriptor.options, &mut given.options);
+            let schema = &plugin.descriptor.options;
+            crate::options::rename(schema, &mut given.options);
+            crate::options::remove_stored_paths(schema, &mut given.options, &loaded);
             let mut merged = merged(
                 chain_wide.get(key),
                 &given,
                 plugin.name() == base.plugin.name(),
             );
-            let schema = &plugin.descriptor.options;
             folders.replace_in_options(&loaded, schema, &mut merged.options, &pointer)?;
             let one = service(
                 &loaded,

@@ -62,7 +62,10 @@ pub(super) fn service(
             });
             let hint = stored
                 .map(|option| {
-                    format!("to remove the stored value, add `--unset {instance}.{option}`")
+                    let unset = format!("to remove the stored value, add `--unset {instance}.{option}`");
+if pointer.starts_with("/spec/nodes/") {
+format!("{unset}; for a node's own value, save `get -o yaml`, check that value, and run `apply -f`")
+} else { unset }
                 })
                 .or(hint);
             let name = &descriptor.name;
