@@ -122,10 +122,10 @@ pub(crate) fn problems_of_node_plugins(
             let body: Value = serde_json::from_str(&fragment.body).unwrap_or_default();
             match fragment.place {
                 Place::Pod => {
-                    allow_list::template_requirements(&body, "spec.template.", &mut required)
+                    allow_list::template_requirements(&body, "spec.template.", &mut required);
                 }
                 Place::Object(_) => {
-                    allow_list::requirements(text(&body, &["kind"]), &body, &mut required)
+                    allow_list::requirements(text(&body, &["kind"]), &body, &mut required);
                 }
             }
         }
