@@ -117,7 +117,7 @@ impl Info {
         let permissions: Vec<String> = descriptor
             .permissions
             .iter()
-            .chain(&chain_render::connect::variables::of_template(&plugin))
+            .chain(&chain_render::connect::variables::of_template(plugin))
             .map(|name| chain_engine::grants::describe(name))
             .collect();
         line("permissions:", &permissions.join(", "))?;

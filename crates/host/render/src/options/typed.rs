@@ -57,7 +57,7 @@ fn split_list(text: &str) -> Vec<String> {
                     && !is_flag(part)
                     && (!is_flag(last) || last.contains(['=', ' '])) =>
             {
-                last.extend([",", part])
+                last.extend([",", part]);
             }
             _ => items.push(part.to_owned()),
         }
@@ -76,7 +76,7 @@ pub(super) fn unquote(root: &Value, schema: &Value, value: &mut Value) {
         (Some("string" | "integer" | "number" | "boolean"), Value::Array(items))
             if items.len() == 1 && schema.get("format").is_none() =>
         {
-            *value = items.remove(0)
+            *value = items.remove(0);
         }
         _ => {}
     }

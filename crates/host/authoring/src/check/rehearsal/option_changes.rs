@@ -107,7 +107,7 @@ async fn silent_options(
             &mut catalog.clone(),
         )
     };
-    let first = resolved(spec.clone()).expect(plugin.name());
+    let first = resolved(spec.clone()).unwrap();
     let store = MemoryStore::new(&first.chain);
     let before = match run(&store, &first, runtime).await {
         Ok(before) => before,
