@@ -120,7 +120,9 @@ fn shift(rule: &mut SignaturePolicy, offset: i32) {
     match &mut rule.r#type {
         Some(SignatureRule::SignedBy(index)) => *index = index.saturating_add(offset),
         Some(SignatureRule::NOutOf(gate)) => {
-            gate.rules.iter_mut().for_each(|rule| shift(rule, offset))
+            for rule in &mut gate.rules {
+                shift(rule, offset);
+            }
         }
         None => {}
     }
