@@ -93,9 +93,9 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     }
     // Nodes that lack blocks of another party have an old list of voters, and a stall is theirs alone.
     if view.ahead_of(top.height).is_some() {
-        let notes = lagging_nodes(runner, probe, view, &states).await;
-        if notes.iter().any(|note| note.severity == Severity::Error) {
-            return notes;
+        let behind = lagging_nodes(runner, probe, view, &states).await;
+        if behind.iter().any(|note| note.severity == Severity::Error) {
+            return behind;
         }
     }
     if view.has_lost_quorum() {

@@ -44,11 +44,11 @@ impl Peers {
         states: &[NodeState],
         top: &NodeState,
     ) -> Self {
-        let none = json!([]);
+        let params = json!([]);
         let answers = join_all(
             states
                 .iter()
-                .map(|state| probe.call(runner, &state.id, "admin_peers", &none)),
+                .map(|state| probe.call(runner, &state.id, "admin_peers", &params)),
         )
         .await;
         let lists: Vec<&Vec<Value>> = answers
