@@ -78,7 +78,7 @@ impl Export {
                 ) {
                     Some(address) => endpoints.push(ForeignEndpoint { port, address }),
                     None if addresses.is_for_peers(&port) => {
-                        unreachable.push(format!("port {port} of {}", subject.id))
+                        unreachable.push(format!("port {port} of {}", subject.id));
                     }
                     None => {}
                 }

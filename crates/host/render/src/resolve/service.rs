@@ -62,10 +62,14 @@ pub(super) fn service(
             });
             let hint = stored
                 .map(|option| {
-                    let unset = format!("to remove the stored value, add `--unset {instance}.{option}`");
-if pointer.starts_with("/spec/nodes/") {
-format!("{unset}; for a node's own value, save `get -o yaml`, check that value, and run `apply -f`")
-} else { unset }
+                    let of_node = if pointer.starts_with("/spec/nodes/") {
+                        "; for a node's own value, edit `get -o yaml`, and run `apply -f`"
+                    } else {
+                        ""
+                    };
+                    format!(
+                        "to remove the stored value, add `--unset {instance}.{option}`{of_node}"
+                    )
                 })
                 .or(hint);
             let name = &descriptor.name;

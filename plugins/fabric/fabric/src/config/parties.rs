@@ -182,7 +182,7 @@ pub async fn record(
     let parties = Parties::of(context, channel, root);
     let is_needed = channel.is_external() || parties != Parties::default();
     votes::update(context, channel, |votes| {
-        votes.parties = is_needed.then_some(parties)
+        votes.parties = is_needed.then_some(parties);
     })
     .await
 }
