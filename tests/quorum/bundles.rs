@@ -2,6 +2,7 @@
 
 use chain_model::state::bundle::Bundle;
 use chain_rehearsal::TextAssertions as _;
+use serde_json::json;
 
 use super::Operator;
 use super::parties::node_port;
@@ -22,6 +23,36 @@ fn doctor(user: &Operator) -> String {
         .1
 }
 
+/// Joins with copies of a bundle that name a local file as an option, a plugin and the stack.
+fn assert_no_local_file_is_read(user: &Operator, bundle: &Bundle) {
+    const PATH: &str = "./local.wasm";
+    const JOIN: &str = "join -f paths.yaml --nodes 1 -o spec";
+    user.write_file(PATH, "CANARY");
+    let mut party = bundle.spec.clone();
+    let rules = party.subjects[0].facts.get_mut("chain.dev/rules").unwrap();
+    for key in ["plugin", "options/genesis", "options/nodeKeyFile"] {
+        rules[format!("/services/client/{key}")] = json!(PATH);
+    }
+    let mut write = |stack: &str, plugins| {
+        stack.clone_into(&mut party.stack);
+        party.plugins = serde_json::from_value(plugins).unwrap();
+        let edited = Bundle::new("rules", "alpha", party.clone());
+        user.write_file("paths.yaml", &json!(edited).to_string());
+    };
+    write(
+        "evm",
+        json!([{"name": PATH}, {"name": "besu", "source": PATH}]),
+    );
+    let spec = user.run(JOIN);
+    spec.assert_contains("minGasPrice: 1000");
+    spec.assert_lacks("CANARY");
+    spec.assert_lacks(PATH);
+    write(PATH, json!([]));
+    user.fails(JOIN).assert_contains("unknown stack");
+    write(PATH, json!([{"name": PATH, "source": PATH}]));
+    user.fails(JOIN).assert_contains("is not installed");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bundle_has_a_digest_and_the_shared_rules() {
     let alpha = Operator::new(plane(), "rules-a").await;
@@ -40,6 +71,7 @@ async fn a_bundle_has_a_digest_and_the_shared_rules() {
     beta.write_file("alpha.yaml", &text);
     beta.run("join -f alpha.yaml --nodes 1 -o spec")
         .assert_contains("minGasPrice: 1000");
+    assert_no_local_file_is_read(&beta, &bundle);
     let joined = messages(
         &beta,
         "join -f alpha.yaml --nodes 1 --client-min-gas-price 5",
