@@ -51,7 +51,7 @@ func (r *run) awaitError(text string) {
 // restoreBehindPartner forces a fork, which both parties must detect. Beta recovers, and keeps its copy.
 func restoreBehindPartner(r *run) {
 	beta, began := r.party("beta"), time.Now()
-	r.must(partyBackup("older.age")...)
+	r.must(append(partyBackup("older.age"), "--allow-quorum-loss")...)
 	r.awaitCommit()
 	r.sleep(time.Minute)
 	restore := r.purgeShared("older.age")
@@ -77,7 +77,7 @@ func restoreLevelWithPartner(r *run) {
 	const server = client.FabricChaincode + ".org3"
 	beta.must("stop", server, "--allow-quorum-loss", "--wait", timeoutFlag())
 	r.sleep(5 * time.Second)
-	r.must(partyBackup("current.age")...)
+	r.must(append(partyBackup("current.age"), "--allow-quorum-loss")...)
 	r.must(r.purgeShared("current.age")...)
 	beta.must("start", server, "--wait", timeoutFlag())
 }
