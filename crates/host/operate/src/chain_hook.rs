@@ -22,6 +22,17 @@ pub struct HookAnswer<T> {
     pub notes: Vec<Diagnostic>,
 }
 
+/// Returns a new seed for one call of a hook. Plugins derive request IDs from the seed, and nodes reject duplicate IDs.
+///
+/// # Panics
+/// The operating system provides no random bytes.
+#[expect(clippy::expect_used, reason = "every HashMap has the same requirement")]
+pub fn random_seed() -> [u8; 32] {
+    let mut seed = [0; 32];
+    getrandom::fill(&mut seed).expect("the operating system provides random bytes");
+    seed
+}
+
 /// Calls `hook` of all plugins that have it, one after the other. They get no secret.
 ///
 /// # Errors
@@ -64,7 +75,7 @@ pub async fn call_with_secrets<T: DeserializeOwned, A: StepExecutor>(
             subject: &subject.id,
             args: args.clone(),
             files: Vec::new(),
-            seed: [0; 32],
+            seed: random_seed(),
             secrets,
         };
         let report = run_operation(start, scope, runtime, executor).await?;

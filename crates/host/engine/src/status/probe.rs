@@ -102,7 +102,7 @@ impl Engine {
                         subject: &subject.id,
                         args: serde_json::json!({}),
                         files: Vec::new(),
-                        seed: [0; 32],
+                        seed: chain_operate::chain_hook::random_seed(),
                         // Showing a status needs no key.
                         secrets: Secrets::default(),
                     };

@@ -200,7 +200,7 @@ impl Member {
                 subject: &self.subject.id,
                 args: json!({}),
                 files: Vec::new(),
-                seed: [0; 32],
+                seed: chain_operate::chain_hook::random_seed(),
                 secrets: Secrets::default(),
             };
             let report = match run_operation(call, &scope, &stored.runtime, &executor).await {
