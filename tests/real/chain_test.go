@@ -146,5 +146,7 @@ func (c *chain) remove() {
 		c.cluster.Kubeconfig = kubeconfig
 		defer os.RemoveAll(c.cluster.Home)
 	}
+	// The next scenario needs the NodePorts before the namespace has terminated.
+	c.exec(context.Background(), "kubectl", "delete", "services", "--all", timeoutFlag())
 	c.exec(context.Background(), "kubectl", "delete", "namespace", c.cluster.Namespace, "--wait=false")
 }
