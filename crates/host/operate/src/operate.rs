@@ -7,6 +7,7 @@
 mod access;
 mod addon_steps;
 mod error;
+mod step;
 mod step_log;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,8 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
-use self::access::{AllowedTargets, settings};
+use self::access::AllowedTargets;
+use self::step::run_step;
 use self::step_log::StepLog;
 use super::restore_state::{operation_states, restore_facts, restore_public_data};
 use super::run_state::{RunState, ServiceView};
@@ -31,9 +33,7 @@ use crate::view::{hide_in_arguments, topology_for};
 use chain_model::state::{Head, PublicData};
 use chain_model::tls::TlsSettings;
 use chain_process::log_target::STEP;
-use chain_runtime::contract::operate::{
-    Act, Failure, Outcome, Report, Request, Response, Step, Turn,
-};
+use chain_runtime::contract::operate::{Failure, Report, Request, Response, Turn};
 use chain_runtime::contract::{Subject, Topology};
 use chain_runtime::{Runtime, Sandbox};
 
@@ -355,143 +355,6 @@ pub fn done() -> Response {
         code: 0,
         body: Vec::new(),
         more: "{}".to_owned(),
-    }
-}
-
-/// Carries out a step, and notes when it ended. A step that changes the chain holds `changing`, so no other step starts meanwhile.
-async fn run_step<A: StepExecutor>(
-    step: Step,
-    scope: &OperationScope<'_>,
-    allowed: &AllowedTargets,
-    view: &ServiceView,
-    service: &ResolvedService,
-    executor: &A,
-    changing: &Mutex<()>,
-) -> Outcome {
-    let changes_chain = matches!(step.act, Act::Amend(_) | Act::Renew(_) | Act::Other(_));
-    let _guard = changes_chain.then_some(changing.lock().await);
-    let answer = carry_out(step, scope, allowed, view, service, executor).await;
-    Outcome {
-        at_ms: executor.now_ms(),
-        answer,
-    }
-}
-
-/// Checks that the plugin may do what a step asks for, and does it.
-async fn carry_out<A: StepExecutor>(
-    step: Step,
-    scope: &OperationScope<'_>,
-    allowed: &AllowedTargets,
-    view: &ServiceView,
-    service: &ResolvedService,
-    executor: &A,
-) -> Result<Response, Failure> {
-    let on = scope
-        .topology
-        .subjects
-        .iter()
-        .find(|subject| subject.id == step.on)
-        .ok_or_else(|| failure("not-found", format!("no subject `{}`", step.on)))?;
-    if on.foreign {
-        return Err(failure(
-            "forbidden",
-            format!("`{}` is of another party", step.on),
-        ));
-    }
-    let is_granted = |permission: &str| {
-        scope
-            .granted
-            .get(service.plugin.name())
-            .is_some_and(|granted| granted.contains(permission))
-    };
-    if service.is_addon()
-        && !addon_steps::is_allowed(
-            &service.instance,
-            chain_runtime::addon::addon_of(on),
-            &step.act,
-            is_granted,
-        )
-    {
-        return Err(failure(
-            "forbidden",
-            format!(
-                "add-on {} may not run this step on `{}`",
-                service.instance, step.on
-            ),
-        ));
-    }
-    if !step.says.is_empty() {
-        executor.says(on, &step.says);
-    }
-    let timeout = match step.timeout_ms {
-        0 => Duration::from_secs(30),
-        given => Duration::from_millis(u64::from(given)).min(LONGEST_STEP),
-    };
-    let json = |text: &str| {
-        serde_json::from_str::<Value>(text).map_err(|fault| failure("invalid", fault.to_string()))
-    };
-    let contained = |container: &str| {
-        if allowed.containers.contains(container) {
-            return Ok(());
-        }
-        let plugin = service.plugin.name();
-        Err(failure(
-            "forbidden",
-            format!("plugin {plugin} may not reach container `{container}`"),
-        ))
-    };
-    match step.act {
-        Act::Exec(exec) => {
-            contained(&exec.container)?;
-            executor
-                .exec(
-                    on,
-                    &exec.container,
-                    &exec.command,
-                    &exec.stdin,
-                    exec.tty,
-                    timeout,
-                )
-                .await
-        }
-        Act::Http(http) => {
-            let port = allowed.ports.get(&http.port).copied().ok_or_else(|| {
-                failure(
-                    "forbidden",
-                    format!(
-                        "plugin {} may not reach port `{}`",
-                        service.plugin.name(),
-                        http.port
-                    ),
-                )
-            })?;
-            let tls = http
-                .tls
-                .as_ref()
-                .map(|tls| settings(tls, view))
-                .transpose()?;
-            executor.http(on, port, &http, tls, timeout).await
-        }
-        Act::Logs(logs) => {
-            contained(&logs.container)?;
-            executor
-                .logs(on, &logs.container, logs.since_ms, logs.limit, timeout)
-                .await
-        }
-        Act::Sleep(ms) => {
-            executor
-                .sleep(Duration::from_millis(u64::from(ms)).min(LONGEST_STEP))
-                .await;
-            Ok(done())
-        }
-        Act::Wait(condition) => executor.wait(on, &json(&condition)?, timeout).await,
-        Act::Remember(state) => executor.remember(on, &service.key(), json(&state)?).await,
-        Act::Amend(patch) => executor.amend(json(&patch)?).await,
-        Act::Renew(items) => executor.renew(on, &items).await,
-        Act::Other((kind, argument)) => {
-            let argument = json(&argument).unwrap_or_default();
-            executor.other(on, &kind, argument).await
-        }
     }
 }
 
