@@ -158,8 +158,14 @@ impl Engine {
             unlisted: Vec::new(),
         };
         let (services, runtime) = (&chain.services, &chain.runtime);
-        let described =
-            hook::describe_for_workstation(services, &scope, runtime, arguments, Some(&keys));
+        let described = hook::describe_for(
+            services,
+            &scope,
+            runtime,
+            arguments,
+            Some(&keys),
+            hook::Receiver::Workstation,
+        );
         Ok(described.await.map_err(ConnectError::from)?)
     }
 

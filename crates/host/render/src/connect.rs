@@ -15,7 +15,7 @@ pub use self::keys::KeySource;
 use self::keys::LoadedKeys;
 use self::prefix::Prefix;
 pub use self::validate::{ENV_FILE, InvalidAnswer};
-use self::variables::Receiver;
+pub use self::variables::Receiver;
 use super::metrics::Notes;
 use super::operate::{CONNECT, OperateError, OperationCall, OperationScope, hooks, run_operation};
 use super::refusing::NOT_ASKED;
@@ -88,29 +88,11 @@ pub async fn describe_with<S: Store>(
     arguments: &Arguments,
     keys: Option<&KeySource<'_, S>>,
 ) -> Result<Described, ConnectError> {
-    call_hooks(services, scope, runtime, arguments, keys, Receiver::Pod).await
+    describe_for(services, scope, runtime, arguments, keys, Receiver::Pod).await
 }
 
-/// Like [`describe_with`], for programs on this computer. The variables that the user has not accepted get a safe prefix.
-pub async fn describe_for_workstation<S: Store>(
-    services: &[ResolvedService],
-    scope: &OperationScope<'_>,
-    runtime: &Runtime,
-    arguments: &Arguments,
-    keys: Option<&KeySource<'_, S>>,
-) -> Result<Described, ConnectError> {
-    call_hooks(
-        services,
-        scope,
-        runtime,
-        arguments,
-        keys,
-        Receiver::Workstation,
-    )
-    .await
-}
-
-async fn call_hooks<S: Store>(
+/// Like [`describe_with`], for any receiver.
+pub async fn describe_for<S: Store>(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,
     runtime: &Runtime,

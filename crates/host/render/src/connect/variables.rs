@@ -14,8 +14,10 @@ pub const PERMISSION: &str = "env:";
 pub const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
 
 /// Who receives the settings.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Receiver {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Receiver {
+    /// Programs on this computer. The variables that the user has not accepted get a safe prefix.
     Workstation,
     /// The keys of a Secret must not depend on the grants of the last user who applied the chain.
     Pod,
