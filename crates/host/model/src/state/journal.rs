@@ -152,6 +152,10 @@ impl Head {
         };
         self.mark_restored(filling);
         self.mark_starting(starting);
+        // Version 0.2.0 would start these nodes.
+        if !journal.unconfirmed.is_empty() {
+            self.require_this_host();
+        }
         if let Some(lock) = self.lock.as_ref().filter(|_| entries(&journal) > before) {
             journal.command = lock.to_string();
         }
@@ -190,6 +194,8 @@ mod tests {
             );
             head.edit_journal(Journal::keep_only_repairs);
             assert_eq!(head, stored);
+            head.edit_journal(|journal| journal.unconfirmed = ["node/a".into()].into());
+            assert_eq!(head.minimum_host, env!("CARGO_PKG_VERSION"));
             head.edit_journal(|journal| *journal = Journal::default());
             assert!(head.subjects.values().all(|record| record.state.is_empty()));
         }
