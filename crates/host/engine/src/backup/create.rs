@@ -241,11 +241,10 @@ async fn attempt(
     tracing::info!(target: STEP, "reading the state and keys");
     let mut head = chain.head.clone();
     head.lock = None;
+    let view = &order.view;
     head.set_quorums_at_backup(
-        order
-            .shared_quorums
-            .as_ref()
-            .map(|quorums| serde_json::json!(quorums)),
+        view.is_shared
+            .then(|| serde_json::json!(view.needs.quorums)),
     );
     head.edit_journal(Journal::keep_only_repairs);
     let mut records = Records::read(&chain.store, head).await?;
@@ -284,6 +283,7 @@ async fn attempt(
     {
         pauses.check_others_run(node).await?;
         let ids = nodes.iter().filter(is_paused).map(|node| &node.own.id);
+        Box::pin(pauses.check_quorum(nodes, &copier.order.view)).await?;
         Box::pin(report_pauses(chain, ids, progress)).await?;
     }
     for node in nodes {

@@ -159,15 +159,14 @@ impl Engine {
         Ok(plan)
     }
 
-    /// Stops nodes and the nodes below them, and leaves the spec as it is. With `repair`, no cleanup starts them.
-    pub(crate) async fn pause(
+    /// Plans [`Self::pause`] and runs its checks. Changes nothing.
+    pub(crate) async fn plan_pause(
         &self,
         chain: &ChainContext,
         selected: &[String],
-        repair: Option<&str>,
         options: Options,
         progress: &Progress,
-    ) -> Result<()> {
+    ) -> Result<Plan> {
         let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
         let wanted = crate::stop::changed(selected, true, &current, &chain.topology.subjects)?;
         let (nodes, options) = (
@@ -180,9 +179,22 @@ impl Engine {
                 ..options
             },
         );
-        let mut plan =
+        let plan =
             Box::pin(self.plan_replicas(chain, &nodes, Some(wanted), options, progress)).await?;
         Box::pin(plan.check_hosts(&nodes, progress)).await?;
+        Ok(plan)
+    }
+
+    /// Stops nodes and the nodes below them, and leaves the spec as it is. With `repair`, no cleanup starts them.
+    pub(crate) async fn pause(
+        &self,
+        chain: &ChainContext,
+        selected: &[String],
+        repair: Option<&str>,
+        options: Options,
+        progress: &Progress,
+    ) -> Result<()> {
+        let mut plan = Box::pin(self.plan_pause(chain, selected, options, progress)).await?;
         Box::pin(plan.wait_for_turn(&plan.prepared.changes.stopping, Duration::ZERO, progress))
             .await?;
         if let Some(digest) = repair {

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chain_plugin_sdk::backup::Answer;
-use chain_plugin_sdk::quorum::Group;
 use chain_process::suggestion::suggest;
 use tokio::time::Instant;
 
@@ -16,6 +15,7 @@ use super::nodes::{Method, Node};
 use crate::Result;
 use crate::backup::BackupError;
 use crate::backup::replicas::{self, Replica, Sources};
+use crate::network_view::NetworkView;
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
 
@@ -31,8 +31,8 @@ pub(super) struct CopyOrder<'a> {
     kinds: Vec<String>,
     /// The nodes that vote, or whose copy restores a voter.
     voters: BTreeSet<String>,
-    /// The quorums of a network with other parties.
-    pub shared_quorums: Option<Vec<Group>>,
+    /// The network when the backup began.
+    pub view: NetworkView,
     /// The nodes that are not copied.
     pub replicas: Vec<Replica>,
     /// Upper bounds of the heights in the copies so far, and at least the heights when the backup began.
@@ -71,7 +71,7 @@ impl<'a> CopyOrder<'a> {
             .into());
         }
         let view = hooks.view(&running).await?;
-        let quorums = view.needs.quorums;
+        let quorums = &view.needs.quorums;
         let mut voters: BTreeSet<String> = quorums
             .iter()
             .flat_map(|quorum| quorum.voters.clone())
@@ -101,7 +101,7 @@ impl<'a> CopyOrder<'a> {
             timeout: request.timeout,
             kinds: rules.order,
             voters,
-            shared_quorums: view.is_shared.then_some(quorums),
+            view,
             replicas,
             floor,
             initial: current,

@@ -9,7 +9,7 @@ use super::copying::Copier;
 use super::nodes::{Method, Node};
 use crate::backup::{BackupError, volumes};
 use crate::change::{ChangeError, Options, Plan, with_descendants};
-use crate::network_view::Risk;
+use crate::network_view::{NetworkView, Nodes, Risk};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::status::StatusEvent;
 use crate::stored::ChainContext;
@@ -117,6 +117,33 @@ impl Pauses<'_> {
         copier.prepare(last).await?;
         if self.copy_paused(&plan, &[others, &[last]], copier).await? {
             plan.wait_until_working(self.progress).await?;
+        }
+        Ok(())
+    }
+
+    /// Refuses the backup before its first pause if the quorum check would refuse a later pause.
+    pub(super) async fn check_quorum(&self, nodes: &[Node], view: &NetworkView) -> Result<()> {
+        if self.request.allow_quorum_loss {
+            return Ok(());
+        }
+        let (stopped, quiet) = (self.chain.stopped()?, Progress::default());
+        let needed = nodes.iter().filter(|node| node.is_paused()).find(|node| {
+            let paused = Nodes::from([node.own.id.clone()]);
+            // A schedule waits for the voters of other parties.
+            let waits =
+                self.engine.is_scheduled && matches!(view.risk(&stopped, &paused), Risk::Halt(_));
+            !waits
+                && view
+                    .halt_without(&(&stopped | &paused), &stopped, false)
+                    .is_some()
+        });
+        if let Some(node) = needed {
+            let ids = std::slice::from_ref(&node.own.id);
+            Box::pin(
+                self.engine
+                    .plan_pause(self.chain, ids, self.options(), &quiet),
+            )
+            .await?;
         }
         Ok(())
     }
