@@ -28,8 +28,8 @@ use chain_runtime::SharedPlugin;
 ///
 /// Compares the stored state of each chain with the cluster. Exits with 1 if a
 /// node is not ready, an object is missing, a change was interrupted, or too many
-/// voters are stopped. With --probe, it also exits with 1 if a node does not respond
-/// or the network cannot commit transactions.
+/// voters are stopped or are down at other parties. With --probe, it also exits
+/// with 1 if a node does not respond or the network cannot commit transactions.
 ///
 /// The status also shows how many voters may fail, and whether the chain survives
 /// the loss of a Kubernetes node or zone. It lists the nodes of other parties, and
@@ -141,15 +141,18 @@ async fn look(
         };
         Scope::select_chain(&head.chain, &home.namespace);
         let stored = ChainContext::of(&mut context.engine, &home, head, &context.progress).await?;
-        let (probe, tolerance) = tokio::join!(
-            context.engine.probe(&stored, chain, &context.progress),
-            Box::pin(context.engine.tolerance_and_parties(&stored, chain))
-        );
-        let mut probe = probe?;
-        let (tolerance, others) = tolerance.unwrap_or_default();
-        chain.fault_tolerance = tolerance;
+        let (mut probe, survey) = Box::pin(context.engine.probe_and_survey(
+            &stored,
+            chain,
+            &context.progress,
+        ))
+        .await?;
+        chain.fault_tolerance = survey.tolerance;
         command.show_program(chain, chain_engine::status::program(&stored.resolved));
-        parties.insert((chain.namespace.clone(), chain.name.clone()), others);
+        parties.insert(
+            (chain.namespace.clone(), chain.name.clone()),
+            survey.parties,
+        );
         // The status itself lists the waits.
         probe
             .warnings

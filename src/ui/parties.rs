@@ -23,7 +23,7 @@ pub(super) fn has_unknown_voter(parties: &OtherParties) -> bool {
 }
 
 /// Renders a table of the members, and then the waits.
-pub(super) fn render(parties: &OtherParties, is_probed: bool) -> String {
+pub(super) fn render(parties: &OtherParties) -> String {
     let mut table = Table::new(["party", "node", "voter", "state", "height"]);
     for member in &parties.members {
         let state = match member.state {
@@ -52,8 +52,8 @@ pub(super) fn render(parties: &OtherParties, is_probed: bool) -> String {
     let mut text = String::new();
     if !parties.members.is_empty() {
         text.push_str(&table.render(false, true));
-        if !is_probed {
-            text.push_str("the nodes of other parties are checked only with --probe, through a running node\n");
+        if has_unknown_voter(parties) {
+            text.push_str("the voters in state unknown were not checked, because your nodes cannot observe them\n");
         }
     }
     for wait in parties.wait_findings() {
@@ -80,7 +80,7 @@ mod tests {
         parties
             .waits
             .push(Wait::new("beta", "sign a.pb\u{1b}[2J", "sign --file a.pb"));
-        insta::assert_snapshot!(render(&parties, true), @r"
+        insta::assert_snapshot!(render(&parties), @r"
         PARTY   NODE         VOTER   STATE   HEIGHT
         beta    beta-peer0   no      alive   trade=7
         waiting for beta to sign a.pb

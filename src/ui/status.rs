@@ -36,7 +36,7 @@ pub(crate) fn render_with_parties(
 ) -> String {
     let (mut out, none) = (String::new(), ExtraColumns::new());
     for chain in chains {
-        let (others, is_probed) = (parties::of(others, chain), extra.contains_key(&chain.name));
+        let others = parties::of(others, chain);
         let extra = extra.get(&chain.name).unwrap_or(&none);
         if !out.is_empty() {
             out.push('\n');
@@ -58,7 +58,7 @@ pub(crate) fn render_with_parties(
         }
         if let Some(others) = others.filter(|_| headers) {
             out.push('\n');
-            out.push_str(&parties::render(others, is_probed));
+            out.push_str(&parties::render(others));
         }
         if !chain.schedules.is_empty() {
             out.push('\n');

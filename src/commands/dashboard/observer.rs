@@ -24,8 +24,8 @@ use chain_cluster::status::{ChainStatus, FaultTolerance, ScheduleStatus};
 use chain_engine::finding::Code;
 use chain_engine::network_graph::{NetworkGraph, Observations, SeenTransaction};
 use chain_engine::network_view::Member;
-use chain_engine::operate::observed_chain::{ObservedChain, Survey};
-use chain_engine::status::{SeenChains, Selection};
+use chain_engine::operate::observed_chain::ObservedChain;
+use chain_engine::status::{SeenChains, Selection, Survey};
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::suggest;
 

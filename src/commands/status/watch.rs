@@ -50,7 +50,13 @@ pub(super) async fn run(
                 break result;
             }
             // Probes of nodes may be slow while the API server is healthy.
-            let is_overdue = !command.probe && started.elapsed() >= silence::REPORT_AFTER;
+            let asks_nodes = command.probe
+                || shown
+                    .table
+                    .2
+                    .values()
+                    .any(|parties| !parties.members.is_empty());
+            let is_overdue = !asks_nodes && started.elapsed() >= silence::REPORT_AFTER;
             if is_overdue || silence::is_silent(&connection.server) {
                 let reason = failure.as_deref().unwrap_or("waiting for the API server");
                 shown.mark_stale(command, &printer, reason)?;

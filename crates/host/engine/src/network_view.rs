@@ -190,6 +190,11 @@ impl NetworkView {
             || !self.parties.waits.is_empty()
     }
 
+    /// Returns whether other parties run nodes, or must continue a change.
+    pub fn involves_parties(&self) -> bool {
+        self.is_shared || !self.parties.waits.is_empty()
+    }
+
     /// Returns the members that vote in a quorum.
     pub fn voters<'a>(&'a self, quorum: &'a Group) -> impl Iterator<Item = &'a Member> {
         self.parties

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_cluster::labels::{label, meta};
 use chain_cluster::status::{ChainStatus, FaultTolerance};
 use chain_cluster::{Connection, scheduling};
-use chain_model::finding::Finding;
+use chain_model::finding::{Finding, Severity};
 use chain_model::state::Head;
 use chain_model::state::labels::ZONE;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
@@ -22,10 +22,11 @@ use futures::{StreamExt as _, stream};
 pub(crate) use self::first::FirstPlacement;
 use self::layout::{Freedom, Host, Layout, Member};
 use crate::change::{ChangeError, Options, Request};
-use crate::network_view::{Liveness, NetworkView, OtherParties, PartiesByChain};
+use crate::network_view::{Liveness, NetworkView, PartiesByChain};
 use crate::operate::OperationEvent;
 use crate::operate::network_hooks::NetworkHooks;
-use crate::status::network::{other_parties, recorded_quorum_faults};
+use crate::status::network::stopped_quorum_faults;
+use crate::status::survey::{add_party_faults, live_view, party_findings};
 use crate::status::{SeenChains, Selection};
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
@@ -33,34 +34,8 @@ use crate::transaction::exclusive;
 use crate::{Engine, Progress, Result};
 
 impl Engine {
-    /// Returns the failures that a chain survives now, with the voters that its nodes report. Returns `None` if its plugins name
-    /// no voters.
-    pub async fn fault_tolerance(
-        &self,
-        chain: &ChainContext,
-        status: &ChainStatus,
-    ) -> Result<Option<FaultTolerance>> {
-        Ok(self.tolerance_and_parties(chain, status).await?.0)
-    }
-
-    /// Like [`Engine::fault_tolerance`], with what the nodes report about other parties.
-    pub async fn tolerance_and_parties(
-        &self,
-        chain: &ChainContext,
-        status: &ChainStatus,
-    ) -> Result<(Option<FaultTolerance>, OtherParties)> {
-        let layout = Layout::of_hosts(chain, true)
-            .await?
-            .with_members(chain, status);
-        let ready: Vec<String> = layout.members.keys().cloned().collect();
-        let view = NetworkHooks::new(chain)?
-            .detailed_view(&ready, true)
-            .await?;
-        Ok((layout.tolerance_in(&view), view.parties))
-    }
-
-    /// Like [`Engine::status`], with the fault tolerance that follows from the stored voters. A user who lacks the plugins of a
-    /// chain still gets the rest of its status.
+    /// Like [`Engine::status`], with the fault tolerance that follows from the stored voters. Nodes are asked only about other
+    /// parties. A user who lacks the plugins of a chain still gets the rest of its status.
     pub async fn status_with_tolerance(
         &self,
         connection: &Connection,
@@ -73,7 +48,7 @@ impl Engine {
             .0)
     }
 
-    /// Like [`Engine::status_with_tolerance`], with what the stored state says about other parties and programs.
+    /// Like [`Engine::status_with_tolerance`], with the other parties and the program of each chain.
     pub async fn status_with_parties(
         &self,
         connection: &Connection,
@@ -111,19 +86,17 @@ impl Engine {
                     found => found,
                 };
                 let (chain, hosts, mut view) = found?;
-                if status.ready > 0 {
-                    status
-                        .faults
-                        .extend(recorded_quorum_faults(&chain, &view).await);
-                    status.fault_tolerance =
-                        hosts.with_members(&chain, status).tolerance(&view.needs);
-                }
-                // Only the ledger shows whether the other party has already acted.
-                if !view.parties.waits.is_empty()
-                    && let Ok(hooks) = NetworkHooks::new(&chain)
-                    && let Ok((live, _)) = Box::pin(other_parties(&hooks, status, true)).await
+                // No Kubernetes object shows whether other parties vote, run or have acted.
+                if view.involves_parties()
+                    && let Ok(live) = Box::pin(live_view(&chain, status, &view, true)).await
                 {
-                    view.parties.waits = live.parties.waits;
+                    view = live;
+                }
+                if status.ready > 0 {
+                    let mut faults = stopped_quorum_faults(&chain, &view).await;
+                    add_party_faults(&mut faults, &party_findings(&view, status));
+                    status.faults.extend(faults);
+                    status.fault_tolerance = hosts.with_members(&chain, status).tolerance_in(&view);
                 }
                 let key = (status.namespace.clone(), status.name.clone());
                 Some((
@@ -243,8 +216,14 @@ pub(crate) async fn check(
     let mut findings = if probe {
         Vec::new()
     } else {
-        recorded_quorum_faults(chain, &view).await
+        stopped_quorum_faults(chain, &view).await
     };
+    for finding in findings.iter_mut().filter(|_| view.is_shared) {
+        finding.severity = Severity::Warning;
+        finding
+            .message
+            .push_str("; other parties may have changed the voters");
+    }
     let needs = view.needs;
     let mut stopped = chain.stopped()?;
     // A paused node has its own finding.

@@ -4,6 +4,7 @@ mod everywhere;
 pub(crate) mod network;
 mod probe;
 mod selection;
+pub(crate) mod survey;
 pub(crate) mod volumes;
 
 use std::collections::BTreeSet;
@@ -16,6 +17,7 @@ use chain_process::suggestion::suggest;
 
 pub use self::probe::Probe;
 pub use self::selection::{SeenChains, Selection, has_labels};
+pub use self::survey::Survey;
 pub use chain_cluster::status::*;
 
 /// Something that happened while a status was read or awaited.

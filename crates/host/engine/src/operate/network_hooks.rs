@@ -168,14 +168,12 @@ impl<'a> NetworkHooks<'a> {
     }
 
     /// Like [`Self::view`], with the heights and all nodes of other parties. Some plugins need keys to query those.
+    /// Call this only if the stored view [has details](NetworkView::has_details).
     pub(crate) async fn detailed_view(
         &self,
         ready: &[String],
         reads_keys: bool,
     ) -> Result<NetworkView, OperateError> {
-        if !self.view(&[]).await?.has_details() {
-            return self.view(ready).await;
-        }
         let mut secrets = Vec::new();
         for hook in hooks(&self.chain.services, QUORUM).filter(|_| reads_keys) {
             let subject = self.chain.of_kind(about(hook.1)).next();

@@ -5,34 +5,20 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::{connect, observe, transactions};
 
 use super::cluster_executor::ClusterExecutor;
-use super::network_hooks::NetworkHooks;
 use crate::grants::{Grants, permissions, read};
 use crate::network_graph::{
     NetworkGraph, Observations, RecentTransactions, SeenTransaction, id_of,
 };
-use crate::network_view::OtherParties;
+use crate::status::survey::{Survey, shared_view};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
-use chain_cluster::status::{ChainStatus, FaultTolerance};
-use chain_model::finding::Finding;
+use chain_cluster::status::ChainStatus;
 use chain_model::state::Head;
 use chain_operate::observe::{is_observed, observe_with_transactions};
 use chain_operate::operate::{OperateError, OperationScope};
 use chain_operate::secrets::Consents;
 use chain_render::connect::{ConnectError, describe};
-
-/// The state of a network as a whole.
-#[derive(Debug, Clone, Default)]
-#[non_exhaustive]
-pub struct Survey {
-    /// The failures that the chain survives, if its plugins name voters.
-    pub tolerance: Option<FaultTolerance>,
-    /// What is known about other parties.
-    pub parties: OtherParties,
-    /// The problems of other parties.
-    pub findings: Vec<Finding>,
-}
 
 /// A chain, and what its nodes have reported so far.
 pub struct ObservedChain {
@@ -153,15 +139,8 @@ impl ObservedChain {
 
     /// Determines the fault tolerance. Asks the nodes only if the chain has other parties, and reads no Secret.
     pub async fn survey(&self, status: &ChainStatus) -> Result<Survey> {
-        let (view, findings) =
-            crate::status::network::other_parties(&NetworkHooks::new(&self.stored)?, status, false)
-                .await?;
-        let tolerance = crate::placement::tolerance(&self.stored, status, &view).await?;
-        Ok(Survey {
-            tolerance,
-            parties: view.parties,
-            findings,
-        })
+        let view = shared_view(&self.stored, status, false).await?;
+        Survey::new(&self.stored, status, view).await
     }
 
     fn scope(&self) -> OperationScope<'_> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::network_graph::id_of;
-use crate::network_view::NetworkView;
+use crate::network_view::{NetworkView, absences};
 use crate::operate::health;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
@@ -11,7 +11,6 @@ use chain_cluster::reasons::list;
 use chain_cluster::status::ChainStatus;
 use chain_model::finding::{Code, Finding, Remedy};
 use chain_operate::operate::{REPAIR, about, hooks};
-use chain_plugin_sdk::quorum::Group;
 use chain_runtime::contract::Severity;
 
 /// Returns the faults and the warnings about the network.
@@ -43,7 +42,7 @@ pub(super) async fn check(
     if stored.nodes().count() > running.len() {
         faults = stopped_quorums(
             stored,
-            &network.quorums(&Vec::from_iter(running.clone())).await?,
+            &network.view(&Vec::from_iter(running.clone())).await?,
             &running,
         );
     }
@@ -67,18 +66,7 @@ pub(super) async fn check(
         .filter(|id| running.contains(id))
         .collect();
     let mut warnings = Vec::new();
-    let (parties, notes) = tokio::join!(
-        Box::pin(other_parties(network, status, true)),
-        network.health(&with_pod)
-    );
-    for finding in parties?.1 {
-        if finding.severity == chain_model::finding::Severity::Error {
-            faults.push(finding);
-        } else {
-            warnings.push(finding);
-        }
-    }
-    for note in notes {
+    for note in network.health(&with_pod).await {
         if note.severity == Severity::Error {
             faults.push(health::fault(note));
         } else {
@@ -88,46 +76,21 @@ pub(super) async fn check(
     Ok((faults, warnings))
 }
 
-/// Asks the ready nodes about other parties, if there are any. Returns the view, and the findings about those parties.
-pub(crate) async fn other_parties(
-    network: &NetworkHooks<'_>,
-    status: &ChainStatus,
-    reads_keys: bool,
-) -> crate::Result<(NetworkView, Vec<Finding>)> {
-    let recorded = network.view(&[]).await?;
-    if !recorded.is_shared && !recorded.has_details() {
-        return Ok((recorded, Vec::new()));
-    }
-    let nodes = |is_ready: bool| {
-        status
-            .nodes
-            .iter()
-            .filter(move |node| !node.is_addon && node.is_ready == is_ready)
-            .map(id_of)
-    };
-    let view = network
-        .detailed_view(&nodes(true).collect::<Vec<_>>(), reads_keys)
-        .await?;
-    let findings = view.findings(&nodes(false).collect());
-    Ok((view, findings))
-}
-
-/// Like [`stopped_quorums`], from the stored voters. Those may be outdated if other parties vote too. A stopped chain needs no
-/// quorum, and nodes that a command has paused have their own findings.
-pub(crate) async fn recorded_quorum_faults(
+/// Like [`stopped_quorums`], without a probe. A stopped chain needs no quorum, and nodes that a command has paused have their own
+/// findings.
+pub(crate) async fn stopped_quorum_faults(
     stored: &ChainContext,
     view: &NetworkView,
 ) -> Vec<Finding> {
     let running = stored.running().unwrap_or_default();
     let journal = stored.head.journal();
-    if view.is_shared
-        || running.is_empty()
+    if running.is_empty()
         || journal.nodes().next().is_some()
         || journal.is_restoring(Some(&stored.revision))
     {
         return Vec::new();
     }
-    let faults = stopped_quorums(stored, &view.needs.quorums, &running);
+    let faults = stopped_quorums(stored, view, &running);
     if faults.is_empty()
         || Box::pin(crate::take_over::is_under_way(stored))
             .await
@@ -141,7 +104,7 @@ pub(crate) async fn recorded_quorum_faults(
 /// One fault for each consensus that lacks a quorum because voters were stopped on purpose.
 fn stopped_quorums(
     stored: &ChainContext,
-    quorums: &[Group],
+    view: &NetworkView,
     running: &BTreeSet<String>,
 ) -> Vec<Finding> {
     let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
@@ -149,7 +112,7 @@ fn stopped_quorums(
         .nodes()
         .filter(|node| !running.contains(&node.id))
         .collect();
-    let faults = quorums.iter().filter_map(|quorum| {
+    let faults = view.needs.quorums.iter().filter_map(|quorum| {
         let voters = stopped
             .iter()
             .filter(|node| quorum.voters.contains(&node.id));
@@ -162,7 +125,11 @@ fn stopped_quorums(
         let is_lost = quorum.total().saturating_sub(off + quorum.weight(away)) < quorum.threshold();
         (!names.is_empty() && is_lost).then(|| {
             let required = chain_render::quorum::requirement(quorum, &quorum.voters);
-            let message = format!("no quorum: {required} must run; stopped: {}", list(&names));
+            let message = format!(
+                "no quorum: {required} must run; stopped: {}{}",
+                list(&names),
+                absences(&view.absent(quorum))
+            );
             let nodes = names.iter().map(|name| (*name).to_owned()).collect();
             Code::NoQuorum
                 .error(message, None)

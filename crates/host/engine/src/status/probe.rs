@@ -14,9 +14,9 @@ use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
 
 use super::{StatusEvent, network};
+use crate::Progress;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-use crate::{Engine, Progress};
 use chain_cluster::forward::TlsSettings;
 use chain_cluster::status::{ChainStatus, ExtraColumns};
 use chain_model::finding::{self, Finding};
@@ -70,102 +70,95 @@ impl Drop for ProbeGuard<'_> {
     }
 }
 
-impl Engine {
-    /// Asks the nodes of a chain that have a pod.
-    ///
-    /// # Errors
-    /// The user's grants or the stored spec cannot be read.
-    pub async fn probe(
-        &self,
-        stored: &ChainContext,
-        chain: &ChainStatus,
-        progress: &Progress,
-    ) -> crate::Result<Probe> {
-        let network = NetworkHooks::new(stored)?;
-        let running = chain.nodes.iter().filter(|node| node.is_reachable());
-        let running: BTreeSet<String> = running.map(|node| node.name.clone()).collect();
-        progress.emit(StatusEvent::ProbeStarted(&running));
-        let guard = ProbeGuard(progress);
-        let all = hooks(&stored.services, STATUS).map(|(service, operation)| {
-            let (running, network) = (&running, &network);
-            async move {
-                let own = stored.topology.subjects.iter().filter(|it| !it.foreign);
-                let subjects: Vec<&Subject> = own
-                    .filter(|it| kind_for(service, it) == Some(about(operation)))
-                    .collect();
-                let asked = subjects.iter().filter(|it| running.contains(&it.name));
-                let asked = asked.map(|subject| async {
-                    let start = OperationCall {
-                        service,
-                        services: &stored.services,
-                        operation,
-                        subject: &subject.id,
-                        args: serde_json::json!({}),
-                        files: Vec::new(),
-                        seed: chain_operate::chain_hook::random_seed(),
-                        // Showing a status needs no key.
-                        secrets: Secrets::default(),
-                    };
-                    let reply = ask(stored, network, start, subject).await;
-                    progress.emit(StatusEvent::Probed(&subject.name));
-                    reply
-                });
-                let replies: Vec<NodeReply> = stream::iter(asked).buffered(AT_ONCE).collect().await;
-                let names = subjects.into_iter().map(|it| it.name.clone());
-                (
-                    operation.columns.as_slice(),
-                    names.collect::<Vec<_>>(),
-                    replies,
-                )
-            }
-        });
-        let volumes = Box::pin(super::volumes::check(stored, chain));
-        let ((all, checked), volumes) = join(
-            join(join_all(all), network::check(stored, &network, chain)),
-            volumes,
-        )
-        .await;
-        drop(guard);
-        let mut columns = ExtraColumns::new();
-        for (headers, names, replies) in &all {
-            fill(&mut columns, headers, names, replies);
+/// Runs the `status` and `health` hooks, and checks the volumes.
+pub(super) async fn own_nodes(
+    stored: &ChainContext,
+    chain: &ChainStatus,
+    progress: &Progress,
+) -> crate::Result<Probe> {
+    let network = NetworkHooks::new(stored)?;
+    let running = chain.nodes.iter().filter(|node| node.is_reachable());
+    let running: BTreeSet<String> = running.map(|node| node.name.clone()).collect();
+    progress.emit(StatusEvent::ProbeStarted(&running));
+    let guard = ProbeGuard(progress);
+    let all = hooks(&stored.services, STATUS).map(|(service, operation)| {
+        let (running, network) = (&running, &network);
+        async move {
+            let own = stored.topology.subjects.iter().filter(|it| !it.foreign);
+            let subjects: Vec<&Subject> = own
+                .filter(|it| kind_for(service, it) == Some(about(operation)))
+                .collect();
+            let asked = subjects.iter().filter(|it| running.contains(&it.name));
+            let asked = asked.map(|subject| async {
+                let start = OperationCall {
+                    service,
+                    services: &stored.services,
+                    operation,
+                    subject: &subject.id,
+                    args: serde_json::json!({}),
+                    files: Vec::new(),
+                    seed: chain_operate::chain_hook::random_seed(),
+                    // Showing a status needs no key.
+                    secrets: Secrets::default(),
+                };
+                let reply = ask(stored, network, start, subject).await;
+                progress.emit(StatusEvent::Probed(&subject.name));
+                reply
+            });
+            let replies: Vec<NodeReply> = stream::iter(asked).buffered(AT_ONCE).collect().await;
+            let names = subjects.into_iter().map(|it| it.name.clone());
+            (
+                operation.columns.as_slice(),
+                names.collect::<Vec<_>>(),
+                replies,
+            )
         }
-        let stuck = chain.nodes.iter().filter(|node| node.has_stuck_container());
-        let stuck: BTreeSet<&String> = stuck.map(|node| &node.name).collect();
-        let replies: Vec<NodeReply> = all
-            .into_iter()
-            .flat_map(|(_, _, replies)| replies)
-            .map(|reply| NodeReply {
-                may_hang: reply.may_hang || stuck.contains(&reply.name),
-                ..reply
-            })
-            .collect();
-        let is_unreachable =
-            !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
-        let (node_faults, mut warnings) =
-            notes::classify(replies, &stored.head.chain, &stored.resolved.namespace);
-        let (mut network_faults, network_warnings) = checked?;
-        let volumes = volumes?;
-        if !volumes.column.is_empty() {
-            columns.push(("volume".to_owned(), volumes.column));
-        }
-        // A node that is only out of space has lost no data.
-        network_faults.retain(|fault| !matches!(&fault.remedy, finding::Remedy::Repair { node } if volumes.full.contains(node)));
-        let (full, filling): (Vec<_>, Vec<_>) = volumes
-            .findings
-            .into_iter()
-            .partition(|found| found.severity == finding::Severity::Error);
-        network_faults.splice(..0, full);
-        warnings.extend(filling);
-        warnings.extend(network_warnings.into_iter().filter(|_| !is_unreachable));
-        Ok(Probe {
-            columns,
-            node_faults,
-            network_faults,
-            warnings,
-            is_unreachable,
-        })
+    });
+    let volumes = Box::pin(super::volumes::check(stored, chain));
+    let ((all, checked), volumes) = join(
+        join(join_all(all), network::check(stored, &network, chain)),
+        volumes,
+    )
+    .await;
+    drop(guard);
+    let mut columns = ExtraColumns::new();
+    for (headers, names, replies) in &all {
+        fill(&mut columns, headers, names, replies);
     }
+    let stuck = chain.nodes.iter().filter(|node| node.has_stuck_container());
+    let stuck: BTreeSet<&String> = stuck.map(|node| &node.name).collect();
+    let replies: Vec<NodeReply> = all
+        .into_iter()
+        .flat_map(|(_, _, replies)| replies)
+        .map(|reply| NodeReply {
+            may_hang: reply.may_hang || stuck.contains(&reply.name),
+            ..reply
+        })
+        .collect();
+    let is_unreachable = !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
+    let (node_faults, mut warnings) =
+        notes::classify(replies, &stored.head.chain, &stored.resolved.namespace);
+    let (mut network_faults, network_warnings) = checked?;
+    let volumes = volumes?;
+    if !volumes.column.is_empty() {
+        columns.push(("volume".to_owned(), volumes.column));
+    }
+    // A node that is only out of space has lost no data.
+    network_faults.retain(|fault| !matches!(&fault.remedy, finding::Remedy::Repair { node } if volumes.full.contains(node)));
+    let (full, filling): (Vec<_>, Vec<_>) = volumes
+        .findings
+        .into_iter()
+        .partition(|found| found.severity == finding::Severity::Error);
+    network_faults.splice(..0, full);
+    warnings.extend(filling);
+    warnings.extend(network_warnings.into_iter().filter(|_| !is_unreachable));
+    Ok(Probe {
+        columns,
+        node_faults,
+        network_faults,
+        warnings,
+        is_unreachable,
+    })
 }
 
 async fn ask(
