@@ -64,7 +64,7 @@ pub struct Backup {
     /// How to copy volumes
     #[arg(long, value_enum, value_name = "HOW", default_value = "auto")]
     pub volumes: Volumes,
-    /// Stop all nodes until all volumes are copied; nothing commits meanwhile
+    /// Stop all nodes until all volumes are copied; nothing commits meanwhile, also for other parties that need your nodes
     #[arg(long, conflicts_with = "volumes")]
     pub consistent: bool,
     /// Copy only one of the nodes that store the same ledgers (default: the chain's option `minimalBackups`)

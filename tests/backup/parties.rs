@@ -132,7 +132,44 @@ async fn commands_name_the_absent_validator_of_another_party() {
     assert_eq!(running(user).await.len(), 3);
 
     alpha.set_beta(Some(9));
-    user.run("stop node0");
+    user.run("stop node0 --wait");
+    check_health_reports(&alpha);
+
+    let mut hours = [user, &alpha.beta].map(|party| {
+        let (_, advice, _) = party.output("doctor q --no-probe --profile production");
+        let (_, cron) = advice.split_once("{cron: \"0 ").expect(&advice);
+        cron.split(' ').next().unwrap().to_owned()
+    });
+    hours.sort();
+    assert_eq!(hours, ["2", "6"]);
+}
+
+/// With node0 stopped, the quorum depends on beta.
+fn check_health_reports(alpha: &Alpha) {
+    let user = &alpha.user;
+    user.run("status q")
+        .assert_contains("fault tolerance: 0 voters");
+    let (page, mut browser) = (Dashboard::start(user), Browser::start());
+    let shows = |id: &str, text: &str| {
+        format!("document.querySelector('#{id}').textContent.includes('{text}')")
+    };
+    browser.open(&page.url);
+    browser.wait(&shows("verdict", "one failure can halt the chain"));
+    browser.wait(&shows("members", "beta-node0 (voter)alive9"));
+
+    alpha.set_beta(None);
+    for line in ["status q", "status q --probe", "doctor q"] {
+        let (code, output, _) = user.output(line);
+        assert_eq!(
+            (code, output.matches("no quorum").count()),
+            (Some(1), 1),
+            "{line}: {output}"
+        );
+        output.assert_contains("stopped: node0; beta-node0 of party beta is down");
+    }
+    browser.wait(&shows("verdict", "Cannot commit"));
+    browser.wait(&shows("members", "(voter)down"));
+    check_layouts(&mut browser, "parties");
 }
 
 #[tokio::test(flavor = "multi_thread")]

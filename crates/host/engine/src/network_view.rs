@@ -102,6 +102,8 @@ pub(crate) enum Risk {
     Concurrent,
     /// The quorum depends on other parties, but none of their voters can be observed.
     Unobserved,
+    /// The network has no quorum during the stop, even if all other voters run. The text shows the count.
+    Indispensable(String),
     /// The stop halts the network because their voters are absent. The text names these voters.
     Halt(String),
 }
@@ -240,7 +242,11 @@ impl NetworkView {
                 .voters(quorum)
                 .map(|member| member.id.clone())
                 .collect();
-            if !self.is_weakened(quorum, down, &after)
+            let is_weakened = self.is_weakened(quorum, down, &after);
+            let remaining = quorum.voters.iter().filter(|id| !stopping.contains(*id));
+            if is_weakened && quorum.weight(remaining) < quorum.threshold() {
+                Risk::Indispensable(self.shortage(quorum, &after))
+            } else if !is_weakened
                 || !self.holds(quorum, &after, Counted::All)
                 || self.holds(quorum, &(&after | &others), Counted::Alive)
             {

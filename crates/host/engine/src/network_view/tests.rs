@@ -61,7 +61,16 @@ fn a_stop_yields_only_to_voters_whose_absence_halts_the_network() {
         ("alive", "down", "", "observer", Risk::None),
         ("alive", "alive", "a", "a", Risk::None),
         // Waiting would not help.
-        ("alive", "down", "", "a b", Risk::None),
+        ("alive", "down", "b", "a", Risk::None),
+        (
+            "alive",
+            "alive",
+            "",
+            "a b",
+            Risk::Indispensable("3 of 4 validators must run, and this leaves 2".into()),
+        ),
+        // The rollout waits for this party's own nodes.
+        ("alive", "alive", "b", "a", Risk::None),
         // A restart may be what ends a halt.
         ("down", "down", "", "a", Risk::None),
     ] {
