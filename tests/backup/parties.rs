@@ -11,10 +11,13 @@ use tokio::task::JoinSet;
 use super::consistency::running;
 use super::nodes::{Node, Results};
 use super::{Operator, plane, volumes, write_data, write_keys};
+use crate::support::browser::Browser;
+use crate::support::dashboard::{Dashboard, check_layouts};
 
 /// Party alpha with three of four validators at block 9. Party beta has the fourth validator.
 struct Alpha {
     user: Operator,
+    beta: Operator,
     results: [Results; 3],
     beta_enode: String,
     _routes: JoinSet<()>,
@@ -78,6 +81,7 @@ impl Alpha {
             .unwrap();
         Self {
             user,
+            beta,
             results,
             beta_enode: format!("enode://{key}@beta.example:30303"),
             _routes: routes,
@@ -118,7 +122,7 @@ async fn commands_name_the_absent_validator_of_another_party() {
     assert_eq!(running(user).await.len(), 3);
     assert_eq!(
         user.run("status q -o jsonpath={.otherParties.members[0].state}"),
-        "unknown"
+        "down"
     );
 
     // Only node0 sees beta, so beta disappears whenever node0 stops.
@@ -132,7 +136,7 @@ async fn commands_name_the_absent_validator_of_another_party() {
     assert_eq!(running(user).await.len(), 3);
 
     alpha.set_beta(Some(9));
-    user.run("stop node0 --wait");
+    user.run("stop node0");
     check_health_reports(&alpha);
 
     let mut hours = [user, &alpha.beta].map(|party| {
@@ -151,7 +155,7 @@ fn check_health_reports(alpha: &Alpha) {
         .assert_contains("fault tolerance: 0 voters");
     let (page, mut browser) = (Dashboard::start(user), Browser::start());
     let shows = |id: &str, text: &str| {
-        format!("document.querySelector('#{id}').textContent.includes('{text}')")
+        format!("document.querySelector('#{id}')?.textContent.includes('{text}')")
     };
     browser.open(&page.url);
     browser.wait(&shows("verdict", "one failure can halt the chain"));

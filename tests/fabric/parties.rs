@@ -79,6 +79,20 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
         let file = carry(beta, alpha, words.nth(1).expect(&output), &mut Vec::new());
         alpha.run(&format!("run channel-submit shared --file {file}"));
     };
+    for line in [
+        "restart orderer0.porder",
+        "apply pair --orderer-logging warning",
+    ] {
+        alpha
+            .fails(line)
+            .assert_contains("would pause chain `pair` for all parties");
+    }
+    let recipient = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+    let refusal = alpha.fails(&format!(
+        "backup pair -o pair.age -r {recipient} --volumes stop"
+    ));
+    refusal.assert_contains("would lose quorum");
+    refusal.assert_lacks("plan: stop");
     beta.fails("run orderer-add")
         .assert_contains("orderer-add org=NAME");
     let add = "run orderer-add org=pordb name=orderer0";

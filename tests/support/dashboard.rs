@@ -63,6 +63,12 @@ pub fn show(page: &Dashboard, stack: &str) -> Browser {
     browser.wait("document.querySelector('#ledgers .height')");
     browser.wait("document.querySelectorAll('#ring-links path').length > 0");
     browser.wait("/:[0-9]+/.test(document.querySelector('#nodes .addresses code')?.innerText)");
+    check_layouts(&mut browser, stack);
+    browser
+}
+
+/// Checks that the page fits a desktop and a phone, and takes screenshots.
+pub fn check_layouts(browser: &mut Browser, stack: &str) {
     let folder = screenshots();
     for (name, width, height, dark) in [
         ("light", 1280, 800, false),
@@ -83,5 +89,4 @@ pub fn show(page: &Dashboard, stack: &str) -> Browser {
         std::fs::write(file, picture).unwrap();
     }
     browser.look(1280, 800, false);
-    browser
 }
