@@ -48,7 +48,7 @@ func (r *run) awaitError(text string) {
 	}))
 }
 
-// restoreBehindPartner forces a fork, which both parties must detect. Beta recovers, and keeps its copy.
+// restoreBehindPartner forces a fork, which both parties must detect. Beta follows the guide, and keeps its copy.
 func restoreBehindPartner(r *run) {
 	beta, began := r.party("beta"), time.Now()
 	r.must(append(partyBackup("older.age"), "--allow-quorum-loss")...)
@@ -58,12 +58,12 @@ func restoreBehindPartner(r *run) {
 	r.traffic.AllowLoss(began)
 	r.expectFailure(r.try(restore...), "beta has newer blocks", "of party beta is ahead")
 	r.expectFailure(r.try("start", alphasOrderer), "the loss is not confirmed", "could fork")
+	beta.must("stop", chainName, "--all", "--allow-quorum-loss")
 	beta.must(partyBackup("before-loss.age")...)
 	r.must(append(restore, "--allow-data-loss")...)
+	beta.must("start", chainName, "--all")
 	r.awaitError("has forked")
 	beta.expectUnhealthy("the ledger has forked", "repair peer0.org3")
-	// The peer crashes when the orderer passes its height.
-	beta.awaitError("crashes because its blocks differ")
 	beta.must("repair", "peer0.org3", "-y", timeoutFlag())
 	if beta.stdout("kubectl", "exec", beta.pod("peer0.org3").Name, "-c", "peer", "--", "find", "/var/hyperledger/production/.discarded", "-name", "blockfile_*") == "" {
 		r.errorf("the repair did not keep beta's blocks")
