@@ -336,7 +336,7 @@ fn a_prerequisite_that_was_killed_and_came_back_is_not_the_same() {
         let after = format!("network:{port}");
         let mut network = pod.start("network", &[], "exec sleep 300");
         let consensus = pod.start("consensus", &["--after", &after], &lasting("consensus"));
-        there(&pod.path("data/consensus"));
+        pod.starts("consensus", 1);
         // It stands still, so that it sees nothing but what is there when it goes on.
         consensus.signal_all("-STOP");
         network.kill();
