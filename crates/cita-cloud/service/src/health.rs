@@ -315,13 +315,14 @@ impl Check<'_> {
             };
             return error("halted", "", state).hint(hint);
         };
-        let verb = if self.running.contains(first) {
-            "restart"
-        } else {
-            "start"
-        };
-        let names = self.chain.names(&silent);
-        let remedy = format!("{verb} {}", self.chain.name(first));
+        let is_running = self.running.contains(first);
+        let mut remedy = vec![if is_running { "restart" } else { "start" }];
+        // One command names them all, because its health check may need the quorum that they break together.
+        let alike = silent
+            .iter()
+            .filter(|id| self.running.contains(*id) == is_running);
+        remedy.extend(alike.map(|id| self.chain.name(id)));
+        let (names, remedy) = (self.chain.names(&silent), remedy.join(" "));
         let message = format!("{state}; validators that do not respond: {names}");
         error("halted", "", message).hint(self.chain.command(&remedy))
     }

@@ -71,6 +71,8 @@ fn a_halted_chain_fails_even_if_its_newest_block_is_fresh() {
     let mut network = Network::new(3).with(2, Fault::Unreachable, 100);
     network.consensus = "consensus_overlord";
     assert_eq!(check(&mut network), ["error halted: restart node2"]);
+    let mut network = network.with(1, Fault::Unreachable, 100);
+    assert_eq!(check(&mut network), ["error halted: restart node1 node2"]);
 }
 
 #[test]
