@@ -128,6 +128,22 @@ fn only_a_new_node_can_have_another_data_format_without_confirmation() {
 }
 
 #[test]
+fn an_entry_without_a_name_keeps_the_data_format_of_its_node() {
+    let user = User::new();
+    let write = |nodes: &str| {
+        let file = format!("spec: {{release: v5.0.0, nodes: [{nodes}]}}");
+        user.write("chain.yaml", file.as_bytes());
+    };
+    write("alpha, {name: beta, services: {storage: storage_rocksdb}}");
+    user.run("create demo --output-dir out -f chain.yaml");
+    write("{}, alpha");
+    user.fails(&format!("{APPLY} -f chain.yaml"), 1)
+        .assert_contains("storage_sqlite cannot replace storage_rocksdb");
+    write("{services: {storage: storage_rocksdb}}, alpha");
+    apply(&user, "-f chain.yaml");
+}
+
+#[test]
 fn an_undeclared_data_format_causes_a_warning() {
     let user = with_chain("--release 6.7 --nodes 1");
     write_plugin(&user, "");

@@ -186,7 +186,10 @@ pub async fn prepare_from<S: Store>(
     )?);
     check_verb(verb, resolved, before.as_ref(), last.as_ref())?;
     volume_sizes::check(&resolved.spec, last.as_ref().map(|last| &last.spec))?;
-    let replacements = replacement::check(resolved, last.as_ref())?;
+    let replacements = replacement::check(resolved, last.as_ref(), |resolved| {
+        let foreign = parties::subjects(&public.parties);
+        expand(resolved, Some(&head), foreign, now_ms, settings.runtime).unwrap_or_default()
+    })?;
     if let Some(last) = &last {
         check_record(resolved, last)?;
         check_fixed(resolved, last)?;

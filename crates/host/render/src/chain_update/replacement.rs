@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use chain_model::object::text;
 use chain_model::state::revision::Setting;
 use chain_model::state::{PublicData, Revision};
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use chain_runtime::recorded::was_built_in;
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::{ChainUpdateError, recorded_entry};
 use crate::resolve::{Resolved, ResolvedService};
-use crate::run::Outcome;
+use crate::run::{Outcome, node_of};
 use crate::run_state::kept_spec;
 use crate::settings::place;
 
@@ -56,36 +57,52 @@ fn is_named(service: &ResolvedService, name: &str) -> bool {
     plugin.name == name || plugin.aliases.iter().any(|alias| alias == name)
 }
 
-/// Returns the entries under `nodes` with their indexes, by name.
-fn nodes_by_name(nodes: &Value) -> BTreeMap<String, (usize, &Value)> {
-    let count = nodes.as_u64().and_then(|count| count.try_into().ok());
-    let count = count.or(nodes.as_array().map(Vec::len)).unwrap_or_default();
-    let named = (0..count).map(|index| {
-        let entry: &Value = nodes.get(index).unwrap_or_default();
-        let name = entry.get("name").and_then(Value::as_str);
-        (
-            name.map_or_else(|| format!("node{index}"), str::to_owned),
-            (index, entry),
-        )
+/// Returns the old and the new index under `nodes` of each node that stays. Only the stack knows the name of an entry that has
+/// none, so changed names are compared through its subjects. Without subjects, each node keeps its index.
+fn remaining_nodes(
+    resolved: &Resolved,
+    last: &Revision,
+    expand: impl Fn(&Resolved) -> Vec<Subject>,
+) -> Vec<(usize, usize)> {
+    let mut earlier = resolved.clone();
+    earlier.spec.nodes = last
+        .spec
+        .get("nodes")
+        .and_then(|nodes| Deserialize::deserialize(nodes).ok());
+    let [old, new] = [&earlier, resolved].map(|resolved| {
+        let entries = resolved.spec.node_entries().into_iter();
+        entries.map(|entry| entry.name).collect::<Vec<_>>()
     });
-    named.collect()
+    if old != new && old.iter().chain(&new).any(Option::is_some) {
+        let [old, new] = [&earlier, resolved].map(|resolved| {
+            let subjects = expand(resolved);
+            let own = subjects.iter().filter(|subject| !subject.foreign);
+            own.filter_map(|subject| Some((subject.id.clone(), node_of(subject, &subjects)?)))
+                .collect::<BTreeMap<_, _>>()
+        });
+        if !old.is_empty() && !new.is_empty() {
+            let pairs = old
+                .iter()
+                .filter_map(|(id, index)| Some((*index, *new.get(id)?)));
+            return pairs.collect();
+        }
+    }
+    (0..old.len()).zip(0..new.len()).collect()
 }
 
 /// Finds the replacements, and refuses a plugin that has another data format. New nodes can have any plugin.
 pub(super) fn check<'a>(
     resolved: &'a Resolved,
     last: Option<&Revision>,
+    expand: impl Fn(&Resolved) -> Vec<Subject>,
 ) -> Result<Vec<Replacement<'a>>, ChainUpdateError> {
     let Some(last) = last else {
         return Ok(Vec::new());
     };
-    let nodes = serde_json::json!(resolved.spec.nodes);
-    let before = nodes_by_name(last.spec.get("nodes").unwrap_or_default());
+    let nodes: &Value = last.spec.get("nodes").unwrap_or_default();
     let mut found = BTreeMap::new();
-    for (name, (index, _)) in nodes_by_name(&nodes) {
-        let Some((_, entry)) = before.get(&name) else {
-            continue;
-        };
+    for (old_index, index) in remaining_nodes(resolved, last, expand) {
+        let entry: &Value = nodes.get(old_index).unwrap_or_default();
         for service in &resolved.services {
             let key = service.key();
             let service = resolved
