@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use chain_cluster::reasons::{Reason, group_by_reason};
 use chain_model::finding::{self, Code, Finding};
+use chain_model::reasons::{Reason, groups};
+use chain_process::suggestion::suggest;
 use chain_runtime::contract::Severity;
 
 use super::NodeReply;
@@ -22,18 +23,24 @@ pub(super) fn classify(
     let names = hung.iter().map(|reply| &reply.name);
     let nodes = names.filter(|name| seen.insert(*name)).cloned().collect();
     let restart = finding::Remedy::Restart { nodes };
-    let (mut faults, warnings) = group_notes(others);
-    for mut fault in group_notes(hung).0 {
-        if fault.hint.is_none() {
-            fault.hint = Some("if this continues, run".to_owned());
-            fault = fault.resolved_by(restart.clone(), chain, home);
-        }
-        faults.push(fault);
-    }
+    let (mut faults, warnings) = group_notes(others, |mut fault, node| {
+        let logs = suggest!("logs", node, "--chain", chain, "--tail", "20");
+        fault.hint = Some(format!("see `{}`", logs.in_namespace(home)));
+        fault
+    });
+    let (hung, _) = group_notes(hung, |mut fault, _| {
+        fault.hint = Some("if this continues, run".to_owned());
+        fault.resolved_by(restart.clone(), chain, home)
+    });
+    faults.extend(hung);
     (faults, warnings)
 }
 
-fn group_notes(replies: Vec<NodeReply>) -> (Vec<Finding>, Vec<Finding>) {
+/// `advise` completes each error that has no hint, and receives the name of the error's first node.
+fn group_notes(
+    replies: Vec<NodeReply>,
+    advise: impl Fn(Finding, &str) -> Finding,
+) -> (Vec<Finding>, Vec<Finding>) {
     let (mut faults, mut warnings) = (ProbeNotes::default(), ProbeNotes::default());
     for NodeReply {
         name,
@@ -63,8 +70,8 @@ fn group_notes(replies: Vec<NodeReply>) -> (Vec<Finding>, Vec<Finding>) {
         }
     }
     (
-        faults.into_findings(finding::Severity::Error).collect(),
-        warnings.into_findings(finding::Severity::Warning).collect(),
+        faults.into_findings(finding::Severity::Error, advise),
+        warnings.into_findings(finding::Severity::Warning, |warning, _| warning),
     )
 }
 
@@ -82,17 +89,27 @@ impl ProbeNotes {
         }
     }
 
-    fn into_findings(self, severity: finding::Severity) -> impl Iterator<Item = Finding> {
-        self.0.into_iter().flat_map(move |((code, hint), notes)| {
+    fn into_findings(
+        self,
+        severity: finding::Severity,
+        advise: impl Fn(Finding, &str) -> Finding,
+    ) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for ((code, hint), notes) in self.0 {
             // Several plugins of one node can report the same problem.
             let mut seen = BTreeSet::new();
             let notes = notes.iter().map(|(name, it)| (name.as_str(), it));
-            let lines =
-                group_by_reason(notes.filter(|(name, it)| seen.insert((*name, it.pattern()))));
-            lines
-                .into_iter()
-                .map(move |message| code.clone().finding(severity, message, hint.clone()))
-        })
+            for (names, line) in
+                groups(notes.filter(|(name, it)| seen.insert((*name, it.pattern()))))
+            {
+                let finding = code.clone().finding(severity, line, hint.clone());
+                findings.push(match names.first() {
+                    Some(node) if hint.is_none() => advise(finding, node),
+                    _ => finding,
+                });
+            }
+        }
+        findings
     }
 }
 
@@ -127,6 +144,8 @@ mod tests {
             remedies,
             [finding::Remedy::Manual, finding::Remedy::Restart { nodes }]
         );
+        let hint = faults[0].hint.as_deref().unwrap();
+        assert!(hint.contains("logs closed --chain demo"), "{hint}");
         let hint = faults[1].hint.as_deref().unwrap();
         assert!(
             hint.contains("kubectl chain restart node1 node2 --chain demo"),
