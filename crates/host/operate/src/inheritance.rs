@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_model::object::get;
 use chain_model::state::PublicData;
 use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase};
 use serde::Deserialize;
+use serde_json::Value;
 
 use crate::service::ResolvedService;
 
@@ -16,7 +18,8 @@ pub const KEYWORD: &str = "x-chain-inheritance";
 #[serde(rename_all = "camelCase", default)]
 pub struct Inheritance {
     /// The names of the default operations, each with the roles that can override it.
-    operations: BTreeMap<String, Vec<String>>,
+    #[serde(rename = "operations")]
+    _operations: BTreeMap<String, Vec<String>>,
     on_demand: OnDemand,
     /// The features that depend on a role's plugin, by role.
     features: BTreeMap<String, Vec<Feature>>,
@@ -58,11 +61,16 @@ impl Inheritance {
     }
 }
 
+/// Returns the roles that can override a default operation. This runs for every operation, so it parses nothing.
+fn overriding_roles<'a>(owner: &'a ResolvedService, operation: &Operation) -> Option<&'a [Value]> {
+    let stack = Some(&owner.plugin.descriptor).filter(|plugin| plugin.role.is_empty())?;
+    let roles = get(&stack.options, &[KEYWORD, "operations", &operation.name])?;
+    roles.as_array().map(Vec::as_slice)
+}
+
 /// Returns whether an operation is a default that a service can override.
 pub fn is_default(owner: &ResolvedService, operation: &Operation) -> bool {
-    Inheritance::of(owner)
-        .operations
-        .contains_key(&operation.name)
+    overriding_roles(owner, operation).is_some()
 }
 
 /// Returns whether an operation is a default, and a service has its own operation for the same hook.
@@ -71,13 +79,10 @@ pub fn is_overridden<'a>(
     operation: &Operation,
     services: impl IntoIterator<Item = &'a ResolvedService>,
 ) -> bool {
-    let roles = Inheritance::of(owner)
-        .operations
-        .remove(&operation.name)
-        .unwrap_or_default();
+    let roles = overriding_roles(owner, operation).unwrap_or_default();
     services
         .into_iter()
-        .filter(|service| !service.is_addon() && roles.contains(&service.role))
+        .filter(|service| !service.is_addon() && roles.iter().any(|role| *role == service.role))
         .flat_map(|service| &service.plugin.descriptor.operations)
         .any(|own| !own.hook.is_empty() && own.hook == operation.hook)
 }
@@ -172,7 +177,7 @@ mod tests {
 
     use chain_runtime::Plugin;
     use chain_runtime::builtin::Code;
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
     use crate::operate::hooks;
