@@ -75,3 +75,22 @@ async fn waiting_ends_when_all_are_ready_and_says_why_not_otherwise() {
         "{waited:?}"
     );
 }
+
+#[tokio::test]
+async fn a_placement_that_takes_too_long_is_a_timeout() {
+    use chain_cluster::{volume_pod, wait::WaitError};
+    let connection = plane().namespace("watch-place").await;
+    let mut workload = stateful_set(&connection, "c-0", "x/node:v1");
+    workload["spec"]["template"]["spec"]["nodeSelector"] = json!({"disk": "missing"});
+    let volumes = volume_pod::VolumePod {
+        workload: &workload,
+        uid: UID,
+        claims: &[],
+        image: None,
+    };
+    let placed = volume_pod::place(&connection, volumes, Duration::ZERO).await;
+    assert!(
+        matches!(placed, Err(WaitError::Timeout { .. })),
+        "{placed:?}"
+    );
+}
