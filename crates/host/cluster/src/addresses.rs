@@ -325,12 +325,8 @@ fn port<'a>(service: &'a Value, name: &str, number: u16) -> Option<&'a Value> {
 
 /// An address of a cluster node: an external one before an internal one.
 async fn node_host(connection: &Connection) -> Result<Option<String>, ClusterError> {
-    let Some(kind) = ApiKind::known("", "Node") else {
+    let Some(nodes) = crate::scheduling::hosts(connection, false).await? else {
         return Ok(None);
-    };
-    let nodes = match connection.list(&kind, "", ListQuery::default()).await {
-        Err(error) if error.is_forbidden() => return Ok(None),
-        other => other?,
     };
     let of_type = |wanted: &str| {
         nodes.iter().find_map(|node| {

@@ -47,10 +47,7 @@ pub(crate) async fn list(
     let Some(kind) = ApiKind::known(group, kind) else {
         return Ok(None);
     };
-    match connection.list(&kind, "", ListQuery::default()).await {
-        Err(error) if error.is_forbidden() => Ok(None),
-        found => Ok(Some(found?)),
-    }
+    crate::scheduling::permitted(connection.list(&kind, "", ListQuery::default()).await)
 }
 
 /// Pods that no machine is large enough for, and a chain that is larger than what is left. `pods` are those of all namespaces.

@@ -8,9 +8,8 @@ use chain_model::state::labels::ARCHITECTURE;
 use serde_json::{Value, json};
 
 use crate::labels::{label, meta};
-use crate::object_api::ApiKind;
 use crate::preflight::Finding;
-use crate::request::ListQuery;
+use crate::scheduling::hosts;
 use crate::{ClusterError, Connection};
 use chain_model::finding::Code;
 
@@ -71,17 +70,10 @@ pub async fn check_architectures(
     let workloads: Vec<_> = running
         .filter_map(|object| Some((object, required_architectures(object)?)))
         .collect();
-    let Some(kind) = ApiKind::known("", "Node").filter(|_| !workloads.is_empty()) else {
+    if workloads.is_empty() {
         return Ok(None);
-    };
-    let query = ListQuery {
-        metadata_only: true,
-        ..ListQuery::default()
-    };
-    let nodes = match connection.list(&kind, "", query).await {
-        Err(error) if error.is_forbidden() => return Ok(None),
-        nodes => nodes?,
-    };
+    }
+    let nodes = hosts(connection, true).await?.unwrap_or_default();
     let available: BTreeSet<&str> = nodes.iter().map(|node| label(node, ARCHITECTURE)).collect();
     // A cluster without nodes may scale up for the pods.
     let unschedulable = workloads

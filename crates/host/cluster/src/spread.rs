@@ -150,7 +150,12 @@ fn is_blocked(pod: &Value, volumes: &[(String, Value)], all: &[&Value], hosts: &
         .iter()
         .filter(|host| admits(host, pod) && has_labels(*host))
         .collect();
-    let violates = |candidate: &Value, constraint: &Value| {
+    let mut candidates = usable.clone();
+    for (_, affinity) in volumes {
+        candidates.retain(|host| scheduling::matches(host, affinity));
+    }
+    let can_mount = !candidates.is_empty();
+    for constraint in required_constraints(pod) {
         let key = text(constraint, &["topologyKey"]);
         let group = all.iter().filter(|other| {
             meta(other, "namespace") == meta(pod, "namespace")
@@ -170,19 +175,9 @@ fn is_blocked(pod: &Value, volumes: &[(String, Value)], all: &[&Value], hosts: &
             .values()
             .min()
             .filter(|_| counts.len() >= MIN_DOMAINS);
-        counts.get(label(candidate, key)) > least.or(Some(&0))
-    };
-    let mut candidates = usable
-        .iter()
-        .filter(|host| {
-            volumes
-                .iter()
-                .all(|(_, affinity)| scheduling::matches(host, affinity))
-        })
-        .peekable();
-    candidates.peek().is_some()
-        && candidates
-            .all(|host| required_constraints(pod).any(|constraint| violates(host, constraint)))
+        candidates.retain(|host| counts.get(label(host, key)) <= least.or(Some(&0)));
+    }
+    can_mount && candidates.is_empty()
 }
 
 #[cfg(test)]

@@ -46,10 +46,8 @@ pub struct VolumePod<'a> {
 
 /// The claims that the pods of a workload use.
 pub fn claims(workload: &Value) -> Vec<String> {
-    let volumes = workload.pointer("/spec/template/spec/volumes");
-    let volumes = volumes.and_then(Value::as_array).into_iter().flatten();
-    let names = volumes.filter_map(|it| it.pointer("/persistentVolumeClaim/claimName")?.as_str());
-    names.map(ToOwned::to_owned).collect()
+    let pod = workload.pointer("/spec/template").unwrap_or_default();
+    crate::scheduling::claims(pod).map(str::to_owned).collect()
 }
 
 /// Asks the server in a dry run whether it would accept the pod. Call this before stopping a node. `stops_node` tells whether the

@@ -12,6 +12,7 @@ use super::labels::{WORKLOAD, meta};
 use super::object_api::ApiKind;
 use super::readiness;
 use super::request::ListQuery;
+use super::scheduling::condition;
 use super::wakeup::Wakeup;
 use super::watch::list_events;
 
@@ -186,23 +187,11 @@ fn pod_is_ready(pod: &Value) -> WaitState {
     if pod.pointer("/metadata/deletionTimestamp").is_some() {
         return WaitState::NotMet(Some("it is being deleted".to_owned()));
     }
-    let conditions = pod.pointer("/status/conditions").and_then(Value::as_array);
-    let text = |condition: &Value, key: &str| {
-        condition
-            .get(key)
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-            .to_owned()
-    };
-    let ready = conditions
-        .into_iter()
-        .flatten()
-        .find(|c| text(c, "type") == "Ready");
-    match ready {
-        Some(ready) if text(ready, "status") == "True" => WaitState::Met,
-        Some(ready) => WaitState::NotMet(Some(text(ready, "message")).filter(|m| !m.is_empty())),
-        None => WaitState::NotMet(None),
+    if condition(pod, "Ready", "status") == "True" {
+        return WaitState::Met;
     }
+    let message = condition(pod, "Ready", "message");
+    WaitState::NotMet((!message.is_empty()).then(|| message.to_owned()))
 }
 
 /// The name of a ready pod of a workload, if it has one.

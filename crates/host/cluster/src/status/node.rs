@@ -213,8 +213,7 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
     let is_stopped = state.as_ref().is_some_and(|state| state.wanted == 0);
     let is_ready = match (&state, pod) {
         (Some(state), _) => state.ready && !is_stopped,
-        (None, Some(pod)) => entries(pod, "/status/conditions")
-            .any(|c| text(c, "/type") == "Ready" && text(c, "/status") == "True"),
+        (None, Some(pod)) => crate::scheduling::condition(pod, "Ready", "status") == "True",
         (None, None) => false,
     };
     let why = match set {

@@ -120,8 +120,7 @@ impl RecordedChain<'_> {
             let (lead, remedy) = if [SCALED, MISSING].contains(&node.status.as_str()) {
                 (None, apply.clone())
             } else if now == ChangeState::Idle
-                && !node.is_ready
-                && !node.is_stopped
+                && node.is_unavailable()
                 && let Some(lead) = self.rollback_advice(node, revision)
             {
                 (

@@ -183,7 +183,9 @@ impl Plan {
         }
         self.prepared.head.require_this_host();
         self.is_upgrade = true;
-        self.stored_chain = Box::pin(self.read_stored_chain(engine)).await?;
+        if self.stored_chain.is_none() {
+            self.stored_chain = Box::pin(self.read_stored_chain(engine)).await?;
+        }
         Ok(())
     }
 }

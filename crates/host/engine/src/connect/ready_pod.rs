@@ -1,14 +1,12 @@
 //! Finds the ready pod of a node.
 
-use serde_json::Value;
-
 use chain_cluster::labels::{CHAIN, WORKLOAD, meta};
-use chain_cluster::live::is_terminating;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
 use chain_cluster::{ClusterError, Connection};
-use chain_model::object::{list, text};
 use chain_runtime::contract::Subject;
+
+use crate::stored::live_nodes::is_ready;
 
 /// Returns the name of the node's pod, if the pod is ready and is not terminating.
 pub(super) async fn ready_pod(
@@ -28,10 +26,4 @@ pub(super) async fn ready_pod(
     let pods = connection.list(&kind, &node.namespace, query).await?;
     let ready = pods.iter().find(|pod| is_ready(pod));
     Ok(ready.map(|pod| meta(pod, "name").to_owned()))
-}
-
-fn is_ready(pod: &Value) -> bool {
-    let mut conditions = list(pod, &["status", "conditions"]).iter();
-    !is_terminating(pod)
-        && conditions.any(|it| text(it, &["type"]) == "Ready" && text(it, &["status"]) == "True")
 }

@@ -73,15 +73,12 @@ async fn blocking_nodes(chain: &ChainContext, needs_all: bool) -> Result<Vec<Str
     else {
         return Ok(Vec::new());
     };
-    let stopped = stopped(named, &chain.topology.subjects)?;
-    let quorums = NetworkHooks::new(chain)?.quorums(&[]).await?;
-    let nodes = chain.nodes().filter(|node| {
-        stopped.contains(&node.id)
-            && (needs_all
-                || quorums
-                    .iter()
-                    .any(|quorum| quorum.voters.contains(&node.id)))
-    });
+    let mut stopped = stopped(named, &chain.topology.subjects)?;
+    if !needs_all {
+        let quorums = NetworkHooks::new(chain)?.quorums(&[]).await?;
+        stopped.retain(|id| quorums.iter().any(|quorum| quorum.voters.contains(id)));
+    }
+    let nodes = chain.nodes().filter(|node| stopped.contains(&node.id));
     Ok(nodes.map(|node| node.name.clone()).collect())
 }
 
@@ -107,10 +104,7 @@ async fn before_unchecked_image(chain: &ChainContext, status: &ChainStatus) -> R
             .and_then(|named| Stopped::deserialize(named).ok());
         let unchecked =
             stopped(&named.unwrap_or_default(), &chain.topology.subjects).unwrap_or_default();
-        let mut unready = status
-            .nodes
-            .iter()
-            .filter(|node| !node.is_ready && !node.is_stopped);
+        let mut unready = status.nodes.iter().filter(|node| node.is_unavailable());
         return Ok((!chain.head.has_failed(number)
             && unready.any(|node| unchecked.contains(&id_of(node))))
         .then_some(number));

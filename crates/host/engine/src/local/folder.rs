@@ -52,11 +52,10 @@ impl Folder {
         let result = self
             .write_to(request, &store, &mut transaction, progress)
             .await;
-        if let Some(failed) = transaction {
-            // The first error matters more, and the lock also expires.
-            let _ = failed.end(&store).await;
+        match transaction {
+            Some(failed) => failed.end_after(&store, async { result }).await,
+            None => result,
         }
-        result
     }
 
     /// Writes the state and the files. After an error, `transaction` may still hold the lock.

@@ -31,8 +31,12 @@ pub struct LiveNode<'a> {
 
 impl LiveNode<'_> {
     pub fn is_ready(&self) -> bool {
-        condition(&self.pod, "Ready", "status") == "True" && !is_terminating(&self.pod)
+        is_ready(&self.pod)
     }
+}
+
+pub(crate) fn is_ready(pod: &Value) -> bool {
+    condition(pod, "Ready", "status") == "True" && !is_terminating(pod)
 }
 
 /// Reads the selected nodes. Sends two requests for each of their namespaces.
