@@ -15,8 +15,10 @@ use crate::operations::addresses::preflight;
 use crate::operations::admission;
 use crate::operations::chaincode::{self, Deployed};
 use crate::operations::channel;
+use crate::operations::late_organizations::{
+    LateOrganizations, add_late_organizations, wait_for_membership,
+};
 use crate::operations::legacy;
-use crate::operations::members::{self, LateOrganizations};
 use crate::operations::old_servers;
 use crate::operations::orderers;
 use crate::report::report;
@@ -113,7 +115,7 @@ async fn join_and_deploy(
     let context = &*context;
     let channels = context.channels.iter().zip(&inside);
     for (channel, late) in channels.filter(|(channel, _)| !incomplete.contains(&channel.id)) {
-        members::wait_for_membership(context, channel, late).await?;
+        wait_for_membership(context, channel, late).await?;
         votes::update(context, channel, |state| {
             state.joining.retain(|org| late.outside.contains(org));
         })
@@ -171,7 +173,7 @@ async fn late_organizations(
     roster: &Roster,
     channel: &Channel,
 ) -> Result<Option<LateOrganizations>, Diagnostics> {
-    let first = members::add_late_organizations(context, roster, channel).await;
+    let first = add_late_organizations(context, roster, channel).await;
     if first.is_ok()
         || context
             .orderers(channel)
@@ -180,7 +182,7 @@ async fn late_organizations(
         return first.map(Some);
     }
     channel::create_and_join(context, channel).await?;
-    match members::add_late_organizations(context, roster, channel).await {
+    match add_late_organizations(context, roster, channel).await {
         Err(faults) if faults.iter().any(|it| it.message.contains(ACCESS_DENIED)) => Ok(None),
         again => again.map(Some),
     }

@@ -1,39 +1,31 @@
 //! The chaincode lifecycle from package to committed definition, as far as this party can do it alone.
 
 mod commit;
+mod state;
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use chain_plugin_sdk::async_operation::{join, join_all};
+use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Diagnostics, Report, warning};
-use fabric_channel::policy::{MemberSet, parse_signature};
+use fabric_channel::policy::parse_signature;
 use fabric_identity::identity::Identity;
-use fabric_proto::Message;
-use fabric_proto::peer::{
-    CheckCommitReadinessArgs, CheckCommitReadinessResult, QueryApprovedChaincodeDefinitionResult,
-    QueryChaincodeDefinitionResult, QueryInstalledChaincodesResult,
-};
 use fabric_service::facts::Package as PackageFacts;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use fabric_transaction::definition::{
-    Approved, Definition, EndorsementPolicy, Organisation, State, Step, Waiting, missing_installs,
-    next, target,
+    Definition, EndorsementPolicy, Organisation, Step, Waiting, missing_installs, next,
 };
-use fabric_transaction::failure::{Verdict, lacks_private_data};
+use fabric_transaction::failure::Verdict;
 use fabric_transaction::package::{self, Code, Connection, Image, Package};
 use fabric_transaction::proposal::lifecycle;
 use serde_json::json;
 
 pub use self::commit::commit;
-use crate::client::blocks;
-use crate::client::context::{Chaincode, Channel, Node, OperationContext, Org};
-use crate::client::error::NodeError;
+use self::state::installed;
+pub use self::state::{StateError, approvals, state};
+use crate::client::context::{Chaincode, Channel, OperationContext, Org};
 use crate::client::hint;
 use crate::client::retry::NodeRetry;
 use crate::config::policy_check;
 use crate::config::waits::{self, Until};
-use crate::files::missing_endorsements::{self, Rule};
 use crate::files::pending::Pending;
 use crate::files::receipts;
 use crate::operations::current_peers::CurrentPeers;
@@ -271,188 +263,6 @@ async fn run_steps(
     }
 }
 
-/// An error while the state of a chaincode is queried.
-#[derive(Debug)]
-pub enum StateError {
-    /// Of a node: a retry may help.
-    Node(NodeError),
-    /// A retry does not help.
-    Final(Diagnostics),
-}
-
-impl From<NodeError> for StateError {
-    fn from(err: NodeError) -> Self {
-        Self::Node(err)
-    }
-}
-
-impl From<Diagnostics> for StateError {
-    fn from(diagnostics: Diagnostics) -> Self {
-        Self::Final(diagnostics)
-    }
-}
-
-/// Queries the state of a chaincode: what is committed, installed and approved.
-pub async fn state(
-    context: &OperationContext,
-    channel: &Channel,
-    peers: &CurrentPeers<'_>,
-    chaincode: &Chaincode,
-    spec_definition: &Definition,
-) -> Result<State, StateError> {
-    let members: Vec<(&Org, &Identity)> = context.members(channel).collect();
-    let Some((first, admin)) = members.first() else {
-        let message = format!("this party has no organization in channel {}", channel.name);
-        return Err(StateError::Final(refuse("channel", "", message)));
-    };
-    let Some(peer) = peers.of(first) else {
-        let message = format!("{} has no peer", first.id);
-        return Err(StateError::Final(refuse("peer", "", message)));
-    };
-    let name = &chaincode.about.name;
-    let definition = lifecycle::committed(&channel.name, name);
-    let installed = members
-        .iter()
-        .map(|(org, admin)| installed(context, org, admin));
-    let (found, installed) = join(
-        context.find::<QueryChaincodeDefinitionResult>(peer, &definition, admin),
-        join_all(installed.collect::<Vec<_>>()),
-    )
-    .await;
-    let committed = found?.map(|it| Definition::from_committed(name, &it));
-    let goal = target(spec_definition, committed.as_ref()).map_err(fault_at("chaincode", ""))?;
-    let approved = members.iter().map(|(org, admin)| {
-        let package = chaincode.package_of(org);
-        approved(context, channel, peers.of(org), admin, &goal, package)
-    });
-    let is_committed = committed.as_ref().map(|it| it.sequence) == Some(goal.sequence);
-    let readiness = async {
-        if is_committed {
-            return Ok(BTreeMap::new());
-        }
-        approvals(context, channel, &goal, peer, admin).await
-    };
-    let (approved, approvals) = join(join_all(approved.collect::<Vec<_>>()), readiness).await;
-    let mut organisations = BTreeMap::new();
-    for (((org, _), peers), approved) in members.iter().zip(installed).zip(approved) {
-        let said = chaincode.package_of(org);
-        let organisation = Organisation {
-            package_id: said.map(|said| said.package_id.clone()),
-            peers: peers?,
-            approved: approved?,
-        };
-        organisations.insert(org.msp_id.clone(), organisation);
-    }
-    let approvals = approvals?;
-    let possible_endorsers = possible_endorsers(&approvals, organisations.keys());
-    // Either all have approved, or the channel's policy decides whether these are enough.
-    let can_commit = approvals.keys().all(|it| possible_endorsers.contains(it)) || {
-        let root = blocks::configuration(context, channel).await?.group;
-        Rule::of_commit().is_met(&root, &possible_endorsers)
-    };
-    Ok(State {
-        committed,
-        organisations,
-        approvals,
-        can_commit,
-    })
-}
-
-/// The organisations that can endorse a commit: those that have approved, and those of this party, which approve before
-/// it.
-fn possible_endorsers<'a>(
-    approvals: &BTreeMap<String, bool>,
-    own: impl Iterator<Item = &'a String>,
-) -> MemberSet {
-    let mut possible_endorsers = missing_endorsements::approved(approvals);
-    possible_endorsers.extend(own.cloned());
-    possible_endorsers
-}
-
-/// For each organisation of the channel, whether it has approved a definition that is not committed yet.
-pub async fn approvals(
-    context: &OperationContext,
-    channel: &Channel,
-    definition: &Definition,
-    peer: &Node,
-    signer: &Identity,
-) -> Result<BTreeMap<String, bool>, NodeError> {
-    let args = definition.commit_args();
-    let args = CheckCommitReadinessArgs {
-        sequence: args.sequence,
-        name: args.name,
-        version: args.version,
-        endorsement_plugin: args.endorsement_plugin,
-        validation_plugin: args.validation_plugin,
-        validation_parameter: args.validation_parameter,
-        collections: args.collections,
-        init_required: args.init_required,
-    };
-    let call = lifecycle::readiness(&channel.name, &args);
-    let bytes = context.call_peer(peer, &call, signer, "").await?;
-    let result = CheckCommitReadinessResult::decode(bytes.as_slice())
-        .map_err(|fault| NodeError::new(&peer.name, fault, Verdict::GiveUp))?;
-    Ok(result.approvals)
-}
-
-/// What is installed on each peer of an organisation, by the peer's name.
-async fn installed(
-    context: &OperationContext,
-    org: &Org,
-    admin: &Identity,
-) -> Result<BTreeMap<String, BTreeSet<String>>, NodeError> {
-    let looks = org.peers.iter().map(|peer| async move {
-        let found: Option<QueryInstalledChaincodesResult> =
-            context.find(peer, &lifecycle::installed(), admin).await?;
-        let ids: BTreeSet<String> = found
-            .unwrap_or_default()
-            .installed_chaincodes
-            .into_iter()
-            .map(|it| it.package_id)
-            .collect();
-        Ok::<_, NodeError>((peer.name.clone(), ids))
-    });
-    let peers = join_all(looks.collect::<Vec<_>>()).await;
-    peers.into_iter().collect()
-}
-
-/// What an organisation has approved of a definition.
-async fn approved(
-    context: &OperationContext,
-    channel: &Channel,
-    peer: Option<&Node>,
-    admin: &Identity,
-    goal: &Definition,
-    package: Option<&PackageFacts>,
-) -> Result<Option<Approved>, NodeError> {
-    let Some(peer) = peer else {
-        return Ok(None);
-    };
-    let call = lifecycle::approved(&channel.name, &goal.name, goal.sequence);
-    match context
-        .find::<QueryApprovedChaincodeDefinitionResult>(peer, &call, admin)
-        .await
-    {
-        Ok(found) => Ok(found.map(|it| Definition::from_approved(&goal.name, &it))),
-        // The approval probably names the package of the old peers, which this peer does not have.
-        Err(error) if channel.is_external() && lacks_private_data(&error.message) => {
-            let message = format!(
-                "the peer has not received its organization's approval of chaincode {}",
-                goal.name
-            );
-            let hint = "keep an old peer of the organization running and reachable, or give the chaincode a new `version`";
-            Err(NodeError::new(&peer.name, message, Verdict::TryAgain).with_hint(Some(hint)))
-        }
-        // Approvals are private data, which an organization loses with the ledger of its last peer. Fabric still honors the
-        // approval by its hash, but can neither show nor replace it.
-        Err(error) if lacks_private_data(&error.message) => Ok(Some(Approved {
-            definition: goal.clone(),
-            package_id: package.map(|package| package.package_id.clone()),
-        })),
-        Err(error) => Err(error),
-    }
-}
-
 fn own_org<'a>(
     context: &'a OperationContext,
     msp_id: &str,
@@ -563,43 +373,4 @@ pub async fn approve(
         });
     }
     join_all(work).await.into_iter().collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use fabric_channel::policy::parse;
-    use fabric_channel::tree::guarded;
-
-    use super::*;
-    use crate::config::fixture::channel;
-
-    #[test]
-    fn the_channel_says_whose_approval_is_waited_for() {
-        let approvals = |second: bool| -> BTreeMap<String, bool> {
-            [("Org1MSP", true), ("Org2MSP", second)]
-                .map(|(name, approved)| (name.to_owned(), approved))
-                .into()
-        };
-        let own = ["Org1MSP".to_owned()];
-        let one = possible_endorsers(&approvals(false), own.iter());
-        let both = possible_endorsers(&approvals(true), own.iter());
-        let mut root = channel();
-        for (policy, alone) in [
-            ("MAJORITY Endorsement", false),
-            ("ALL Endorsement", false),
-            ("ANY Endorsement", true),
-            ("OR('Org1MSP.peer', 'Org2MSP.peer')", true),
-            ("OR('Org2MSP.peer')", false),
-            ("AND('Org1MSP.peer', 'Org2MSP.peer')", false),
-        ] {
-            let application = root.groups.get_mut("Application").unwrap();
-            application.policies.insert(
-                "LifecycleEndorsement".to_owned(),
-                guarded(parse(policy).unwrap()),
-            );
-            let rule = Rule::of_commit();
-            assert_eq!(rule.is_met(&root, &one), alone, "{policy}");
-            assert!(rule.is_met(&root, &both), "{policy}");
-        }
-    }
 }

@@ -20,7 +20,7 @@ use crate::hooks::health::view::known_height;
 use crate::operations::chaincode::install_before_joining;
 use crate::operations::channel::join_peers;
 use crate::operations::imported;
-use crate::operations::members::{LateOrganizations, wait_for_membership};
+use crate::operations::late_organizations::{LateOrganizations, wait_for_membership};
 use crate::report::report;
 
 /// The volume of `CouchDB`.
