@@ -196,15 +196,17 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         assert_eq!(said.trim(), "1");
     }
 
-    // Beta replaces its own key alone, and a script still finds the update.
-    beta.run("rotate User1@ptwo");
+    // Beta replaces its own key alone. A script that repeats the command finds the latest update each time.
     let update = beta.home.path().join("shared-update.pb");
-    alpha
-        .run(&format!(
-            "run channel-submit shared --file {}",
-            update.display()
-        ))
-        .assert_contains("already has this configuration");
+    for _ in 0..2 {
+        beta.run("rotate User1@ptwo");
+        alpha
+            .run(&format!(
+                "run channel-submit shared --file {}",
+                update.display()
+            ))
+            .assert_contains("already has this configuration");
+    }
     std::fs::remove_file(update).unwrap();
 
     // A change that both must sign: signed in one home, submitted from the other.
@@ -223,17 +225,17 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         "run channel-sign shared --chain pair --file {open}"
     ));
     said.assert_contains("signed by PtwoMSP");
-    let signed = carry(&beta, &alpha, "shared-update-PtwoMSP.pb", &mut sent);
+    let signed = carry(&beta, &alpha, ".pb", &mut sent);
     let both = format!("{alone} --file {signed}");
     for party in [&beta, &alpha] {
         party.run(&both);
         let seen = picture(&front.ledger(), "shared");
         assert_eq!(seen.sequence, sequence + 1);
     }
-    // The files of the first update do not block the second update.
+    // Alpha's file is kept, and does not block the second update.
     let (code, out, said) = beta.output("run channel-update shared batchTimeout=1s");
     assert_eq!(code, Some(0), "{said}");
-    said.assert_contains("shared-update.pb is from an earlier command");
+    said.assert_contains("shared-update.pb was not replaced");
     out.assert_contains(&format!("--file shared-config-{}-", sequence + 2));
     // From now on one endorsement is enough.
     alpha.run(r#"run chaincode-invoke kv --chain pair call=["add","n","1"]"#);

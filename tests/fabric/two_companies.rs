@@ -36,6 +36,7 @@ async fn the_guide_leads_to_a_shared_transaction() {
                     printed = format!("{out}{err}");
                     assert_eq!(code, Some(0), "{line}\n{printed}");
                     printed.assert_lacks(".pb");
+                    printed.assert_lacks(".tx");
                     if let Some((_, file)) = line.split_once(" > ") {
                         other.write_file(file, &out);
                     }

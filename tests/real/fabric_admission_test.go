@@ -37,7 +37,7 @@ func admitAndInvoke(r *run) {
 }
 
 func upgradeAcrossParties(r *run) {
-	upgrade := []string{"run", "chaincode-upgrade", client.FabricChaincode, "version=2.0", "image=" + image("chain-test/chaincode:2.0")}
+	upgrade := []string{"run", "chaincode-upgrade", client.FabricChaincode, "version=2.0", "image=" + image("chain-test/chaincode:2.0"), "gateway=true"}
 	r.must(upgrade...)
 	r.expectOutput("waiting for Org3MSP", "status")
 	r.party("beta").expectOutput("2.0 is committed", upgrade...)

@@ -282,7 +282,7 @@ impl Run {
         if !self.what.files.is_empty() {
             return self.endorse_files().await;
         }
-        steps::commit(&self.context, &self.what.subject).await
+        steps::commit(&self.context, &self.what.subject, &self.args).await
     }
 
     async fn endorse(self) -> Result<Report, Diagnostics> {

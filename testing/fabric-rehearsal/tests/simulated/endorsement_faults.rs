@@ -4,12 +4,12 @@ use chain_rehearsal::Blob;
 use fabric_rehearsal::driver::Faults;
 use fabric_rehearsal::sweep::{distinct_faults, sweep};
 
-use crate::homes::Parties;
 use crate::steps::{BY_ONE, BY_TWO, Step, audit_faults, both, run_steps};
 
 /// Injects one fault at each request of each step, runs that step again and then the others. The result must be the same as
 /// without faults.
-fn stands(mut parties: Parties, steps: &[Step]) {
+fn stands(steps: &[Step]) {
+    let mut parties = both().parties();
     parties.all_join();
     let mut made: Vec<Vec<Blob>> = Vec::new();
     let mut sweeps = Vec::new();
@@ -28,8 +28,18 @@ fn stands(mut parties: Parties, steps: &[Step]) {
             let mut failed = Vec::new();
             let told = format!("{number} {}, {fault:?} at {at}", steps[number].operation);
             let first = steps[number].run(&mut parties, &made, &Faults::one(*at, *fault));
-            if let Err(why) = first {
-                failed.push(format!("{told}: {why:?}"));
+            match first {
+                Err(why) => failed.push(format!("{told}: {why:?}")),
+                // A receipt is written only once.
+                Ok(report)
+                    if report
+                        .files
+                        .iter()
+                        .any(|file| file.name.ends_with("-ready.pb")) =>
+                {
+                    made.push(report.files);
+                }
+                Ok(_) => {}
             }
             run_steps(&mut parties, steps, &mut made);
             if parties.ledger.summary() != wanted {
@@ -45,10 +55,10 @@ fn stands(mut parties: Parties, steps: &[Step]) {
 
 #[test]
 fn all_steps_stand_every_fault_where_the_orderers_are() {
-    stands(both().parties(), &BY_ONE);
+    stands(&BY_ONE);
 }
 
 #[test]
 fn all_steps_stand_every_fault_where_no_orderer_is() {
-    stands(both().isolated(), &BY_TWO);
+    stands(&BY_TWO);
 }

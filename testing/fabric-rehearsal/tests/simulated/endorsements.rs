@@ -21,10 +21,6 @@ fn sums(parties: &mut Parties) -> Vec<String> {
     all
 }
 
-fn has_only_receipts(files: &[Blob]) -> bool {
-    files.iter().all(|file| file.name.starts_with("optional/"))
-}
-
 /// Returns a signed transaction that is not submitted yet, as version 0.2.0 writes it.
 fn signed_only(parties: &Parties, party: usize, endorsed: &[Blob]) -> Vec<Blob> {
     parties
@@ -34,33 +30,65 @@ fn signed_only(parties: &Parties, party: usize, endorsed: &[Blob]) -> Vec<Blob> 
         .files
 }
 
+/// Version 0.2.0 endorses only an uncommitted definition, and a script may select each step's file with `*.pb`.
 #[test]
-fn a_script_finds_its_files_after_the_hooks_have_done_the_work() {
-    let mut parties = both().parties();
-    for party in [ONE, TWO] {
-        assert_eq!(
-            parties
-                .run_operation(party, "after-ready", "chain", &json!({}), &[])
-                .unwrap()
-                .files,
-            []
-        );
-    }
-    assert_eq!(parties.ledger.audit.raised.len(), 1);
-    let mut made = Vec::new();
-    run_steps(&mut parties, &BY_TWO[..7], &mut made);
-    for (step, name) in [
-        (0, "approve-1-Org2MSP-ready"),
-        (3, "commit-1"),
-        (4, "commit-1-Org1MSP"),
-        (5, "commit-1-ready"),
+fn each_command_writes_the_files_of_version_0_2_0() {
+    let approval = "optional/basic-approve-1-Org2MSP-ready.pb";
+    let proposal = "basic-commit-1.pb";
+    for (steps, names) in [
+        (
+            &BY_ONE[1..5],
+            [approval, "", proposal, "basic-commit-1-Org2MSP.pb"].as_slice(),
+        ),
+        (
+            &BY_TWO[..5],
+            [
+                approval,
+                "",
+                proposal,
+                proposal,
+                "basic-commit-1-Org1MSP.pb",
+            ]
+            .as_slice(),
+        ),
     ] {
-        assert!(
-            made[step]
-                .iter()
-                .any(|file| file.name == format!("optional/basic-{name}.pb")),
-            "{name}"
+        let mut parties = both().parties();
+        for operation in ["after-ready", "bring-up"] {
+            for party in [ONE, TWO] {
+                let report = parties.run_operation(party, operation, "chain", &json!({}), &[]);
+                assert_eq!(report.unwrap().files, []);
+            }
+        }
+        let mut made = vec![Vec::new(); 5 - steps.len()];
+        for (step, name) in steps.iter().zip(names) {
+            let files = step
+                .run(&mut parties, &made, &Faults::none())
+                .unwrap()
+                .files;
+            let written: String = files.iter().map(|file| file.name.as_str()).collect();
+            assert_eq!(written, *name);
+            made.push(files);
+        }
+        assert!(parties.ledger.audit.raised.is_empty());
+    }
+}
+
+#[test]
+fn the_gateway_replaces_the_files_if_it_reaches_the_other_party() {
+    let mut parties = both().parties();
+    parties.all_join();
+    let reports = run_steps(&mut parties, &BY_ONE[..2], &mut Vec::new());
+    format!("{:?}", reports[1].notes).assert_contains("chaincode-commit basic gateway=true");
+    for is_isolated in [true, false] {
+        parties.ledger.gateways_are_isolated = is_isolated;
+        let report = parties.run_operation(
+            TWO,
+            "chaincode-commit",
+            BASIC,
+            &json!({"gateway": true}),
+            &[],
         );
+        assert_eq!(report.unwrap().files.len(), usize::from(is_isolated));
     }
     let call = json!({"call": "add n 1", "orgs": "org1,org2"});
     assert_eq!(
@@ -76,14 +104,8 @@ fn a_script_finds_its_files_after_the_hooks_have_done_the_work() {
 
 #[test]
 fn two_parties_commit_a_chaincode_and_call_it() {
-    for (steps, is_isolated) in [
-        (&BY_ONE[..], true),
-        (&BY_TWO, true),
-        (&BY_ONE, false),
-        (&BY_TWO, false),
-    ] {
+    for steps in [&BY_ONE[..], &BY_TWO] {
         let mut parties = both().parties();
-        parties.ledger.gateways_are_isolated = is_isolated;
         parties.all_join();
         let mut made = Vec::new();
         let reports = run_steps(&mut parties, steps, &mut made);
@@ -104,7 +126,7 @@ fn two_parties_commit_a_chaincode_and_call_it() {
             let again = step.run(&mut parties, &made, &Faults::none());
             let report = again.unwrap_or_else(|why| panic!("{}: {why:?}", step.operation));
             assert!(
-                has_only_receipts(&report.files),
+                report.files.is_empty(),
                 "{}: {}",
                 step.operation,
                 report.text
@@ -117,7 +139,7 @@ fn two_parties_commit_a_chaincode_and_call_it() {
 
 #[test]
 fn each_file_says_what_it_does_and_what_is_typed() {
-    let mut parties = both().isolated();
+    let mut parties = both().parties();
     parties.all_join();
     let reports = run_steps(&mut parties, &BY_TWO, &mut Vec::new());
     let definition =
@@ -177,7 +199,7 @@ fn each_file_says_what_it_does_and_what_is_typed() {
 /// A changed byte in a file is noticed before anything is sent, or is in a part that has no effect.
 #[test]
 fn a_file_that_was_tampered_with_is_refused() {
-    let mut parties = both().isolated();
+    let mut parties = both().parties();
     parties.all_join();
     let mut made = Vec::new();
     let mut refused = 0;
@@ -213,7 +235,7 @@ fn a_file_that_was_tampered_with_is_refused() {
 
 #[test]
 fn files_of_another_kind_say_where_they_belong() {
-    let mut parties = both().isolated();
+    let mut parties = both().parties();
     parties.all_join();
     let mut made = Vec::new();
     run_steps(&mut parties, &BY_TWO[..6], &mut made);
@@ -253,7 +275,7 @@ fn files_of_another_kind_say_where_they_belong() {
 /// Two proposals for the same sequence: the second finds it committed, and is refused after a later sequence was committed.
 #[test]
 fn a_proposal_that_the_chaincode_left_behind_is_refused() {
-    let mut parties = both().isolated();
+    let mut parties = both().parties();
     parties.all_join();
     let none = json!({});
     let mut made = Vec::new();
@@ -268,7 +290,7 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
         let late = late.unwrap();
         late.text
             .assert_contains("already committed on channel mychannel with sequence 1");
-        assert!(has_only_receipts(&late.files));
+        assert_eq!(late.files, []);
     }
     let call = made[6].clone();
     let next = File {
@@ -306,7 +328,7 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
 /// Two equal transactions at the same time: the second finds that the first is committed.
 #[test]
 fn both_parties_commit_at_once_and_it_is_done_once() {
-    let mut parties = both().isolated();
+    let mut parties = both().parties();
     parties.all_join();
     let none = json!({});
     let mut made = Vec::new();
@@ -344,16 +366,16 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
         file.home(&["org/orderer", "org/org1"]),
     ];
     let mut parties = Parties::of(homes);
-    parties.ledger.gateways_are_isolated = true;
     parties.all_join();
     let none = json!({});
     let hand_in = |parties: &mut Parties, files: &[Blob]| {
         let report = parties.run_operation(0, "channel-submit", CHANNEL, &none, files);
         report.unwrap().text
     };
-    parties
-        .run_operation(2, "chaincode-deploy", BASIC, &none, &[])
-        .unwrap();
+    for party in [1, 2] {
+        let approval = parties.run_operation(party, "chaincode-deploy", BASIC, &none, &[]);
+        assert_eq!(approval.unwrap().files.len(), 1);
+    }
     let wish = parties
         .run_operation(1, "chaincode-deploy", BASIC, &none, &[])
         .unwrap();
@@ -381,7 +403,7 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
 fn a_proposal_grows_old_where_peers_look_at_its_time() {
     for release in [Release::V2_5, Release::V3_1] {
         let file = File { release, ..both() };
-        let mut parties = file.isolated();
+        let mut parties = file.parties();
         parties.all_join();
         let mut made = Vec::new();
         let reports = run_steps(&mut parties, &BY_ONE[..4], &mut made);
@@ -402,7 +424,7 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
 
 #[test]
 fn private_input_goes_into_no_file() {
-    let mut parties = both().isolated();
+    let mut parties = both().parties();
     parties.all_join();
     run_steps(&mut parties, &BY_ONE[..6], &mut Vec::new());
     let call = json!({"call": "add n 1", "transient": "{\"k\": \"c2VjcmV0\"}"});

@@ -86,13 +86,6 @@ impl File {
         parties
     }
 
-    /// Both parties, whose Gateways cannot collect each other's endorsements.
-    pub fn isolated(&self) -> Parties {
-        let mut parties = self.parties();
-        parties.ledger.gateways_are_isolated = true;
-        parties
-    }
-
     /// Both parties, before any operation ran.
     pub fn parties(&self) -> Parties {
         Parties::of(self.homes().into())

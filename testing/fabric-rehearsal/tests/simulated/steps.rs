@@ -89,10 +89,7 @@ impl Step {
         } else {
             json!({"call": self.call})
         };
-        let mut files: Vec<Blob> = self.files.iter().flat_map(|it| made[*it].clone()).collect();
-        files.retain(|file| {
-            file.name.ends_with("-ready.pb") == (self.operation == "channel-submit")
-        });
+        let files: Vec<Blob> = self.files.iter().flat_map(|it| made[*it].clone()).collect();
         parties.run_with_faults(
             self.party,
             self.operation,

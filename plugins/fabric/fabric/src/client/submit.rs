@@ -22,6 +22,7 @@ use fabric_transaction::transaction;
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::{NodeError, error_chain};
 use crate::client::retry::{NodeRetry, PAUSES_MS};
+use crate::files::receipts;
 
 /// A proposal whose endorsers gave the same result.
 #[derive(Debug, Clone)]
@@ -75,7 +76,7 @@ pub fn lacks_channel(error: &NodeError) -> bool {
 
 impl OperationContext {
     /// Submits a transaction that brings about a state, and waits until all `endorsers` have its block. If the state is
-    /// there already, that is a success too. The caller queries the state again afterwards. Returns the ID of a new transaction.
+    /// there already, that is a success too. The caller queries the state again afterwards.
     pub async fn submit_and_wait(
         &self,
         channel: &Channel,
@@ -83,16 +84,27 @@ impl OperationContext {
         signer: &Identity,
         endorsers: &[&Node],
         says: &str,
-    ) -> Result<Option<String>, Diagnostics> {
+    ) -> Result<(), Diagnostics> {
         let mut retry = NodeRetry::new(self);
         loop {
-            let attempt = self.attempt(channel, call, signer, endorsers, says, &mut retry);
-            match attempt.await {
-                Ok(id) => return Ok(Some(id)),
+            let stamp = self.stamp();
+            let result = match self
+                .endorse(channel, call, signer, endorsers, says, &stamp)
+                .await
+            {
+                Ok(agreed) => {
+                    receipts::record(self, channel, &agreed.prepared).await?;
+                    self.commit_endorsed(channel, &agreed, signer, endorsers, &mut retry)
+                        .await
+                }
+                Err(error) => Err(error),
+            };
+            match result {
+                Ok(()) => return Ok(()),
                 // Another run was faster, and some peers may not have its block yet.
                 Err(err) if err.verdict == Verdict::Done => {
                     self.runner()?.sleep(&channel.id, "", PAUSES_MS.1).await;
-                    return Ok(None);
+                    return Ok(());
                 }
                 Err(err) => retry.wait_or_fail(&channel.id, err).await?,
             }
@@ -187,23 +199,6 @@ impl OperationContext {
             .await
             .into_iter()
             .collect()
-    }
-
-    async fn attempt(
-        &self,
-        channel: &Channel,
-        call: &Call,
-        signer: &Identity,
-        endorsers: &[&Node],
-        says: &str,
-        retry: &mut NodeRetry,
-    ) -> Result<String, NodeError> {
-        let stamp = self.stamp();
-        let agreed = self.endorse(channel, call, signer, endorsers, says, &stamp);
-        let agreed = agreed.await?;
-        self.commit_endorsed(channel, &agreed, signer, endorsers, retry)
-            .await?;
-        Ok(agreed.prepared.tx_id)
     }
 
     /// Submits an endorsed transaction, and waits until all `endorsers` have it. Fails if the transaction is invalid.

@@ -12,6 +12,7 @@ use crate::client::context::{Channel, OperationContext};
 use crate::config::parties::Parties;
 use crate::config::revoked::remember;
 use crate::config::waits::Waits;
+use crate::files::receipts::Unwritten;
 
 /// The stored state of a channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,9 +29,12 @@ pub struct Votes {
     /// What other parties must do.
     #[serde(skip_serializing_if = "Waits::is_empty")]
     pub waits: Waits,
-    /// The transaction ID of the latest approval, by `CHAINCODE/MSP_ID`, if this party has no orderer.
+    /// The lifecycle transactions whose receipts no command has written yet.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub receipts: Vec<Unwritten>,
+    /// The version that the next deployment may commit through the Gateway, by chaincode ID.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub approvals: BTreeMap<String, String>,
+    pub gateway_commits: BTreeMap<String, String>,
     /// The other parties in the newest configuration that an operation has read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parties: Option<Parties>,

@@ -79,7 +79,10 @@ impl Pending {
                 orgs.join(",")
             )
         } else {
-            String::new()
+            let name = context.qualified_name(channel, proposed.kind.chaincode());
+            format!(
+                "\nto call their peers instead, run: kubectl chain run chaincode-commit {name} gateway=true"
+            )
         };
         let returned: Vec<String> = wanted
             .missing

@@ -79,7 +79,7 @@ pub struct Checked {
 }
 
 /// The MSP id that an encoded identity claims; not verified.
-fn msp_of(identity: &[u8]) -> String {
+pub fn msp_of(identity: &[u8]) -> String {
     let identity = SerializedIdentity::decode(identity);
     identity.map(|it| it.mspid).unwrap_or_default()
 }

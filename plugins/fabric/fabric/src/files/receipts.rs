@@ -1,50 +1,55 @@
-//! Keeps scripts working that carry files between parties for transactions that the Gateway submits.
+//! Keeps scripts working that carry files from a party without orderers to a party with orderers.
 //!
-//! Where version 0.2.0 wrote such a file, an operation writes a receipt with the same name. The next command of the script
-//! accepts the receipt, and sends nothing. Where possible, the receipt is the transaction itself, which 0.2.0 also accepts.
+//! Such a party now submits through its Gateway. The command that wrote a file in version 0.2.0 writes a receipt with the same name:
+//! the committed transaction, which `channel-submit` of every version accepts.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use chain_plugin_sdk::{Blob, Diagnostics, Report};
+use chain_plugin_sdk::{Blob, Diagnostics};
 use fabric_proto::Message as _;
 use fabric_proto::peer::ProcessedTransaction;
-use fabric_transaction::proposal::system;
-use serde_json::json;
+use fabric_transaction::commit;
+use fabric_transaction::proposal::{PreparedProposal, system};
+use serde::{Deserialize, Serialize};
 
-use crate::client::context::{Channel, OperationContext, Org};
+use crate::client::context::{Channel, OperationContext};
 use crate::config::votes;
+use crate::files::invocation::TransactionKind;
+use crate::files::proposed::{Proposed, msp_of};
 use crate::operations::endorse::peer_query;
-use crate::report::report;
 
-/// The first line of a receipt. The stem of the file name follows.
-const HEADER: &str = "This transaction is already committed. You do not need to send this file.\n";
+/// The prefix of a file that only scripts need.
+pub const OPTIONAL: &str = "optional/";
 
 /// The files that are added to the report of an operation.
 pub type Receipts = Rc<RefCell<Vec<Blob>>>;
 
-/// Returns a file that the host skips if its name is taken.
+/// The kind of a lifecycle transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Kind {
+    /// An organization approves a definition.
+    Approval,
+    /// A member commits a definition.
+    Commit,
+}
+
+/// A lifecycle transaction without a receipt. A hook may submit the transaction, but only a later command can write files.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unwritten {
+    kind: Kind,
+    chaincode: String,
+    sequence: i64,
+    stem: String,
+    id: String,
+}
+
+/// Returns a file that only scripts need.
 pub fn optional(name: &str, bytes: Vec<u8>) -> Blob {
     Blob {
-        name: format!("optional/{name}"),
+        name: format!("{OPTIONAL}{name}"),
         bytes,
-    }
-}
-
-fn add(context: &OperationContext, name: &str, bytes: Vec<u8>) {
-    if let Some(receipts) = &context.receipts {
-        receipts.borrow_mut().push(optional(name, bytes));
-    }
-}
-
-fn content(stem: &str) -> Vec<u8> {
-    format!("{HEADER}{stem}\n").into_bytes()
-}
-
-/// Adds a file that a party without orderers used to send to a party with orderers.
-pub fn add_submitted(context: &OperationContext, channel: &Channel, name: &str, bytes: Vec<u8>) {
-    if uses_other_orderers(context, channel) {
-        add(context, name, bytes);
     }
 }
 
@@ -52,124 +57,116 @@ fn uses_other_orderers(context: &OperationContext, channel: &Channel) -> bool {
     !channel.is_external() && context.orderers(channel).next().is_none()
 }
 
-fn add_ready(context: &OperationContext, channel: &Channel, stem: &str) {
-    add_submitted(context, channel, &format!("{stem}-ready.pb"), content(stem));
+/// Returns the operation's receipts, if it writes any for this channel.
+fn of<'a>(context: &'a OperationContext, channel: &Channel) -> Option<&'a Receipts> {
+    context
+        .receipts
+        .as_ref()
+        .filter(|_| uses_other_orderers(context, channel))
 }
 
-/// Adds the receipt for the committed transaction with this ID.
-pub async fn add_transaction(
-    context: &OperationContext,
-    channel: &Channel,
-    stem: &str,
-    id: Option<&str>,
-) {
+/// Adds a receipt with this content.
+pub fn add_submitted(context: &OperationContext, channel: &Channel, name: &str, bytes: Vec<u8>) {
+    if let Some(receipts) = of(context, channel) {
+        receipts.borrow_mut().push(optional(name, bytes));
+    }
+}
+
+/// Adds the receipt for the transaction with this ID, if the ledger has it and it is valid.
+pub async fn add_transaction(context: &OperationContext, channel: &Channel, stem: &str, id: &str) {
     let envelope = async {
-        let id =
-            id.filter(|_| context.receipts.is_some() && uses_other_orderers(context, channel))?;
+        of(context, channel)?;
         let (peer, admin) = peer_query(context, channel).await?;
-        let found: ProcessedTransaction = context
-            .find(peer, &system::transaction(&channel.name, id), admin)
-            .await
-            .ok()??;
+        let call = system::transaction(&channel.name, id);
+        let find = || context.find::<ProcessedTransaction>(peer, &call, admin);
+        let found = context.retry(&peer.id, find).await.ok()??;
+        commit::check(found.validation_code).ok()?;
         found.transaction_envelope
     };
-    let bytes = Box::pin(envelope)
-        .await
-        .map_or_else(|| content(stem), |envelope| envelope.encode_to_vec());
-    add_submitted(context, channel, &format!("{stem}-ready.pb"), bytes);
-}
-
-/// Stores the transaction ID of an approval. A hook may submit the approval, and a later command writes its receipt.
-pub async fn record_approval(
-    context: &OperationContext,
-    channel: &Channel,
-    chaincode: &str,
-    org: &Org,
-    id: Option<String>,
-) -> Result<(), Diagnostics> {
-    let entry = id
-        .filter(|_| uses_other_orderers(context, channel))
-        .map(|id| (format!("{chaincode}/{}", org.msp_id), id));
-    votes::update(context, channel, |state| state.approvals.extend(entry)).await
-}
-
-/// Adds the receipts for this party's approvals.
-pub async fn add_approvals(
-    context: &OperationContext,
-    channel: &Channel,
-    chaincode: &str,
-    sequence: i64,
-) {
-    for (Org { msp_id, .. }, _) in context.members(channel) {
-        let id = context.votes.borrow().get(&channel.id).and_then(|state| {
-            state
-                .approvals
-                .get(&format!("{chaincode}/{msp_id}"))
-                .cloned()
-        });
-        add_transaction(
+    if let Some(envelope) = Box::pin(envelope).await {
+        add_submitted(
             context,
             channel,
-            &format!("{chaincode}-approve-{sequence}-{msp_id}"),
-            id.as_deref(),
-        )
-        .await;
-    }
-}
-
-/// Adds the receipts for a committed definition.
-pub fn add_commit(context: &OperationContext, channel: &Channel, chaincode: &str, sequence: i64) {
-    if context.has_other_parties(channel) {
-        let stem = format!("{chaincode}-commit-{sequence}");
-        add(context, &format!("{stem}.pb"), content(&stem));
-        add_ready(context, channel, &stem);
-    }
-}
-
-/// Adds the receipts that `chaincode-endorse` returns for a committed proposal.
-pub fn add_endorsed(context: &OperationContext, channel: &Channel, stem: &str) {
-    let mut orgs: Vec<&str> = context
-        .members(channel)
-        .map(|(org, _)| org.msp_id.as_str())
-        .collect();
-    orgs.sort_unstable();
-    if orgs.len() > 1 {
-        add(
-            context,
-            &format!("{stem}-{}.pb", orgs.join("-")),
-            content(stem),
+            &format!("{stem}-ready.pb"),
+            envelope.encode_to_vec(),
         );
     }
-    for org in orgs {
-        add(context, &format!("{stem}-{org}.pb"), content(stem));
-    }
-    add_ready(context, channel, stem);
 }
 
-fn parse(file: &Blob) -> Option<&str> {
-    let stem = std::str::from_utf8(&file.bytes)
-        .ok()?
-        .strip_prefix(HEADER)?
-        .trim_end();
-    // The stem comes from another party, and becomes part of a file name.
-    stem.chars()
-        .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
-        .then_some(stem)
+/// Records a lifecycle transaction before it is submitted, so that an interruption does not lose its receipt.
+pub async fn record(
+    context: &OperationContext,
+    channel: &Channel,
+    prepared: &PreparedProposal,
+) -> Result<(), Diagnostics> {
+    let Some(Ok(proposed)) = uses_other_orderers(context, channel)
+        .then(|| Proposed::new(prepared.clone(), Vec::new(), 0))
+    else {
+        return Ok(());
+    };
+    let stem = proposed.file_stem();
+    let (kind, definition, stem) = match proposed.kind {
+        TransactionKind::Approve(definition) => (
+            Kind::Approval,
+            definition,
+            format!("{stem}-{}", msp_of(&proposed.creator)),
+        ),
+        TransactionKind::Commit(definition) => (Kind::Commit, definition, stem),
+        TransactionKind::Call(_) => return Ok(()),
+    };
+    let new = Unwritten {
+        kind,
+        sequence: definition.sequence,
+        chaincode: definition.name,
+        stem,
+        id: proposed.prepared.tx_id,
+    };
+    votes::update(context, channel, |state| {
+        state
+            .receipts
+            .retain(|old| old.chaincode != new.chaincode || old.sequence == new.sequence);
+        state.receipts.push(new);
+    })
+    .await
 }
 
-/// Returns the files that are not receipts.
-pub fn without_receipts(files: &[Blob]) -> Vec<Blob> {
-    files
-        .iter()
-        .filter(|file| parse(file).is_none())
+/// Returns the recorded transactions of one kind.
+pub fn unwritten(
+    context: &OperationContext,
+    channel: &Channel,
+    chaincode: &str,
+    kind: Kind,
+) -> Vec<Unwritten> {
+    let states = context.votes.borrow();
+    let recorded = states
+        .get(&channel.id)
+        .into_iter()
+        .flat_map(|state| &state.receipts);
+    recorded
+        .filter(|entry| entry.chaincode == chaincode && entry.kind == kind)
         .cloned()
         .collect()
 }
 
-/// If all files are receipts, returns the stem of the last one and the operation's report.
-pub fn accept<'a>(channel: &Channel, files: &'a [Blob]) -> Option<(&'a str, Report)> {
-    let stem = files.iter().map(parse).collect::<Option<Vec<_>>>()?.pop()?;
-    let text = format!("nothing to submit: the sender reports that {stem} is already committed");
-    let table = json!({"channel": channel.name, "done": true, "result": null});
-    Some((stem, report(text, &table)))
+/// Adds the recorded receipts of the first kind that has any. Like version 0.2.0, a command writes the files of only one step.
+pub async fn add_recorded(
+    context: &OperationContext,
+    channel: &Channel,
+    chaincode: &str,
+    kinds: &[Kind],
+) -> Result<(), Diagnostics> {
+    let mut steps = kinds
+        .iter()
+        .map(|kind| unwritten(context, channel, chaincode, *kind));
+    let Some(entries) = steps.find(|entries| context.receipts.is_some() && !entries.is_empty())
+    else {
+        return Ok(());
+    };
+    for entry in &entries {
+        add_transaction(context, channel, &entry.stem, &entry.id).await;
+    }
+    votes::update(context, channel, |state| {
+        state.receipts.retain(|entry| !entries.contains(entry));
+    })
+    .await
 }

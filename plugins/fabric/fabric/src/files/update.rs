@@ -14,7 +14,8 @@ use crate::names::comma_separated;
 /// An update with its signatures, in the format of `peer channel update`.
 #[derive(Debug)]
 pub struct UpdateFile {
-    /// A unique name, with the sequence of the resulting configuration and a digest of the file.
+    /// A unique name, with the sequence of the resulting configuration and a digest of the file. It ends with `.tx`, so
+    /// that `*.pb` in a script matches only the alias.
     pub name: String,
     /// A constant name for scripts.
     pub alias: String,
@@ -38,7 +39,7 @@ impl UpdateFile {
         let digest = hex(&Sha256::digest(&bytes));
         Self {
             name: format!(
-                "{channel}-config-{}-{digest:.8}{suffix}.pb",
+                "{channel}-config-{}-{digest:.8}{suffix}.tx",
                 sequence.saturating_add(1)
             ),
             alias: format!("{channel}-update{suffix}.pb"),

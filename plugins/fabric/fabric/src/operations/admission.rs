@@ -36,6 +36,7 @@ use crate::config::org_definition::OrgDefinition;
 use crate::config::pinned;
 use crate::config::waits::{self, Until};
 use crate::files::missing_endorsements::Rule;
+use crate::files::receipts;
 use crate::names::comma_separated;
 use crate::operations::current_peers::highest_peer;
 
@@ -353,7 +354,15 @@ pub async fn complete(
             .filter(|signed| signed.config_update == envelope.config_update)
             .unwrap_or(envelope))
     });
-    let outcome = change_report(channel, outcome.await?);
+    // No script of version 0.2.0 expects this update, so it has neither a receipt nor an alias.
+    let earlier = context.receipts.as_ref().map(|files| (files, files.take()));
+    let mut outcome = change_report(channel, outcome.await?);
+    if let Some((files, earlier)) = earlier {
+        files.replace(earlier);
+    }
+    outcome
+        .files
+        .retain(|file| !file.name.starts_with(receipts::OPTIONAL));
     report.text = format!("{}\n{}", report.text, outcome.text);
     report.notes.extend(outcome.notes);
     report.files.extend(outcome.files);

@@ -260,11 +260,8 @@ async fn chaincodes(
             Deployed::Waiting(waiting) => {
                 notes.push(chaincode::missing_approvals(chaincode, &waiting));
             }
-            Deployed::Pending(_) => {
-                let message = format!(
-                    "chaincode {name} is not deployed for this party yet; to create the file that other parties must endorse, run: kubectl chain run chaincode-deploy {name}"
-                );
-                notes.push(warning("chaincode", "", message));
+            Deployed::Approved | Deployed::Pending(_) => {
+                notes.push(chaincode::missing_commit(chaincode));
             }
         }
     }

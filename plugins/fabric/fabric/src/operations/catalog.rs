@@ -211,7 +211,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         summary: "commit a chaincode definition that has enough approvals",
         changes: Some(Changes::Network),
         kind: kind::CHAINCODE,
-        args: no_args,
+        args: steps::commit_args,
         secrets: ADMIN_KEYS,
         start: |it| it.run(Run::commit),
     },

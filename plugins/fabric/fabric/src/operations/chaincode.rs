@@ -24,10 +24,10 @@ pub use self::state::{StateError, approvals, state};
 use crate::client::context::{Chaincode, Channel, OperationContext, Org};
 use crate::client::hint;
 use crate::client::retry::NodeRetry;
-use crate::config::policy_check;
 use crate::config::waits::{self, Until};
+use crate::config::{policy_check, votes};
 use crate::files::pending::Pending;
-use crate::files::receipts;
+use crate::files::receipts::{self, Kind};
 use crate::operations::current_peers::CurrentPeers;
 use crate::operations::{admission, new_servers, old_servers};
 use crate::report::report;
@@ -98,6 +98,8 @@ pub enum Deployed {
     Committed(i64),
     /// Other organisations must approve it first.
     Waiting(Waiting),
+    /// It has enough approvals, and a member must start the commit.
+    Approved,
     /// Other parties must endorse the commit from a file.
     Pending(Pending),
 }
@@ -108,13 +110,24 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
     docker::check(&context.network, &chaincode.about.name)?;
     let deployed = deploy(context, chaincode).await?;
     let name = &chaincode.about.name;
-    Ok(match deployed {
+    let channel = context.channel(&chaincode.about.channel)?;
+    let uncommitted = |note, missing: &[String]| {
+        let mut notes = vec![note];
+        notes.extend(old_servers::still_running(context, chaincode));
+        Report {
+            notes,
+            ..report(
+                format!("chaincode {name} is approved by this party, but not committed yet"),
+                &json!({"chaincode": name, "committed": false, "missing": missing}),
+            )
+        }
+    };
+    let result = match deployed {
         Deployed::Committed(sequence) => {
             let mut done = report(
                 format!(
                     "chaincode {name} {} is committed on {} with sequence {sequence}",
-                    chaincode.about.version,
-                    context.channel(&chaincode.about.channel)?.name
+                    chaincode.about.version, channel.name
                 ),
                 &json!({"chaincode": name, "sequence": sequence, "committed": true}),
             );
@@ -123,18 +136,31 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
             done
         }
         Deployed::Waiting(waiting) => {
-            let mut notes = vec![missing_approvals(chaincode, &waiting)];
-            notes.extend(old_servers::still_running(context, chaincode));
-            Report {
-                notes,
-                ..report(
-                    format!("chaincode {name} is approved by this party, but not committed yet"),
-                    &json!({"chaincode": name, "committed": false, "missing": waiting.missing}),
-                )
-            }
+            uncommitted(missing_approvals(chaincode, &waiting), &waiting.missing)
         }
+        Deployed::Approved => uncommitted(missing_commit(chaincode), &[]),
         Deployed::Pending(pending) => pending.report(),
-    })
+    };
+    receipts::add_recorded(context, channel, name, &[Kind::Approval, Kind::Commit]).await?;
+    Ok(result)
+}
+
+/// The warning that an approved definition is not committed.
+pub fn missing_commit(chaincode: &Chaincode) -> chain_plugin_sdk::Diagnostic {
+    let message = format!(
+        "chaincode {} {} has enough approvals, but is not committed yet",
+        chaincode.qualified_name(),
+        chaincode.about.version
+    );
+    warning("chaincode", "", message)
+        .hint(format!("to commit it, run: {}", commit_command(chaincode)))
+}
+
+fn commit_command(chaincode: &Chaincode) -> String {
+    format!(
+        "kubectl chain run chaincode-commit {} gateway=true",
+        chaincode.qualified_name()
+    )
 }
 
 /// The warning that approvals of other organisations are missing.
@@ -169,7 +195,7 @@ fn approval_command(chaincode: &Chaincode) -> String {
         return "kubectl chain apply -f chain.yaml --wait -n NAMESPACE".to_owned();
     }
     format!(
-        "kubectl chain run chaincode-upgrade {} {} -n NAMESPACE",
+        "kubectl chain run chaincode-upgrade {} {} gateway=true -n NAMESPACE",
         chaincode.qualified_name(),
         settings.join(" ")
     )
@@ -181,7 +207,16 @@ pub async fn deploy(
     chaincode: &Chaincode,
 ) -> Result<Deployed, Diagnostics> {
     let (about, channel) = (&chaincode.about, context.channel(&chaincode.about.channel)?);
-    let deployed = run_steps(context, chaincode).await?;
+    let use_gateway = context
+        .votes
+        .borrow()
+        .get(&channel.id)
+        .is_some_and(|stored| stored.gateway_commits.get(&chaincode.id) == Some(&about.version));
+    let deployed = run_steps(context, chaincode, use_gateway).await?;
+    votes::update(context, channel, |stored| {
+        stored.gateway_commits.remove(&chaincode.id);
+    })
+    .await?;
     let wait = match &deployed {
         Deployed::Committed(_) => None,
         Deployed::Waiting(waiting) => {
@@ -195,7 +230,15 @@ pub async fn deploy(
                 approval_command(chaincode),
             ))
         }
-        Deployed::Pending(pending) => context.receipts.is_some().then(|| pending.wait.clone()),
+        Deployed::Approved => Some(Wait::new(
+            "a member",
+            format!(
+                "commit chaincode {} {} on channel {}",
+                about.name, about.version, channel.name
+            ),
+            format!("{} -n NAMESPACE", commit_command(chaincode)),
+        )),
+        Deployed::Pending(pending) => Some(pending.wait.clone()),
     };
     waits::set(
         context,
@@ -210,6 +253,7 @@ pub async fn deploy(
 async fn run_steps(
     context: &OperationContext,
     chaincode: &Chaincode,
+    use_gateway: bool,
 ) -> Result<Deployed, Diagnostics> {
     let channel = context.channel(&chaincode.about.channel)?;
     let spec_definition = spec_definition(chaincode)?;
@@ -228,12 +272,7 @@ async fn run_steps(
             }
             Err(StateError::Final(diagnostics)) => return Err(diagnostics),
         };
-        let step = next(&spec_definition, &state).map_err(fault_at("chaincode", ""))?;
-        let sequence = state.committed.map_or(0, |committed| committed.sequence);
-        if matches!(step, Step::Commit { .. } | Step::Wait(_)) {
-            receipts::add_approvals(context, channel, &chaincode.about.name, sequence + 1).await;
-        }
-        match step {
+        match next(&spec_definition, &state).map_err(fault_at("chaincode", ""))? {
             Step::Install(all) => install(context, chaincode, &all).await?,
             Step::Approve {
                 definition,
@@ -248,15 +287,23 @@ async fn run_steps(
                 other_approvers,
             } => {
                 let whose = (endorsers.as_slice(), other_approvers.as_slice());
-                let open = commit(context, channel, &peers, &definition, whose).await?;
+                let open =
+                    commit(context, channel, &peers, &definition, whose, use_gateway).await?;
                 if let Some(pending) = open {
-                    return Ok(Deployed::Pending(pending));
+                    // A hook cannot write the proposal, and scripts expect the files of the approvals first.
+                    let writes_file = context.receipts.is_some()
+                        && receipts::unwritten(context, channel, &definition.name, Kind::Approval)
+                            .is_empty();
+                    return Ok(if writes_file {
+                        Deployed::Pending(pending)
+                    } else {
+                        Deployed::Approved
+                    });
                 }
             }
             Step::Wait(waiting) => return Ok(Deployed::Waiting(waiting)),
             Step::Done => {
-                receipts::add_approvals(context, channel, &chaincode.about.name, sequence).await;
-                receipts::add_commit(context, channel, &chaincode.about.name, sequence);
+                let sequence = state.committed.map_or(0, |committed| committed.sequence);
                 return Ok(Deployed::Committed(sequence));
             }
         }
@@ -366,10 +413,9 @@ pub async fn approve(
             definition.name, definition.version, definition.sequence
         );
         work.push(async move {
-            let id = context
+            context
                 .submit_and_wait(channel, &call, admin, &[peer], &says)
-                .await?;
-            receipts::record_approval(context, channel, &definition.name, org, id).await
+                .await
         });
     }
     join_all(work).await.into_iter().collect()

@@ -86,14 +86,12 @@ pub async fn disable(
         if let Some(definition) = context.retry(&peer.id, enabled).await? {
             let call = lifecycle::approve(&channel.name, &definition.approve_args(None));
             let says = format!("disabling chaincode {name} for {}", org.msp_id);
-            let id = context
+            context
                 .submit_and_wait(channel, &call, admin, &[peer], &says)
                 .await?;
-            receipts::record_approval(context, channel, name, org, id).await?;
-            receipts::add_approvals(context, channel, name, definition.sequence).await;
         }
     }
-    Ok(())
+    receipts::add_recorded(context, channel, name, &[receipts::Kind::Approval]).await
 }
 
 /// Returns whether the approval of a peer's organization names a package, or `None` if the peer has no approval.

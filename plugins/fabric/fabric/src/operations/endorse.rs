@@ -223,11 +223,7 @@ pub async fn endorse(
     files: &[Blob],
 ) -> Result<Report, Diagnostics> {
     let channel = context.channel(id)?;
-    if let Some((stem, report)) = receipts::accept(channel, files) {
-        receipts::add_endorsed(context, channel, stem);
-        return Ok(report);
-    }
-    let mut proposed = proposed::read(channel, &receipts::without_receipts(files))?;
+    let mut proposed = proposed::read(channel, files)?;
     let root = blocks::configuration(context, channel).await?.group;
     let membership = Membership::of(&root, context.now_ms());
     let names: Vec<&str> = files.iter().map(|it| it.name.as_str()).collect();
@@ -239,10 +235,7 @@ pub async fn endorse(
     let creator = &checked.creator.msp_id;
     let (rule, others) =
         match proposal_state(context, channel, &proposed, creator, peer_query).await? {
-            ProposalState::Done(text) => {
-                receipts::add_endorsed(context, channel, &proposed.file_stem());
-                return Ok(done_report(channel, &proposed, &text));
-            }
+            ProposalState::Done(text) => return Ok(done_report(channel, &proposed, &text)),
             ProposalState::Open { rule, others } => (rule, others),
         };
     let chosen = choose_orgs(

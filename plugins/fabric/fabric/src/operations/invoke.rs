@@ -333,7 +333,7 @@ pub async fn invoke(
             context,
             channel,
             &format!("{name}-invoke-{:.8}", done.transaction),
-            Some(&done.transaction),
+            &done.transaction,
         )
         .await;
     }

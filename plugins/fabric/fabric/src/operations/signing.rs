@@ -16,7 +16,6 @@ use crate::client::hint;
 use crate::config::change::{self, Signatures, indented, submit};
 use crate::config::describe;
 use crate::files::proposed::{FileKind, file_kind};
-use crate::files::receipts;
 use crate::files::update::{UpdateFile, next_step};
 use crate::names::comma_separated;
 use crate::operations::transactions;
@@ -90,10 +89,6 @@ pub async fn submit_files(
     files: &[Blob],
 ) -> Result<Report, Diagnostics> {
     let channel = context.channel(id)?;
-    if let Some((_, report)) = receipts::accept(channel, files) {
-        return Ok(report);
-    }
-    let files = &receipts::without_receipts(files);
     if files
         .iter()
         .any(|it| file_kind(it) == FileKind::Transaction)

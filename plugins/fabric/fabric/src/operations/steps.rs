@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use crate::client::context::{Chaincode, Channel, OperationContext};
 use crate::client::hint;
 use crate::client::retry::NodeRetry;
-use crate::files::receipts;
+use crate::config::votes;
+use crate::files::receipts::{self, Kind};
 use crate::names;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::chaincode::{self, StateError, missing_approvals, spec_definition, state};
@@ -149,17 +150,34 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
     } else {
         format!("is approved by {}", by.join(", "))
     };
-    receipts::add_approvals(context, channel, name, sequence).await;
     let mut done = report(
         format!("chaincode {name} {version} (sequence {sequence}) {who}"),
         &json!({"chaincode": name, "version": version, "sequence": sequence, "approvedNow": by}),
     );
     admission::after_approval(context, chaincode, &mut done).await?;
+    receipts::add_recorded(context, channel, name, &[Kind::Approval]).await?;
     Ok(done)
 }
 
+fn gateway_schema() -> Value {
+    json!({"type": "boolean", "description": "ask other parties' peers to endorse the commit, instead of exchanging files"})
+}
+
+fn uses_gateway(args: &Value) -> bool {
+    args.get("gateway") == Some(&Value::Bool(true))
+}
+
+/// Arguments of `chaincode-commit`.
+pub fn commit_args() -> Value {
+    json!({"type": "object", "additionalProperties": false, "properties": {"gateway": gateway_schema()}})
+}
+
 /// Commits the definition, when enough organisations have approved it.
-pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diagnostics> {
+pub async fn commit(
+    context: &OperationContext,
+    id: &str,
+    args: &Value,
+) -> Result<Report, Diagnostics> {
     let chaincode = context.chaincode(id)?;
     let (channel, peers, goal, _, step) = next_step(context, chaincode).await?;
     let name = &chaincode.about.name;
@@ -174,7 +192,15 @@ pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diag
             other_approvers,
         } => {
             let whose = (endorsers.as_slice(), other_approvers.as_slice());
-            let open = chaincode::commit(context, channel, &peers, &definition, whose).await?;
+            let open = chaincode::commit(
+                context,
+                channel,
+                &peers,
+                &definition,
+                whose,
+                uses_gateway(args),
+            )
+            .await?;
             if let Some(pending) = open {
                 return Ok(pending.report());
             }
@@ -182,8 +208,8 @@ pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diag
         }
         Step::Done => {}
     }
+    receipts::add_recorded(context, channel, name, &[Kind::Commit]).await?;
     old_servers::remove(context, chaincode).await?;
-    receipts::add_commit(context, channel, name, goal.sequence);
     let (sequence, version) = (goal.sequence, &goal.version);
     let word = if now {
         "is committed"
@@ -223,6 +249,7 @@ pub fn upgrade_args() -> Value {
             "policy",
             json!({"type": "string", "description": "endorsement policy; empty for the channel's default"}),
         ),
+        ("gateway", gateway_schema()),
     ] {
         properties.insert(name.to_owned(), schema);
     }
@@ -264,9 +291,6 @@ pub async fn upgrade(
     let is_so = said("version").is_none_or(|it| it == about.version)
         && said("image").is_none_or(|it| it == about.image)
         && said("policy").is_none_or(|it| it == about.policy);
-    if is_so {
-        return chaincode::deploy_one(context, id).await;
-    }
     // The label of a package contains the version, by which peers tell old code from new.
     if said("image").is_some_and(|it| it != about.image)
         && said("version").is_none_or(|it| it == about.version)
@@ -277,6 +301,20 @@ pub async fn upgrade(
         );
         let hint = "add `version=...`; otherwise, the old and new code would have the same package";
         return Err(refuse_with("version", "/version", message, hint));
+    }
+    // The hook that deploys the new version receives no arguments.
+    votes::update(context, context.channel(&about.channel)?, |stored| {
+        stored.gateway_commits.remove(&chaincode.id);
+        if uses_gateway(args) {
+            let version = said("version").unwrap_or(&about.version);
+            stored
+                .gateway_commits
+                .insert(chaincode.id.clone(), version.to_owned());
+        }
+    })
+    .await?;
+    if is_so {
+        return chaincode::deploy_one(context, id).await;
     }
     let mut chaincodes = spec::chaincodes(&context.network)?;
     for entry in chaincodes.iter_mut().filter(|it| chaincode.is_entry(it)) {

@@ -19,13 +19,15 @@ use crate::operations::current_peers::CurrentPeers;
 use crate::operations::invoke::committed_definition;
 
 /// Commits a definition, endorsed by organisations of this party, and by those of other parties that the channel's
-/// policy needs besides. If the Gateway cannot reach their peers, the proposal is returned as a file.
+/// policy needs besides. Their endorsements travel as a file, unless `use_gateway` is set and the Gateway reaches their
+/// peers. The file is the default because version 0.2.0 returns no endorsement for a committed definition, which breaks scripts.
 pub async fn commit(
     context: &OperationContext,
     channel: &Channel,
     current_peers: &CurrentPeers<'_>,
     definition: &Definition,
     (endorsers, other_approvers): (&[String], &[String]),
+    use_gateway: bool,
 ) -> Result<Option<Pending>, Diagnostics> {
     let mut peers = Vec::new();
     let mut signer = None;
@@ -65,7 +67,10 @@ pub async fn commit(
             return Err(refuse_with("approvals", "", message, hint));
         };
         if !missing.is_empty() {
-            if commit_through_gateway(context, channel, definition, signer, &peers, &says).await? {
+            if use_gateway
+                && commit_through_gateway(context, channel, definition, signer, &peers, &says)
+                    .await?
+            {
                 return Ok(None);
             }
             let wanted = Wanted {
