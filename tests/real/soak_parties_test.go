@@ -45,10 +45,16 @@ func onPartyNode(step func(s *soak, node string)) func(*soak) {
 
 func (s *soak) beginWithParties() {
 	createParties(s.run)
+	if s.isFabric() {
+		s.fabric().BlockCache = map[string][]client.Block{}
+	}
 	addon, err := filepath.Abs("soak-addon")
 	s.check(err)
 	for _, party := range s.parties() {
 		party.must("plugin", "install", addon, "-y")
+		if fabric, ok := party.ledger.(*client.Fabric); ok {
+			fabric.BlockCache = s.fabric().BlockCache
+		}
 	}
 	s.checkParties()
 }
@@ -84,6 +90,7 @@ func (s *soak) restoreParty() {
 	}
 	s.must(purge...)
 	s.awaitStopped(s.nodes()...)
+	s.forgetBlocks(s.nodes()...)
 	if args := []string{"restore", archive, "-i", key, "--wait", timeoutFlag()}; !s.attempt(args...) {
 		s.succeedOrRefuse(s.try(args...))
 	}

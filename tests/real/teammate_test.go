@@ -91,7 +91,7 @@ func (r *run) upgradeGateway() {
 
 func (r *run) expectNoFailureSince(start time.Time, when string) {
 	if summary := r.traffic.Settle(start, time.Now()); len(summary.Failures) > 0 {
-		r.errorf("%d transactions failed %s", len(summary.Failures), when)
+		r.errorf("%d transactions failed %s; the first was %v", len(summary.Failures), when, summary.Failures[0])
 	}
 }
 

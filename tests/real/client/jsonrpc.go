@@ -30,6 +30,8 @@ type rpcError struct {
 	Message string
 	// NoLeader is set by gateway/client.mjs if the ordering service did not accept a transaction.
 	NoLeader bool
+	// PolicyFailure is set by gateway/client.mjs for the validation code ENDORSEMENT_POLICY_FAILURE.
+	PolicyFailure bool
 }
 
 func (e *rpcError) Error() string { return e.Message }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -78,6 +79,11 @@ func (t *Traffic) send(number int, record transaction) {
 		}
 		if fabric, ok := t.Ledger.(*Fabric); ok && t.Reloads.Load() {
 			first = errors.Join(first, fabric.Reload(t.Cluster.ctx))
+		}
+		// Fabric invalidates a transaction that is endorsed before a policy change and ordered after it. The node is not at fault.
+		if rejection, ok := errors.AsType[*rpcError](err); ok && rejection.PolicyFailure {
+			log.Printf("resubmitting the transaction of %s: %v", record.sent.Format("15:04:05.000"), err)
+			node = ""
 		}
 		if _, id, err = t.attempt(number, record.label, node); err != nil {
 			err = fmt.Errorf("%w; retry: %w", first, err)

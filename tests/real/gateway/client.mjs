@@ -112,7 +112,7 @@ const methods = {
     const transientData = args[0] === 'putPrivate' ? { value: args.pop() } : undefined;
     const transaction = await contractAt(target).newProposal(args[0], { arguments: args.slice(1), transientData }).endorse(options);
     const status = await (await transaction.submit(options)).getStatus(options);
-    if (!status.successful) throw new Error(`transaction is invalid: code ${status.code}`);
+    if (!status.successful) throw new Error(`transaction is invalid in block ${status.blockNumber}: code ${status.code}`, { cause: status.code });
     return status.transactionId;
   },
 
@@ -177,7 +177,8 @@ const server = createServer(async (request, response) => {
     const details = Array.isArray(error.details) ? error.details.map((detail) => `; ${detail.address}: ${detail.message}`) : [];
     // The gateway has no error code for this case.
     const noLeader = error.message.includes('no orderers could successfully process transaction');
-    response.end(JSON.stringify({ error: { message: error.message + details.join(''), noLeader } }));
+    const policyFailure = error.cause === peer.TxValidationCode.ENDORSEMENT_POLICY_FAILURE;
+    response.end(JSON.stringify({ error: { message: error.message + details.join(''), noLeader, policyFailure } }));
   }
 });
 server.keepAliveTimeout = 0;
