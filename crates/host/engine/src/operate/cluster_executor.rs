@@ -264,7 +264,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
             if chain_render::run::replace::is_replacement(name) {
                 return Err(failure(
                     "forbidden",
-                    "only `kubectl chain rotate` replaces keys",
+                    "only the command `rotate` replaces keys",
                 ));
             }
             let names = renewal.entry(subject.to_owned()).or_default();

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use super::{Scope, split_at_separator};
 
 /// Subcommands of `kubectl chain` that work on an existing chain.
-const CHAIN_VERBS: &str = "apply backup cp dashboard delete describe diff doctor events exec export graph history logs metrics \
-    port-forward repair restart rollback run scale set start status stop take-over wait";
+const CHAIN_VERBS: &str = "apply backup connect cp dashboard delete describe diff doctor events exec export graph history logs metrics \
+    port-forward repair report restart rollback rotate run scale set start status stop take-over test wait";
 /// Its other subcommands that connect to a cluster.
 const OTHER_VERBS: &str = "create get join list restore";
 /// Subcommands of `kubectl` that hints use.
@@ -116,6 +116,10 @@ mod tests {
             (
                 "run: kubectl chain run bring-up\nor wait",
                 "run: kubectl chain run bring-up --chain demo FLAGS\nor wait",
+            ),
+            (
+                "run: kubectl chain rotate node0",
+                "run: kubectl chain rotate node0 --chain demo FLAGS",
             ),
             (
                 "see `kubectl chain status demo` and `kubectl get pods`",

@@ -160,8 +160,7 @@ impl Renewal {
                     if is_being_rotated(subject, &identity, host) {
                         renewal.skipped.push((
                             subject.id.clone(),
-                            "`kubectl chain rotate` has not finished replacing its key or CA"
-                                .to_owned(),
+                            "`rotate` has not finished replacing its key or CA".to_owned(),
                         ));
                         continue;
                     }
