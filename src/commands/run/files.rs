@@ -1,16 +1,20 @@
-//! Writes the files of an operation's report. Plugins choose the names, so an existing file is never replaced.
+//! Writes the files of an operation's report. Plugins choose the names, so a user's file is never replaced.
 
 use std::fs::{self, File};
-use std::io::{ErrorKind, Write as _};
+use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use chain_runtime::contract::Blob;
+use sha2::{Digest as _, Sha256};
 
 use crate::ui::{Printer, sanitize};
 
 /// The prefix of a file that only scripts need. It is no error if such a file cannot be written.
 const OPTIONAL: &str = "optional/";
+/// The file that lists the digests of the optional files in a folder, newest first.
+const INDEX: &str = ".kubectl-chain-files";
+const MAX_INDEX_ENTRIES: usize = 1000;
 
 /// Writes the files into the current folder, and returns their names. A duplicate of an optional file is not listed.
 pub(super) fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<Vec<String>> {
@@ -21,13 +25,18 @@ pub(super) fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<Vec<Str
             .context("the operation returned a file without a name")?;
         let (name, is_optional) = (path.display().to_string(), file.name.starts_with(OPTIONAL));
         let shown = sanitize::one_line(&name);
-        match File::create_new(path).and_then(|mut handle| handle.write_all(&file.bytes)) {
+        let written = if is_optional {
+            replace_own(Path::new(path), &file.bytes)
+        } else {
+            create(Path::new(path), &file.bytes)
+        };
+        match written {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 if !has_content(Path::new(path), &file.bytes) {
                     if is_optional {
                         printer.note(&format!(
-                            "{shown} is from an earlier command, and was not replaced"
+                            "{shown} was not replaced, and does not contain the result of this command"
                         ));
                         continue;
                     }
@@ -54,7 +63,58 @@ pub(super) fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<Vec<Str
     Ok(names)
 }
 
+fn create(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    File::create_new(path)?.write_all(bytes)
+}
+
+/// Like [`create`], but replaces an unchanged file of an earlier call. Otherwise a script would send that outdated file.
+fn replace_own(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let entry = |bytes: &[u8]| {
+        hex::encode(Sha256::digest(
+            [path.as_os_str().as_encoded_bytes(), bytes].join(&0),
+        ))
+    };
+    let index = path.with_file_name(INDEX);
+    let text = String::from_utf8(read_regular(&index).unwrap_or_default()).unwrap_or_default();
+    let mut entries: Vec<&str> = text.lines().take(MAX_INDEX_ENTRIES).collect();
+    if read_regular(path).is_some_and(|old| entries.contains(&entry(&old).as_str())) {
+        fs::remove_file(path)?;
+    }
+    create(path, bytes)?;
+    let new = entry(bytes);
+    entries.insert(0, &new);
+    // Creating the index again never writes through a link.
+    let _ = fs::remove_file(&index);
+    create(&index, entries.join("\n").as_bytes())
+}
+
+fn read_regular(path: &Path) -> Option<Vec<u8>> {
+    fs::symlink_metadata(path)
+        .ok()
+        .filter(fs::Metadata::is_file)?;
+    fs::read(path).ok()
+}
+
 fn has_content(path: &Path, bytes: &[u8]) -> bool {
     fs::symlink_metadata(path).is_ok_and(|file| file.is_file() && file.len() == bytes.len() as u64)
         && fs::read(path).is_ok_and(|content| content == bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unchanged_optional_file_is_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("update.pb");
+        for content in ["first", "second"] {
+            replace_own(&path, content.as_bytes()).unwrap();
+            assert_eq!(fs::read_to_string(&path).unwrap(), content);
+        }
+        fs::write(&path, "received").unwrap();
+        let error = replace_own(&path, b"third").unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::AlreadyExists);
+        assert_eq!(fs::read_to_string(&path).unwrap(), "received");
+    }
 }
