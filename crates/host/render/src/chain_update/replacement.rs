@@ -61,14 +61,11 @@ fn is_named(service: &ResolvedService, name: &str) -> bool {
 /// none, so changed names are compared through its subjects. Without subjects, each node keeps its index.
 fn remaining_nodes(
     resolved: &Resolved,
-    last: &Revision,
+    old_nodes: &Value,
     expand: impl Fn(&Resolved) -> Vec<Subject>,
 ) -> Vec<(usize, usize)> {
     let mut earlier = resolved.clone();
-    earlier.spec.nodes = last
-        .spec
-        .get("nodes")
-        .and_then(|nodes| Deserialize::deserialize(nodes).ok());
+    earlier.spec.nodes = Deserialize::deserialize(old_nodes).ok();
     let [old, new] = [&earlier, resolved].map(|resolved| {
         let entries = resolved.spec.node_entries().into_iter();
         entries.map(|entry| entry.name).collect::<Vec<_>>()
@@ -101,7 +98,7 @@ pub(super) fn check<'a>(
     };
     let nodes: &Value = last.spec.get("nodes").unwrap_or_default();
     let mut found = BTreeMap::new();
-    for (old_index, index) in remaining_nodes(resolved, last, expand) {
+    for (old_index, index) in remaining_nodes(resolved, nodes, expand) {
         let entry: &Value = nodes.get(old_index).unwrap_or_default();
         for service in &resolved.services {
             let key = service.key();
