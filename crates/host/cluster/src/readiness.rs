@@ -3,6 +3,7 @@
 //! The reason is taken from where it is most specific: the pod's scheduling, its containers' waiting reasons, the
 //! workload's own `FailedCreate` event (pod security, quota: there is no pod then), and last the pod's events.
 
+use chain_model::object::{list, text};
 use serde_json::Value;
 
 use super::labels::meta;
@@ -34,25 +35,17 @@ pub fn readiness(workload: &Value) -> Readiness {
     let updated = number(workload, "/status/updatedReplicas").unwrap_or(0);
     let present = number(workload, "/status/replicas").unwrap_or(0);
     // With `OnDelete` the controller does not replace pods, and a partition holds some back on purpose.
-    let strategy = workload
-        .pointer("/spec/updateStrategy/type")
-        .and_then(Value::as_str)
-        .unwrap_or("RollingUpdate");
+    let strategy = text(workload, &["spec", "updateStrategy", "type"]);
     let held_back = number(workload, "/spec/updateStrategy/rollingUpdate/partition").unwrap_or(0);
-    let rolls = strategy == "RollingUpdate";
+    let rolls = matches!(strategy, "" | "RollingUpdate");
     let current = !rolls || updated >= wanted - held_back.min(wanted);
     // The old revision must be gone: else a ready pod of the old template would count.
-    let revision = |key: &str| {
-        workload
-            .pointer(key)
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-    };
+    let revision = |key: &str| text(workload, &["status", key]);
     let settled = !rolls
         || held_back > 0
         || wanted == 0
-        || revision("/status/updateRevision").is_empty()
-        || revision("/status/currentRevision") == revision("/status/updateRevision");
+        || revision("updateRevision").is_empty()
+        || revision("currentRevision") == revision("updateRevision");
     Readiness {
         ready: observed && current && settled && available >= wanted && present <= wanted,
         available,
@@ -131,9 +124,7 @@ fn kind_of(workload: &Value) -> &str {
 
 /// The condition of a Deployment whose pods are refused. The events about that are at its `ReplicaSet`.
 fn replica_failure(workload: &Value) -> Option<&Value> {
-    workload
-        .pointer("/status/conditions")
-        .and_then(Value::as_array)?
+    list(workload, &["status", "conditions"])
         .iter()
         .find(|c| field(c, "type") == "ReplicaFailure" && field(c, "status") == "True")
 }
@@ -141,9 +132,7 @@ fn replica_failure(workload: &Value) -> Option<&Value> {
 /// Kind and name of the workload of a pod: its owner, or if that is a `ReplicaSet`, the Deployment that the
 /// `ReplicaSet` is named after.
 pub(super) fn owner(pod: &Value) -> Option<(&str, &str)> {
-    let owners = pod
-        .pointer("/metadata/ownerReferences")
-        .and_then(Value::as_array)?;
+    let owners = list(pod, &["metadata", "ownerReferences"]);
     owners.iter().find_map(|owner| {
         let name = field(owner, "name");
         match field(owner, "kind") {
@@ -173,10 +162,8 @@ pub(crate) fn pod_reason(pod: &Value) -> Option<String> {
         return Some("is terminating".to_owned());
     }
     let condition = |kind: &str| {
-        pod.pointer("/status/conditions")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
+        list(pod, &["status", "conditions"])
+            .iter()
             .find(|c| field(c, "type") == kind && field(c, "status") == "False")
     };
     if let Some(scheduled) = condition("PodScheduled") {
@@ -189,21 +176,14 @@ pub(crate) fn pod_reason(pod: &Value) -> Option<String> {
             one_line(field(scheduled, "message"))
         ));
     }
-    for list in ["initContainerStatuses", "containerStatuses"] {
-        let statuses = pod
-            .pointer(&format!("/status/{list}"))
-            .and_then(Value::as_array);
-        for status in statuses.into_iter().flatten() {
+    for key in ["initContainerStatuses", "containerStatuses"] {
+        for status in list(pod, &["status", key]) {
             if let Some(reason) = container_reason(status) {
                 return Some(format!("container {}: {reason}", field(status, "name")));
             }
         }
     }
-    let phase = pod
-        .pointer("/status/phase")
-        .and_then(Value::as_str)
-        .unwrap_or_default();
-    if phase == "Failed" {
+    if text(pod, &["status", "phase"]) == "Failed" {
         let status = pod.get("status").unwrap_or(&Value::Null);
         return Some(format!(
             "{}: {}",

@@ -325,11 +325,9 @@ fn entries<'a>(object: &'a Value, pointer: &str) -> impl Iterator<Item = &'a Val
 
 /// Returns when a Job reached the condition `Failed` or `Complete`.
 fn job_ended(job: &Value, outcome: &str) -> Option<jiff::Timestamp> {
-    let mut conditions = entries(job, "/status/conditions");
-    let condition = conditions.find(|condition| {
-        text(condition, "/type") == outcome && text(condition, "/status") == "True"
-    })?;
-    text(condition, "/lastTransitionTime").parse().ok()
+    let field = |name| crate::scheduling::condition(job, outcome, name);
+    let time = field("lastTransitionTime").parse().ok();
+    time.filter(|_| field("status") == "True")
 }
 
 /// A key that sorts numbers within names by their value.

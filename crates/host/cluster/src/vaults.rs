@@ -104,13 +104,9 @@ pub async fn list_secrets(
         metadata_only: true,
         ..ListQuery::default()
     };
-    match connection.list(&kind, namespace, query).await {
-        Err(error) if error.is_forbidden() => Ok(None),
-        found => {
-            let named = |it: Value| (meta(&it, "name").to_owned(), it);
-            Ok(Some(found?.into_iter().map(named).collect()))
-        }
-    }
+    let found = crate::scheduling::permitted(connection.list(&kind, namespace, query).await)?;
+    let named = |secret: Value| (meta(&secret, "name").to_owned(), secret);
+    Ok(found.map(|secrets| secrets.into_iter().map(named).collect()))
 }
 
 /// The lost vaults of a head, without those of retired subjects. `secrets` returns the Secrets of a namespace; a

@@ -16,7 +16,9 @@ use crate::error::ClusterError;
 use crate::live::{LiveObjects, is_terminating};
 use crate::object_api::ApiKind;
 use crate::readiness::readiness;
+use crate::scheduling::condition;
 use crate::wakeup::Wakeup;
+use chain_model::object::{list, text};
 use chain_model::state::ObjectId;
 
 /// How long a running member must stay unready before it is restarted out of turn.
@@ -112,29 +114,16 @@ fn why_down(live: &LiveObjects, id: &ObjectId) -> Option<String> {
 
 /// Whether all containers of a pod run, and the pod has been ready since they started.
 fn may_still_work(pod: &Value) -> bool {
-    let list = |pointer: &str| {
-        pod.pointer(pointer)
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-    };
-    let mut conditions = list("/status/conditions");
-    let Some(ready) = conditions.find(|condition| text(condition, "/type") == Some("Ready")) else {
-        return false;
-    };
-    let is_ready = text(ready, "/status") == Some("True");
+    let is_ready = condition(pod, "Ready", "status") == "True";
     // Timestamps of the API are in UTC and have one length, so they compare as text.
-    let changed = text(ready, "/lastTransitionTime");
+    let changed = condition(pod, "Ready", "lastTransitionTime");
+    let containers = list(pod, &["status", "containerStatuses"]);
     !is_terminating(pod)
-        && list("/status/containerStatuses").next().is_some()
-        && list("/status/containerStatuses").all(|container| {
-            let started = text(container, "/state/running/startedAt");
-            started.is_some() && (is_ready || started < changed)
+        && !containers.is_empty()
+        && containers.iter().all(|container| {
+            let started = text(container, &["state", "running", "startedAt"]);
+            !started.is_empty() && (is_ready || started < changed)
         })
-}
-
-fn text<'a>(object: &'a Value, pointer: &str) -> Option<&'a str> {
-    object.pointer(pointer)?.as_str()
 }
 
 #[cfg(test)]
