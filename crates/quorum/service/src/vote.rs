@@ -9,11 +9,10 @@
 //! that is down itself.
 
 mod ballots;
-
-use std::cmp::Reverse;
+mod waits;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
-use chain_plugin_sdk::quorum::{Liveness, Wait};
+use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_formats::address::Address;
 use serde::Deserialize;
@@ -21,12 +20,12 @@ use serde_json::{Value, json};
 
 use crate::facts::VoteMethods;
 use crate::fault::{at as fault_at, refuse, refuse_with};
-use crate::network::{Member, NetworkView, member_id, parties};
+use crate::network::{Member, NetworkView, member_id};
 use crate::nodes::party_of;
 use crate::operation::report;
 use crate::probe::{ChainProbe, MAX_WATCH_MS, NodeState};
 use crate::rpc::Client;
-use crate::voting::{OpenVote, StoredChain, methods, voting_address};
+use crate::voting::{StoredChain, methods, voting_address};
 use crate::{CHAIN, rpc, timeout, transitions};
 
 /// Milliseconds between two rounds.
@@ -357,101 +356,6 @@ impl Vote {
             "a vote counts when its validator produces a block, and never if a contract manages the validators; check that \
              the validators are running, then run the same command again",
         )
-    }
-
-    fn no_voters(&self, voters: &[&Member]) -> Diagnostics {
-        let message = "cannot vote: none of your nodes is a validator";
-        let wait = self.wait_for(voters, voters.len() / 2 + 1);
-        refuse_with("vote", "", message, instruction(&wait))
-    }
-
-    /// Says who must cast `lacking` more votes. It names as few parties as possible, and prefers validators that are alive.
-    fn wait_for(&self, missing: &[&Member], lacking: usize) -> Wait {
-        let size = |member: &Member| {
-            missing
-                .iter()
-                .filter(|other| party_of(&other.id) == party_of(&member.id))
-                .count()
-        };
-        let mut voters = missing.to_vec();
-        voters.sort_by_cached_key(|member| {
-            (
-                member.state != Liveness::Alive,
-                party_of(&member.id).is_none(),
-                Reverse(size(member)),
-                member.id.clone(),
-            )
-        });
-        voters.truncate(lacking);
-        let are_known = voters.iter().all(|member| party_of(&member.id).is_some());
-        let who = parties(voters.iter().map(|member| member.id.as_str())).filter(|_| are_known);
-        let (verb, target) = (if self.join { "add" } else { "remove" }, self.target);
-        if who.is_none() && self.probe.joins_network {
-            let call = format!("call {}(\"{target}\", {})", self.methods.propose, self.join);
-            return Wait::new("the operators of the other validators", call, "");
-        }
-        // Another party may know the node by another name, or with an older key.
-        let command = format!(
-            "kubectl chain run {verb}-validator validator={target} --chain {} -n NAMESPACE",
-            self.probe.nodes.topology.chain
-        );
-        let action = format!(
-            "vote to {verb} validator {}",
-            self.probe.nodes.name(&self.target_id())
-        );
-        Wait::new(
-            who.unwrap_or_else(|| "the other parties".to_owned()),
-            action,
-            command,
-        )
-    }
-
-    /// Stores and reports what the other parties must do to decide the vote.
-    async fn await_others(
-        &self,
-        runner: &StepRunner,
-        missing: &[&Member],
-        cast: usize,
-        needed: usize,
-    ) -> Result<Report, Diagnostics> {
-        let waits: Vec<Wait> = self
-            .preparation
-            .clone()
-            .into_iter()
-            .chain([self.wait_for(missing, needed - cast)])
-            .collect();
-        let notes = waits.iter().map(|wait| {
-            warning(
-                "vote",
-                "",
-                format!("waiting for {} to {}", wait.party, wait.action),
-            )
-            .hint(instruction(wait))
-        });
-        let notes = notes.collect();
-        let mut stored = self.stored.clone();
-        stored.open_votes.insert(
-            self.lowercase_target(),
-            OpenVote {
-                join: self.join,
-                waits,
-            },
-        );
-        stored.store(runner).await?;
-        let text = format!(
-            "{cast} of {needed} required votes are cast; run this command again after the other parties have voted"
-        );
-        let table = json!({"validator": self.target.to_string(), "cast": cast, "needed": needed});
-        Ok(report(text, &table, notes))
-    }
-}
-
-/// Returns the hint for a wait.
-fn instruction(wait: &Wait) -> String {
-    if wait.command.is_empty() {
-        format!("ask {} to {}", wait.party, wait.action)
-    } else {
-        format!("ask {} to run: {}", wait.party, wait.command)
     }
 }
 
