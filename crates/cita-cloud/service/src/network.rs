@@ -1,19 +1,28 @@
 //! One view of the whole network: which nodes of other parties are alive. Quorum checks, health checks and changes of the
 //! validators use it.
 //!
-//! Only the releases before 6.7 support several parties, and their controllers have no peer status. Their network service reports
-//! just a peer count, so the view compares that count with the known nodes, and uses the newest proposers to tell them apart. The
-//! heights of other parties are unknown.
+//! Only the releases before 6.7 support several parties. Their controllers and network services report just a peer count, so the
+//! names and heights come from Syncthing, which carries the blocks.
 
-use std::collections::BTreeSet;
+mod syncthing;
 
-use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use chain_plugin_sdk::async_operation::{StepRunner, join, join_all};
 use chain_plugin_sdk::quorum::{Liveness, Member, Quorum};
 use chain_plugin_sdk::{Report, Subject};
 use plugin_pods::operation::report;
 use serde_json::json;
 
-use crate::{ChainInfo, query};
+use self::syncthing::Syncthing;
+use crate::{ChainInfo, STACK_ROLE, query};
+
+/// The name of the port of Syncthing's REST API.
+pub const SYNC_API_PORT: &str = "sync-api";
+
+/// The roles whose operations use the view. They need access to that port, and to the network service.
+pub const OBSERVERS: [&str; 3] = [STACK_ROLE, "consensus", "kms"];
+
+/// How many nodes are asked for their connections.
+const MAX_ASKED_NODES: usize = 3;
 
 /// Returns every node of another party. Sends no request if there is none, or if no own node is `running`.
 pub(crate) async fn observe(
@@ -22,83 +31,62 @@ pub(crate) async fn observe(
     running: &[String],
 ) -> Vec<Member> {
     let others: Vec<&Subject> = chain.nodes.all().filter(|node| node.foreign).collect();
+    if others.is_empty() {
+        return Vec::new();
+    }
+    let asked = running.iter().take(MAX_ASKED_NODES);
     // A node that is not ready can still be a peer, so all own nodes are counted.
-    let asked = chain
-        .nodes
-        .own()
-        .filter(|_| !others.is_empty() && !running.is_empty());
-    let counts = join_all(asked.map(|node| query::peer_count(runner, &node.id))).await;
-    let own_peers = counts
+    let own = chain.nodes.own().filter(|_| !running.is_empty());
+    let (lists, counts) = join(
+        join_all(asked.map(|node| {
+            Syncthing {
+                runner,
+                chain,
+                node,
+            }
+            .peers()
+        })),
+        join_all(own.map(|node| query::peer_count(runner, &node.id))),
+    )
+    .await;
+    let connection = |id: &str| {
+        lists
+            .iter()
+            .flatten()
+            .filter_map(|peers| peers.get(id).copied())
+            .max()
+    };
+    let connected = others
+        .iter()
+        .filter(|node| connection(&node.id).is_some())
+        .count();
+    let expected = connected + counts.iter().flatten().count().saturating_sub(1);
+    let lacks_peers = counts
         .iter()
         .flatten()
-        .count()
-        .saturating_sub(usize::from(!chain.is_current()));
-    let connected = counts
-        .into_iter()
-        .flatten()
         .max()
-        .map(|count| count.saturating_sub(own_peers));
-    let mut proposers = BTreeSet::new();
-    if connected.is_some_and(|count| (1..others.len()).contains(&count)) {
-        proposers = recent_proposers(runner, chain, running)
-            .await
-            .unwrap_or_default();
-    }
+        .is_some_and(|count| *count < expected);
     let member = |node: &&Subject| {
-        let (state, reason) = match connected {
-            None => (Liveness::Unknown, "none of your nodes responds".to_owned()),
-            Some(count)
-                if count >= others.len()
-                    || (proposers.len() <= count && proposers.contains(&node.id)) =>
-            {
-                (Liveness::Alive, String::new())
-            }
-            Some(count) if count == proposers.len() => {
-                (Liveness::Down, "not connected to your nodes".to_owned())
-            }
-            Some(count) => (
+        let height = connection(&node.id);
+        let (state, reason) = match height {
+            Some(_) if lacks_peers => (
                 Liveness::Unknown,
-                format!(
-                    "only {count} of the other parties' {} nodes are connected, and this release does not report which",
-                    others.len()
-                ),
+                "connected to Syncthing, but your network service lacks a peer",
             ),
+            Some(_) => (Liveness::Alive, ""),
+            None if lists.iter().any(Option::is_some) => {
+                (Liveness::Down, "not connected to your nodes")
+            }
+            None => (Liveness::Unknown, "none of your nodes responds"),
         };
         let mut member = Member::new(node.id.clone(), state);
-        member.reason = reason;
+        member.reason.push_str(reason);
+        member
+            .heights
+            .extend(height.flatten().map(|height| (String::new(), height)));
         member
     };
     others.iter().map(member).collect()
-}
-
-/// Returns the nodes of other parties that proposed a block during the last turn of all validators.
-async fn recent_proposers(
-    runner: &StepRunner,
-    chain: &ChainInfo,
-    running: &[String],
-) -> Option<BTreeSet<String>> {
-    let heights = query::heights(runner, running.iter()).await;
-    let (node, newest) = query::highest(&heights)?;
-    let config = query::system_config(runner, node).await.ok()?;
-    let blocks = if chain.is_raft {
-        1
-    } else {
-        config.validators.len()
-    };
-    let headers = join_all(
-        (1..=newest)
-            .rev()
-            .take(blocks)
-            .map(|height| query::header(runner, node, height)),
-    )
-    .await;
-    let age_ms = runner.now_ms().saturating_sub(headers.first()?.time_ms?);
-    let proposers = headers
-        .iter()
-        .filter_map(|header| chain.node_at(&header.proposer))
-        .filter(|node| node.foreign);
-    (age_ms <= chain.block_timeout_ms(config.block_interval))
-        .then(|| proposers.map(|node| node.id.clone()).collect())
 }
 
 /// Returns the report of the hook `quorum`, with the nodes of other parties.
@@ -150,20 +138,36 @@ mod tests {
         })
     }
 
-    #[test]
-    fn a_node_of_another_party_is_alive_only_with_evidence() {
+    fn view(mut network: Network) -> Value {
         let start: Start = |topology, request, host| {
             v6::voters::start(topology, request, host, |_| Needed::Majority)
         };
+        serde_json::from_str(&network.run(start, "chain", &json!({})).unwrap().table).unwrap()
+    }
+
+    #[test]
+    fn only_connected_nodes_have_a_height() {
+        let table = view(
+            shared(&[3])
+                .with(0, Fault::Stuck, 40)
+                .with(2, Fault::Stuck, 70),
+        );
+        let heights = [0, 1, 2].map(|index| table["members"][index]["heights"][""].as_u64());
+        assert_eq!(heights, [Some(100), Some(70), None]);
+    }
+
+    #[test]
+    fn a_node_of_another_party_is_alive_only_with_evidence() {
+        let isolated = view(shared(&[]).with(0, Fault::Isolated, 100));
+        assert_eq!(isolated["members"][0]["state"], "unknown");
         for (stopped, expected) in [
             (&[][..], ["alive"; 3]),
-            (&[3], ["alive", "unknown", "unknown"]),
+            (&[3], ["alive", "alive", "down"]),
             (&[2, 3], ["alive", "down", "down"]),
             (&[1, 2, 3], ["down"; 3]),
             (&[0], ["unknown"; 3]),
         ] {
-            let report = shared(stopped).run(start, "chain", &json!({})).unwrap();
-            let table: Value = serde_json::from_str(&report.table).unwrap();
+            let table = view(shared(stopped));
             assert_eq!(
                 [0, 1, 2].map(|index| table["members"][index]["state"].as_str().unwrap()),
                 expected,

@@ -12,7 +12,7 @@ use plugin_pods::operation::step;
 use crate::rpc;
 
 /// Milliseconds that a node may take to answer.
-const REQUEST_TIMEOUT_MS: u32 = 4000;
+pub(crate) const REQUEST_TIMEOUT_MS: u32 = 4000;
 
 /// Block heights by node id.
 pub type Heights = BTreeMap<String, u64>;

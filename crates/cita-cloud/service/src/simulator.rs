@@ -247,6 +247,9 @@ impl Network {
         }
         let index: usize = step.on.strip_prefix("node/node").unwrap().parse().unwrap();
         match &step.act {
+            Act::Http(http) if !http.h2 => {
+                return Some(self.syncthing(index, &http.path)?.to_string().into());
+            }
             Act::Http(http) => {
                 self.requests += 1;
                 let message = self.answer(index, &http.path, &http.body[5..])?;
@@ -270,6 +273,36 @@ impl Network {
             other => panic!("{other:?}"),
         }
         Some(Vec::new())
+    }
+
+    /// Answers like the REST API of Syncthing 1.19.2. The ID of a device is the index of its node.
+    fn syncthing(&self, index: usize, path: &str) -> Option<Value> {
+        let runs = |index: usize| {
+            !matches!(
+                self.nodes[index].fault,
+                Some(Fault::Stopped | Fault::Unreachable)
+            )
+        };
+        runs(index).then_some(())?;
+        let (indices, newest) = (
+            0..self.nodes.len(),
+            self.nodes.iter().map(|node| node.height).max()?,
+        );
+        Some(match path.rsplit_once('=').unwrap_or((path, "")) {
+            ("/rest/config/devices", _) => indices
+                .map(|index| json!({"deviceID": index.to_string(), "name": format!("node{index}")}))
+                .collect(),
+            ("/rest/system/connections", _) => {
+                let entries =
+                    indices.map(|index| (index.to_string(), json!({"connected": runs(index)})));
+                json!({"connections": entries.collect::<Value>()})
+            }
+            ("/rest/db/completion?folder=blocks&device", device) => {
+                let height = self.nodes[device.parse::<usize>().ok()?].height;
+                json!({"globalItems": newest + 1, "needItems": newest - height})
+            }
+            (_, file) => (file.parse::<u64>().ok()? <= newest).then(|| json!({}))?,
+        })
     }
 
     fn change(&mut self, kind: &str, index: usize) -> Option<()> {

@@ -77,7 +77,10 @@ pub fn descriptor() -> Descriptor {
         architectures: ["citacloud", cita_cloud_service::v6::REPOSITORY]
             .map(|repository| (format!("{repository}/"), vec!["amd64".to_owned()]))
             .into(),
-        ports: vec![container::port(sync::PORT, SYNC_PORT, "peers", "p2p")],
+        ports: vec![
+            container::port(sync::PORT, SYNC_PORT, "peers", "p2p"),
+            sync::api_port(),
+        ],
         volumes: vec![
             Volume {
                 name: container::VOLUME.to_owned(),

@@ -7,13 +7,14 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Item, Provisioned, RenderedBuilder, Subject, error,
 };
 use cita_cloud_formats::syncthing::config::{self, Device, GUI_PORT, SYNC_PORT};
 use cita_cloud_service::facts::{self, SyncFacts};
-use cita_cloud_service::{CHAIN, Nodes, Run, STACK_ROLE, container, run};
+use cita_cloud_service::{CHAIN, Nodes, Run, STACK_ROLE, container, network, run};
 
 use crate::{device, names};
 
@@ -41,6 +42,14 @@ pub const CERTIFICATE: &str = "config/cert.pem";
 pub const KEY: &str = "config/key.pem";
 /// Kept about a node.
 pub const DEVICE_ID: &str = "device_id";
+
+/// The port of the REST API, through which operations observe the nodes of other parties.
+pub fn api_port() -> Port {
+    Port {
+        operators: network::OBSERVERS.map(str::to_owned).into(),
+        ..container::port(network::SYNC_API_PORT, GUI_PORT, "pod", "")
+    }
+}
 
 /// Makes the identity of a node once; its device id is a fact.
 pub fn provision(at: &CallContext<'_>, node: &Subject) -> Result<Provisioned, Diagnostics> {

@@ -10,8 +10,9 @@ use chain_plugin_sdk::{
 use cita_cloud_formats::network_config::P2P_PORT;
 use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
+use cita_cloud_service::network::OBSERVERS;
 use cita_cloud_service::peers::{self, Peers};
-use cita_cloud_service::{CHAIN, NetworkFacts, Nodes, Release, Run, STACK_ROLE, facts};
+use cita_cloud_service::{CHAIN, NetworkFacts, Nodes, Release, Run, facts};
 
 const NAME: &str = "network_direct";
 
@@ -25,8 +26,8 @@ pub struct Network {
 
 fn ports() -> Vec<Port> {
     let mut grpc = container::grpc(SERVICE, "network-grpc", "pod", "grpc");
-    // The stack's operation `observe` asks how many peers there are.
-    grpc.operators = vec![STACK_ROLE.to_owned()];
+    // These roles ask for the peer count.
+    grpc.operators = OBSERVERS.map(str::to_owned).into();
     vec![container::port(peers::PORT, P2P_PORT, "peers", "p2p"), grpc]
 }
 

@@ -14,9 +14,10 @@ use cita_cloud_formats::network_config::P2P_PORT;
 use cita_cloud_formats::network_key::NetworkKey;
 use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
+use cita_cloud_service::network::OBSERVERS;
 use cita_cloud_service::peers::{self, Peers};
 use cita_cloud_service::release::Images;
-use cita_cloud_service::{CHAIN, NetworkFacts, Nodes, Release, Run, STACK_ROLE, facts};
+use cita_cloud_service::{CHAIN, NetworkFacts, Nodes, Release, Run, facts};
 use serde::Deserialize;
 
 const NAME: &str = "network_p2p";
@@ -50,8 +51,8 @@ fn ports() -> Vec<Port> {
         ..Port::default()
     };
     let mut grpc = container::grpc(SERVICE, "network-grpc", "pod", "grpc");
-    // The stack's operation `observe` asks how many peers there are.
-    grpc.operators = vec![STACK_ROLE.to_owned()];
+    // These roles ask for the peer count.
+    grpc.operators = OBSERVERS.map(str::to_owned).into();
     vec![p2p, grpc]
 }
 
