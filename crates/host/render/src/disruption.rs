@@ -136,10 +136,17 @@ pub fn groups(
 ) -> Vec<DisruptionGroup> {
     let group = |group: &Rollout| {
         let members: Vec<&Subject> = members(group, subjects).collect();
+        let is_shared = subjects.iter().any(|subject| {
+            subject.foreign
+                && group.kinds.contains(&subject.kind)
+                && quorums
+                    .iter()
+                    .any(|quorum| quorum.voters.contains(&subject.id))
+        });
         (!members.is_empty()).then(|| DisruptionGroup {
             name: group.name.clone(),
             subjects: members.iter().map(|it| it.id.clone()).collect(),
-            budgets: budgets(group, &members, quorums, stopped),
+            budgets: budgets(group, &members, quorums, stopped, is_shared),
         })
     };
     rollout.iter().filter_map(group).collect()
@@ -154,11 +161,14 @@ struct NamespacePods {
     voting: usize,
 }
 
+/// If the group `is_shared`, other parties can change the voters at any time, and the stored `quorums` do not show that. So every
+/// member counts as a voter, and only one may be down.
 fn budgets(
     group: &Rollout,
     members: &[&Subject],
     quorums: &[Group],
     stopped: &BTreeSet<String>,
+    is_shared: bool,
 ) -> Vec<Budget> {
     let is_member = |id: &str| members.iter().any(|it| it.id == id);
     let voting = quorums
@@ -173,10 +183,14 @@ fn budgets(
     let limits = voting
         .iter()
         .map(|it| AllowedDown::of(it, is_member, stopped));
-    let allowed = limits.reduce(AllowedDown::and).or_else(|| {
-        let off = members.iter().filter(|it| stopped.contains(&it.id)).count();
-        spare(group, members.len()).map(|spare| AllowedDown::new(Some(spare), off))
-    });
+    let off = members.iter().filter(|it| stopped.contains(&it.id)).count();
+    let allowed = if is_shared {
+        Some(AllowedDown::KeepsQuorum(usize::from(off == 0)))
+    } else {
+        limits
+            .reduce(AllowedDown::and)
+            .or_else(|| spare(group, members.len()).map(|spare| AllowedDown::new(Some(spare), off)))
+    };
     let mut namespaces: BTreeMap<(&str, &str), NamespacePods> = BTreeMap::new();
     for member in members {
         let pods = namespaces
@@ -184,7 +198,8 @@ fn budgets(
             .or_default();
         if !stopped.contains(&member.id) {
             pods.running += 1;
-            pods.voting += usize::from(voters.is_empty() || voters.contains(member.id.as_str()));
+            pods.voting +=
+                usize::from(is_shared || voters.is_empty() || voters.contains(member.id.as_str()));
         }
     }
     let shares = match allowed {
@@ -261,7 +276,7 @@ mod tests {
             parent: None,
             ordinal: 0,
             born_ms: 0,
-            foreign: false,
+            foreign: *namespace == "foreign",
             cluster: String::new(),
             namespace: (*namespace).to_owned(),
             workload: Some(format!("statefulset/c-{at}")),
@@ -360,6 +375,26 @@ mod tests {
             "it stands still: one at a time"
         );
         assert_eq!(least(Rule::TwoThirds, 2, &[1]), 0);
+    }
+
+    #[test]
+    fn a_shared_budget_does_not_depend_on_the_stored_votes() {
+        let places = [["foreign"; 4], ["n"; 4]].concat();
+        for (nodes, voters) in [(6, 4), (6, 5), (6, 6), (8, 4), (8, 8)] {
+            for stopped in [&[][..], &[5]] {
+                let found = limits(
+                    "third",
+                    &places[..nodes],
+                    &[quorum(Rule::TwoThirds, voters)],
+                    stopped,
+                );
+                assert_eq!(
+                    found,
+                    [Limit::MinAvailable(nodes - 5)],
+                    "{nodes} {voters} {stopped:?}"
+                );
+            }
+        }
     }
 
     #[test]
