@@ -51,6 +51,8 @@ pub struct Network {
     pub silent: BTreeSet<String>,
     /// Nodes of other parties that take part without a direct connection to this party.
     pub indirect: BTreeSet<String>,
+    /// The log of every client.
+    pub log: String,
     /// The blocks.
     pub ledger: Ledger,
     /// The nodes whose processes were terminated, in order.
@@ -156,6 +158,7 @@ impl Network {
             rendered: BTreeMap::new(),
             silent: BTreeSet::new(),
             indirect: BTreeSet::new(),
+            log: String::new(),
             ledger,
             restarts: Vec::new(),
             drop_files: BTreeMap::new(),
@@ -425,6 +428,10 @@ impl Responder for Network {
             call => reply(call),
         };
         Ok(response(200, &answer.to_string()))
+    }
+
+    fn log(&mut self, _: &str) -> Option<String> {
+        Some(self.log.clone())
     }
 
     /// The console of a node, by the scripts that its pod has: it prints errors, and ends with 0 all the same.

@@ -81,6 +81,15 @@ impl NodeId {
     pub fn address(&self) -> Address {
         Address::of_public_key(&self.0)
     }
+
+    /// The short form by which GoQuorum's log names a peer: the first eight bytes of the key's hash, in hex.
+    #[must_use]
+    pub fn log_name(&self) -> String {
+        hex::encode(crate::keccak::keccak256(&self.0))
+            .chars()
+            .take(16)
+            .collect()
+    }
 }
 
 impl FromStr for NodeId {

@@ -18,6 +18,7 @@ use plugin_ethereum::keccak;
 pub mod account;
 pub mod cakeshop;
 pub mod client_flags;
+pub mod commit_seals;
 pub mod console;
 pub mod constellation;
 pub mod contract;

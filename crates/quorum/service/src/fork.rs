@@ -1,10 +1,13 @@
 //! Finds nodes whose blocks differ from the blocks of the other nodes.
 
+mod rejections;
+
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::{Retry, StepRunner, join_all};
 use serde_json::{Value, json};
 
+pub use self::rejections::{Rejection, rejection};
 use crate::network::NetworkView;
 use crate::probe::{ChainProbe, NodeState, POLL_INTERVAL_MS};
 
@@ -95,23 +98,29 @@ pub async fn of_node(
     }
     let state = states.iter().find(|state| state.id == id)?;
     let view = NetworkView::observe(runner, probe, std::slice::from_ref(state)).await;
-    let forked = view.others().find(|member| member.has_forked);
-    let other = forked.or_else(|| view.ahead_of(state.height))?;
+    let fork = |other: &str, height: u64, is_proven: bool| Fork {
+        height,
+        majority: vec![other.to_owned()],
+        minority: vec![id.to_owned()],
+        is_decided: false,
+        is_proven,
+    };
+    if let Some(other) = view.others().find(|member| member.has_forked) {
+        return Some(fork(&other.id, other.height?, true));
+    }
+    if let Some((other, side)) = rejection(runner, probe, &view, state).await {
+        return Some(fork(other, state.height, side == Rejection::ByOwnNode));
+    }
+    let other = view.ahead_of(state.height)?;
     // The shorter branch has no block to compare with the peer's newest block. Its nodes only fail to import.
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, SYNC_TIMEOUT_MS);
-    while forked.is_none() && retry.wait(id, "").await {
+    while retry.wait(id, "").await {
         probe
             .state(runner, id)
             .await
             .filter(|now| now.height == state.height)?;
     }
-    Some(Fork {
-        height: other.height?.min(state.height),
-        majority: vec![other.id.clone()],
-        minority: vec![id.to_owned()],
-        is_decided: false,
-        is_proven: forked.is_some(),
-    })
+    Some(fork(&other.id, state.height, false))
 }
 
 fn sorted_ids(states: Vec<&NodeState>) -> Vec<String> {

@@ -6,6 +6,8 @@ use std::ops::RangeInclusive;
 
 use chain_plugin_sdk::async_operation::{Retry, StepRunner, join_all};
 use chain_plugin_sdk::{Diagnostics, Host, Subject, Topology};
+use quorum_formats::commit_seals;
+use quorum_formats::enode::NodeId;
 use serde_json::{Value, json};
 
 use crate::block_timing::BlockTiming;
@@ -33,6 +35,9 @@ pub const CLOCK_SKEW_MS: u64 = 60_000;
 
 /// How many nodes are polled for a new block.
 const MAX_WATCHED_NODES: usize = 3;
+
+/// Of how many new blocks Besu's commit seals are read. Each seal costs a public key recovery.
+const MAX_RECOVERED_BLOCKS: u64 = 4;
 
 /// What a node reports about itself.
 #[derive(Debug, Clone)]
@@ -161,6 +166,12 @@ impl ChainProbe {
     pub fn node_of(&self, identity: &str) -> Option<&Subject> {
         let id = self.identities.get(&identity.to_ascii_lowercase())?;
         self.nodes.subject(id).ok()
+    }
+
+    /// The public key of a node.
+    pub fn public_key(&self, id: &str) -> Option<NodeId> {
+        let mut identities = self.identities.iter().filter(|(_, node)| *node == id);
+        identities.find_map(|(identity, _)| identity.parse().ok())
     }
 
     /// Whether a public key or an address belongs to the node `id`.
@@ -311,7 +322,7 @@ impl ChainProbe {
         signers.into_iter().flatten().next().ok_or_else(missing)
     }
 
-    /// The addresses that signed each of these blocks, starting with the proposer. Only GoQuorum also reports commit seals.
+    /// The addresses that signed each of these blocks, starting with the proposer.
     pub async fn signers(
         &self,
         runner: &StepRunner,
@@ -336,7 +347,11 @@ impl ChainProbe {
             .client(runner)
             .call_each(id, method, params.collect())
             .await?;
+        let last = *heights.end();
         let signers = heights.zip(&blocks).map(|(height, block)| {
+            let recovered =
+                (last - height < MAX_RECOVERED_BLOCKS).then(|| commit_seals::signers(block));
+            let recovered = recovered.flatten().unwrap_or_default();
             // Releases of GoQuorum differ in the case of the keys.
             let proposer = [
                 "/miner",
@@ -352,6 +367,7 @@ impl ChainProbe {
             addresses
                 .filter_map(Value::as_str)
                 .map(str::to_owned)
+                .chain(recovered.iter().map(ToString::to_string))
                 .collect()
         });
         Ok(signers.collect())

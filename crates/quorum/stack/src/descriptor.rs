@@ -81,6 +81,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
             need(Phase::Operate, CONSENSUS, Phase::Configure, CHAIN, true),
             need(Phase::Operate, PRIVACY, Phase::Provision, "node", true),
         ],
+        permissions: vec![format!("exec:{}", quorum_service::rotation::GOQUORUM)],
         takes: vec![connect::key_request()],
         labels: vec!["node".to_owned()],
         volumes: vec![

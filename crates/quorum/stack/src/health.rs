@@ -21,6 +21,7 @@ use quorum_service::network::{NetworkView, TOLERATED_LAG};
 use quorum_service::operation::report;
 use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS, Progress};
 use quorum_service::restart_validators;
+use quorum_service::rotation::GOQUORUM;
 use serde_json::json;
 
 use crate::rpc_service;
@@ -33,7 +34,11 @@ const FAR_BEHIND: u64 = 10;
 
 /// The entry for the descriptor.
 pub fn operation() -> Operation {
-    plugin_pods::descriptor::health("check that the network can commit transactions")
+    Operation {
+        // For the log, which shows a fork between parties.
+        exec: vec![GOQUORUM.to_owned()],
+        ..plugin_pods::descriptor::health("check that the network can commit transactions")
+    }
 }
 
 /// Starts the check.
@@ -84,7 +89,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         return findings;
     };
     let view = &NetworkView::observe(runner, probe, &states).await;
-    if let Some(note) = parties::fork(probe, view, top) {
+    if let Some(note) = parties::fork(runner, probe, view, top).await {
         return vec![note];
     }
     let needs_network = joined::needs_network(probe, top);

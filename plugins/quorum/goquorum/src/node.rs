@@ -175,6 +175,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if pending {
         environment.push(json!({"name": "CHAIN_JOIN", "value": "pending"}));
     }
+    environment.extend(finality_flags(&options, &consensus, &version));
     let has_permissions = options.permission_config.is_some();
     let (start, genesis_file) = match later_rules {
         Some(_) => (transitions::SCRIPT, transitions::FILE),
@@ -246,6 +247,27 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         builder = builder.note(note);
     }
     Ok(builder.build())
+}
+
+/// Returns the variable with the flags that keep a BFT node on its branch of a fork. By default, GoQuorum replaces final blocks
+/// with any longer branch.
+///
+/// A normal sync can find its common ancestor up to two blocks below the head, so 3 is the lowest safe threshold. Older blocks
+/// move to the freezer, which a crash would truncate without `--gcmode archive`. The health check reads the two modules' logs.
+fn finality_flags(
+    options: &Options,
+    consensus: &ConsensusFacts,
+    version: &Version,
+) -> Option<Value> {
+    const FLAGS: &str =
+        "--immutabilitythreshold=3 --vmodule=p2p/server.go=4,eth/downloader/downloader.go=2";
+    let applies = matches!(consensus.kind.as_str(), "qbft" | "istanbul")
+        && *version >= Version::new(21, 4, 0)
+        && !options
+            .extra_args
+            .iter()
+            .any(|flag| flag.contains("-gcmode"));
+    applies.then(|| json!({"name": "FINALITY_FLAGS", "value": FLAGS}))
 }
 
 /// Refuses a signer of Clique whose account is locked: it signs blocks with that account, and would never make one. Where a

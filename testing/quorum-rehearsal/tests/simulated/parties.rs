@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chain_rehearsal::{Report, TextAssertions as _, Turn};
+use quorum_formats::enode::NodeId;
 use quorum_rehearsal::driver::{OperationCall, run};
 use quorum_rehearsal::network::Network;
 use quorum_service::fixture;
@@ -160,6 +161,35 @@ fn both_branches_of_a_fork_report_it_and_can_be_repaired() {
                 .text
                 .assert_contains("discard the blocks of node0");
         }
+    }
+}
+
+#[test]
+fn a_fork_is_reported_although_goquorum_drops_the_connection() {
+    let [mut network, _] = networks();
+    let peer = fixture::client(3)
+        .node_id
+        .parse::<NodeId>()
+        .unwrap()
+        .log_name();
+    for (entry, expected) in [
+        (
+            "retrieved ancestor is invalid",
+            "of gamma-node0 (party gamma) differs",
+        ),
+        (
+            "Removing p2p peer req=true useless peer",
+            "gamma-node0 (party gamma) keeps rejecting the blocks of node0",
+        ),
+    ] {
+        network.log = format!("{entry} {peer}\n").repeat(2);
+        network.silent.insert(GAMMA.to_owned());
+        notes(&mut network, "health", json!({})).assert_contains(expected);
+        report(&mut network, "resync", json!({"plan": true}))
+            .text
+            .assert_contains("discard the blocks of node0");
+        network.silent.clear();
+        notes(&mut network, "health", json!({})).assert_lacks("fork");
     }
 }
 

@@ -92,6 +92,25 @@ fn the_chain_is_made_once_and_the_lists_are_linked() {
 }
 
 #[test]
+fn finality_flags_apply_with_a_node_outside_the_namespace() {
+    let node = Node::new();
+    for (host, flags) in [
+        ("demo-node1", ""),
+        ("demo-node0.beta", "-a -b "),
+        ("192.0.2.1", "-a -b "),
+        ("[2001:db8::1]", "-a -b "),
+    ] {
+        fs::write(
+            node.at("nodes.json"),
+            format!(r#"["enode://aa@{host}:30303?discport=0"]"#),
+        )
+        .unwrap();
+        assert!(node.start(&[("FINALITY_FLAGS", "-a -b")]).status.success());
+        assert_eq!(*node.told().last().unwrap(), format!("{flags}--datadir dd"));
+    }
+}
+
+#[test]
 fn an_init_that_fails_leaves_no_marker_and_is_begun_again() {
     let node = Node::new();
     fs::write(node.at("broken"), "").unwrap();
