@@ -55,14 +55,21 @@ func changeConcurrently(r *run) {
 	r.runConcurrently([]*run{r, gamma}, []string{"apply", chainName, "--client-verbosity=2", "--wait", timeoutFlag()}, partyBackup("together.age"))
 }
 
-// runConcurrently starts one command for each party at the same time. A party that is refused tries again.
-func (r *run) runConcurrently(parties []*run, commands ...[]string) {
-	start, outcomes := time.Now(), make([]outcome, len(parties))
+// tryConcurrently starts one command for each party at the same time.
+func tryConcurrently(parties []*run, commands ...[]string) []outcome {
+	outcomes := make([]outcome, len(parties))
 	var group sync.WaitGroup
 	for index, party := range parties {
 		group.Go(func() { outcomes[index] = party.try(commands[index]...) })
 	}
 	group.Wait()
+	return outcomes
+}
+
+// runConcurrently is like tryConcurrently, but a party that is refused tries again.
+func (r *run) runConcurrently(parties []*run, commands ...[]string) {
+	start := time.Now()
+	outcomes := tryConcurrently(parties, commands...)
 	for index, party := range parties {
 		if outcomes[index].refused() {
 			r.awaitCommit()

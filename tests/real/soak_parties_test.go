@@ -1,10 +1,13 @@
 package real
 
 import (
+	"fmt"
+	"log"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"chain.dev/real/client"
@@ -14,12 +17,11 @@ import (
 func partyStepKinds(n network) []stepKind {
 	partners := slices.Sorted(maps.Keys(n.partnerNodes))
 	all := append([]string{"alpha"}, partners...)
-	own := stepKind{(*soak).stopTwoParties, "stop-two", 2, 0, partners}
+	own := []stepKind{{(*soak).stopTwoParties, "stop-two", 1, 0, partners}, {(*soak).drainTwoParties, "drain-two", 1, 0, nil}}
 	if n.protocol == "fabric" {
-		own = stepKind{onPartyNode(func(s *soak, node string) { s.attempt("rotate", node, timeoutFlag()) }), "rotate", 2, 8 * time.Second, all}
+		own = []stepKind{{onPartyNode(func(s *soak, node string) { s.attempt("rotate", node, timeoutFlag()) }), "rotate", 2, 8 * time.Second, all}}
 	}
-	return []stepKind{
-		own,
+	return append(own, []stepKind{
 		{onPartyNode(func(s *soak, node string) { s.complete("restart", node, timeoutFlag()) }), "restart", 2, 8 * time.Second, all},
 		{onPartyNode(func(s *soak, _ string) { s.undo = nil; s.rollBack() }), "rollback", 3, time.Second, all},
 		{onPartyNode(func(s *soak, _ string) { s.backUpParty() }), "backup", 2, 8 * time.Second, all},
@@ -27,7 +29,7 @@ func partyStepKinds(n network) []stepKind {
 		{onPartyNode(func(s *soak, node string) { s.loseVolumes(node) }), "lose-volume", 1, 0, all},
 		{onPartyNode(func(s *soak, node string) { s.kubectl("delete", "pod", s.pod(node).Name) }), "lose-pod", 2, 0, all},
 		{func(s *soak) { s.shareBundle(s.party(s.step.argument)) }, "bundle", 2, 0, all},
-	}
+	}...)
 }
 
 // as runs commands with the credentials of one party.
@@ -107,4 +109,36 @@ func (s *soak) stopTwoParties() {
 	}
 	s.awaitCommit()
 	first.must("start", "node0", "--wait", timeoutFlag())
+}
+
+// drainTwoParties lets two partners drain at once. With `stop`, one of them is refused. Budgets cannot refuse their evictions, so the
+// network must resume afterward.
+func (s *soak) drainTwoParties() {
+	partners := s.parties()[1:]
+	stop := []string{"stop", "node0", "--wait", timeoutFlag()}
+	if outcomes := tryConcurrently(partners, stop, stop); s.succeedOrRefuse(outcomes[0]) == s.succeedOrRefuse(outcomes[1]) {
+		s.errorf("exactly one party may stop its validator: %v", outcomes)
+	}
+	s.awaitCommit()
+	for _, party := range partners {
+		party.must("start", "node0", "--wait", timeoutFlag())
+	}
+	start, pods := time.Now(), []client.Pod{partners[0].pod("node0"), partners[1].pod("node0")}
+	for index, party := range partners {
+		s.await(func() error { return party.evict(pods[index]).err })
+	}
+	for index, party := range partners {
+		party.awaitNewPod(pods[index])
+	}
+	s.awaitCommit()
+	log.Printf("two evictions paused the network for %s", s.traffic.Summarize(start, time.Now()).LongestPause)
+}
+
+// evict does what `kubectl drain` does to one pod, as the administrator of the cluster.
+func (r *run) evict(pod client.Pod) outcome {
+	admin := &client.Cluster{Kubeconfig: kubeconfig, Namespace: r.cluster.Namespace}
+	path := fmt.Sprintf("/api/v1/namespaces/%s/pods/%s/eviction", admin.Namespace, pod.Name)
+	command := admin.Command(interrupted, "kubectl", "create", "--raw", path, "-f", "-")
+	command.Stdin = strings.NewReader(fmt.Sprintf(`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pod.Name))
+	return execute(command)
 }
