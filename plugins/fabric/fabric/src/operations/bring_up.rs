@@ -16,7 +16,7 @@ use crate::operations::admission;
 use crate::operations::chaincode::{self, Deployed};
 use crate::operations::channel;
 use crate::operations::late_organizations::{
-    LateOrganizations, add_late_organizations, wait_for_membership,
+    LateOrganizations, add_late_organizations, is_admitted, wait_for_membership,
 };
 use crate::operations::legacy;
 use crate::operations::old_servers;
@@ -61,7 +61,7 @@ async fn join_and_deploy(
     let mut inside = Vec::new();
     let mut closed = Vec::new();
     for channel in &context.channels {
-        let Some(late) = late_organizations(context, roster, channel).await? else {
+        let Some(late) = late_organizations(context, roster, channel, caller).await? else {
             notes.push(wait_for_admission(context, channel).await?);
             lines.push(format!(
                 "channel {}: this party's peers will receive blocks after their organization becomes a member",
@@ -172,6 +172,7 @@ async fn late_organizations(
     context: &OperationContext,
     roster: &Roster,
     channel: &Channel,
+    caller: Caller,
 ) -> Result<Option<LateOrganizations>, Diagnostics> {
     let first = add_late_organizations(context, roster, channel).await;
     if first.is_ok()
@@ -183,7 +184,16 @@ async fn late_organizations(
     }
     channel::create_and_join(context, channel).await?;
     match add_late_organizations(context, roster, channel).await {
-        Err(faults) if faults.iter().any(|it| it.message.contains(ACCESS_DENIED)) => Ok(None),
+        Err(faults) if faults.iter().any(|it| it.message.contains(ACCESS_DENIED)) => {
+            // The hook may not run commands in pods.
+            if caller == Caller::Hook || !Box::pin(is_admitted(context, channel)).await {
+                return Ok(None);
+            }
+            wait_for_membership(context, channel, &LateOrganizations::all(channel)).await?;
+            add_late_organizations(context, roster, channel)
+                .await
+                .map(Some)
+        }
         again => again.map(Some),
     }
 }

@@ -32,6 +32,40 @@ pub struct LateOrganizations {
     added_in: u64,
 }
 
+impl LateOrganizations {
+    /// Treats all organizations of a channel as new members.
+    pub fn all(channel: &Channel) -> Self {
+        Self {
+            inside: channel.about.orgs.clone(),
+            ..Self::default()
+        }
+    }
+}
+
+/// Whether the orderers of other parties serve all of this party's organizations. Their peers learn that only when they have
+/// reconnected, and have fetched all earlier blocks.
+pub async fn is_admitted(context: &OperationContext, channel: &Channel) -> bool {
+    let Ok(first) = decode_config_block(&channel.first) else {
+        return false;
+    };
+    // The bundles have the orderers that were added or moved after the first block.
+    let mut others = parties::Parties::stored(&context.network, &channel.about, None);
+    others
+        .orderers
+        .extend(parties::Parties::of(context, channel, &first.group).orderers);
+    'orgs: for (org, _) in context.members(channel) {
+        for (address, peer) in others.orderers.keys().zip(org.peers.iter().cycle()) {
+            let answer =
+                external::newest_header(context, (channel, &first.group), peer, address, true);
+            if matches!(answer.await, external::OrdererAnswer::Header(_)) {
+                continue 'orgs;
+            }
+        }
+        return false;
+    }
+    true
+}
+
 /// Adds the organizations that the spec lists and the channel lacks. This needs no leader if all of them have always been members.
 pub async fn add_late_organizations(
     context: &OperationContext,

@@ -3,7 +3,8 @@
 use super::members::give_away;
 use super::*;
 use crate::homes::Parties;
-use chain_rehearsal::TextAssertions as _;
+use chain_rehearsal::{Exec, Failure, Http, Response, TextAssertions as _};
+use fabric_rehearsal::driver::Responder;
 
 const ALPHA: usize = 0;
 const BETA: usize = 1;
@@ -197,4 +198,58 @@ fn an_unreachable_member_cannot_complete_its_admission_alone() {
         .text
         .assert_contains("missing signatures from Org1MSP");
     assert!(commits_alone(&mut parties));
+}
+
+/// Peers that respond from an earlier ledger, until the operation has asked an orderer and then waits.
+struct Lagging {
+    earlier: Option<Ledger>,
+    current: Ledger,
+    has_asked: bool,
+}
+
+impl Responder for Lagging {
+    fn http(&mut self, node: &str, port: &str, http: &Http) -> Result<Response, Failure> {
+        self.earlier
+            .as_mut()
+            .unwrap_or(&mut self.current)
+            .http(node, port, http)
+    }
+
+    fn exec(&mut self, node: &str, exec: &Exec) -> Result<Response, Failure> {
+        self.has_asked = true;
+        self.current.exec(node, exec)
+    }
+
+    fn sleep(&mut self, ms: u32) {
+        self.earlier.take_if(|_| self.has_asked);
+        self.current.sleep(ms);
+    }
+
+    fn now_ms(&mut self) -> Option<u64> {
+        Some(self.current.clock_ms())
+    }
+}
+
+#[test]
+fn the_new_member_waits_for_the_block_of_its_admission() {
+    let none = json!({});
+    let Parties { mut homes, ledger } = added(&none);
+    let mut peers = Lagging {
+        earlier: Some(joined(&none).ledger),
+        current: ledger,
+        has_asked: false,
+    };
+    let report = run(
+        &mut homes[BETA],
+        &mut peers,
+        "bring-up",
+        "chain",
+        &none,
+        &[],
+        &Faults::none(),
+    );
+    report
+        .unwrap()
+        .text
+        .assert_contains("to MAJORITY Endorsement");
 }

@@ -293,9 +293,7 @@ async fn shared_height(
         return Ok(Some(height));
     }
     if !channel.is_external() && parties::is_recorded(context, channel) {
-        let mut late = LateOrganizations::default();
-        late.inside.clone_from(&channel.about.orgs);
-        wait_for_membership(context, channel, &late).await?;
+        wait_for_membership(context, channel, &LateOrganizations::all(channel)).await?;
     }
     Ok(None)
 }
