@@ -27,8 +27,16 @@ func init() {
 const alphasOrderer, betasOrderer = "orderer0.orderer", "orderer0.ordb"
 
 func reportForeignOrderer(r *run) {
+	beta, start := r.party("beta"), time.Now()
+	r.expectFailure(r.try("restart", alphasOrderer), "beta needs this orderer", "for all parties")
+	r.expectFailure(r.try(partyBackup("refused.age")...), "beta needs this orderer", "would lose quorum")
+	r.expectNoFailureSince(start, "during the refused commands")
 	r.must("stop", alphasOrderer, "--allow-quorum-loss", "--wait", timeoutFlag())
-	r.party("beta").expectUnhealthy("alpha's orderer is down", "no quorum")
+	for _, o := range []outcome{beta.try("status"), beta.status(), beta.doctor(), r.try("status"), r.status()} {
+		if !o.refused() || strings.Count(o.output, "no quorum") != 1 {
+			r.errorf("`%s` must fail, and report the lost quorum once", o.command)
+		}
+	}
 	r.must("start", alphasOrderer, "--wait", timeoutFlag())
 }
 
