@@ -72,11 +72,11 @@ pub struct Metadata {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(example = &"team")]
     pub namespace: Option<String>,
-    /// labels to add to every object
+    /// labels to add to every object except pods, which need a patch
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(example = json!({"team": "blue"}))]
     pub labels: BTreeMap<String, String>,
-    /// annotations to add to every object
+    /// annotations to add to every object except pods, which need a patch
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(example = json!({"example.com/owner": "ann"}))]
     pub annotations: BTreeMap<String, String>,

@@ -62,3 +62,20 @@ pub(super) fn belongs_under_spec(fault: &DeserializeError) -> Option<String> {
     let known = EXAMPLES.into_iter().any(|(name, _)| name == field);
     (fault.pointer.is_empty() && known).then(|| format!("`{field}` belongs under `spec`"))
 }
+
+/// The hint for a field of a pod or container that was written under a service.
+pub(super) fn needs_patch(fault: &DeserializeError) -> Option<String> {
+    let field = fault.message.split('`').nth(1)?;
+    let template = match field {
+        "env" => "spec: {containers: [{name: CONTAINER, env: [{name: NAME, value: VALUE}]}]}",
+        "labels" | "podLabels" => "metadata: {labels: {NAME: VALUE}}",
+        "annotations" | "podAnnotations" => "metadata: {annotations: {NAME: VALUE}}",
+        _ => return None,
+    };
+    let patch =
+        "{target: {kind: StatefulSet}, patch: {spec: {template: {…}}}}".replace('…', template);
+    fault
+        .pointer
+        .contains("/services/")
+        .then(|| format!("to set `{field}`, add this to `spec.patches`: {patch}"))
+}

@@ -8,7 +8,7 @@ use plugin_yaml::DeserializeError;
 
 use super::RawFile;
 use super::chain_spec::{API_VERSION, ChainFile, Expose, MAX_NODES, Nodes, Service, Services};
-use super::examples::{belongs_under_spec, example};
+use super::examples::{belongs_under_spec, example, needs_patch};
 use super::locate::line_of;
 use super::names::{
     MAX_CHAIN_NAME, invalid_image, invalid_label, invalid_namespace, invalid_quantity,
@@ -402,7 +402,9 @@ impl LoadedSpec {
 fn schema_error(raw: &RawFile, fault: &DeserializeError) -> SpecError {
     let near = fault.near.as_ref();
     let hint = near.map(|near| format!("did you mean `{near}`?"));
-    let hint = hint.or_else(|| belongs_under_spec(fault));
+    let hint = hint
+        .or_else(|| belongs_under_spec(fault))
+        .or_else(|| needs_patch(fault));
     let hint =
         hint.or_else(|| example(&fault.pointer).map(|like| format!("for example, `{like}`")));
     let mut message = fault.to_string();

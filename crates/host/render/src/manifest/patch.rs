@@ -4,6 +4,8 @@
 //! deletes a field; a list entry with `$patch: delete` goes; other lists are replaced. What identifies an object cannot
 //! be patched.
 
+mod valid_pod;
+
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -67,6 +69,7 @@ impl<'a> Patches<'a> {
         }
         let original = container_names(object);
         let fitting = || self.usable.iter().filter(|(_, patch)| fits(patch, id));
+        let mut invalid = None;
         for (index, patch) in fitting() {
             let mut changes = redirect_to_sidecars(object, patch.patch.clone());
             for pod in POD_SPECS {
@@ -80,7 +83,11 @@ impl<'a> Patches<'a> {
             }
             super::requests::cap_patched(object, &changes);
             one_limit(object, &patch.patch);
+            // A later patch may complete an earlier one.
+            let cause = invalid.map_or((*index, *patch), |(cause, _)| cause);
+            invalid = valid_pod::error(object).map(|why| (cause, why));
         }
+        problems.extend(invalid.map(|((index, patch), why)| problem(index, patch, why)));
         // A container without an image was meant for other pods.
         for pointer in container_lists() {
             if let Some(Value::Array(containers)) = object.pointer_mut(&pointer) {
@@ -253,6 +260,7 @@ fn merge<'a>(
             let Some(target) = target.as_object_mut() else {
                 return Ok(());
             };
+            valid_pod::remove_alternatives(at.last().copied().unwrap_or_default(), target, patch);
             for (key, value) in patch {
                 if value.is_null() {
                     target.remove(key);
@@ -341,6 +349,48 @@ mod tests {
             value,
             workload(json!({"requests": {"cpu": "200m", "memory": "512Mi"}, "limits": limits}))
         );
+    }
+
+    #[test]
+    fn a_patch_leaves_a_valid_pod_or_is_refused() {
+        let workload = |mut container: Value, volume: Value| {
+            container["name"] = json!("a");
+            container["image"] = json!("a:1");
+            json!({"spec": {"template": {"spec": {"containers": [container], "volumes": [volume]}}}})
+        };
+        let original = workload(
+            json!({"readinessProbe": {"httpGet": {"port": 1}}, "env": [{"name": "A", "value": "b"}]}),
+            json!({"name": "v", "emptyDir": {}}),
+        );
+        let secret = |mode: u32| json!({"name": "v", "secret": {"defaultMode": mode}});
+        let other = workload(
+            json!({"readinessProbe": {"tcpSocket": {"port": 1}}, "env": [{"name": "A", "valueFrom": {}}]}),
+            secret(0o644),
+        );
+        assert_eq!(
+            patched("StatefulSet", original.clone(), other.clone()),
+            (other, Vec::new())
+        );
+        for (container, mode, error) in [
+            (json!({}), 644, "mode 644"),
+            (
+                json!({"volumeMounts": [{"name": "w", "mountPath": "/w"}]}),
+                0,
+                "mounts `w`",
+            ),
+            (
+                json!({"resources": {"requests": {"cpu": 2}, "limits": {"cpu": "1"}}}),
+                0,
+                "cpu request",
+            ),
+        ] {
+            let (_, problems) = patched(
+                "StatefulSet",
+                original.clone(),
+                workload(container, secret(mode)),
+            );
+            assert!(problems.concat().contains(error), "{problems:?}");
+        }
     }
 
     #[test]

@@ -14,15 +14,20 @@ pub fn cap(container: &mut Value, resources: &Value) {
             .into_iter()
             .flatten()
         {
-            let [request, limit] = ["requests", "limits"].map(|kind| {
-                let amount = get(container, &["resources", kind, name])?;
-                amount.as_f64().or_else(|| quantity(amount.as_str()?))
-            });
-            if get(resources, &[other, name]).is_none() && limit.is_some() && request > limit {
+            if get(resources, &[other, name]).is_none() && exceeds_limit(container, name) {
                 set(container, &["resources", other], name, value.clone());
             }
         }
     }
+}
+
+/// Returns whether a container requests more of a resource than its limit.
+pub(super) fn exceeds_limit(container: &Value, resource: &str) -> bool {
+    let [request, limit] = ["requests", "limits"].map(|kind| {
+        let amount = get(container, &["resources", kind, resource])?;
+        amount.as_f64().or_else(|| quantity(amount.as_str()?))
+    });
+    limit.is_some() && request > limit
 }
 
 /// Calls [`cap`] for each container of a workload whose resources the patch changes.

@@ -281,6 +281,7 @@ fn a_list_of_names_and_values_is_a_map() {
         read("[{name: A, value: 1}, {key: B, value: c}]"),
         read("{A: 1, B: c}")
     );
+    assert_eq!(read("[{name: A}]").unwrap()["A"], "");
     assert_eq!(read("{name: A, value: b}").unwrap()["name"], "A");
     assert_eq!(read("[{name: A, valueFrom: {secretKeyRef: {}}}]"), None);
 }

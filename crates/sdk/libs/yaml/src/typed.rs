@@ -97,11 +97,22 @@ fn named_values(node: &Node) -> Option<Vec<Entry>> {
     };
     let entries = items.iter().map(|item| {
         let name = item.get("name").or_else(|| item.get("key"))?;
-        let value = item.get("value").filter(|_| item.entries().len() == 2)?;
+        let value = match item.entries().len() {
+            // As in Kubernetes, the value defaults to empty text.
+            1 => Node {
+                kind: Kind::Scalar {
+                    text: String::new(),
+                    plain: false,
+                },
+                ..name.clone()
+            },
+            2 => item.get("value")?.clone(),
+            _ => return None,
+        };
         Some(Entry {
             key: name.text()?.to_owned(),
             mark: item.mark,
-            value: Rc::new(value.clone()),
+            value: Rc::new(value),
         })
     });
     entries.collect()

@@ -1,0 +1,84 @@
+//! Rules of the API server that a patched pod can break, although each field has the right type.
+
+use chain_model::object::{get, list, text};
+use serde_json::{Map, Value};
+
+use super::POD_SPECS;
+use crate::manifest::requests::exceeds_limit;
+
+/// Removes the fields of `target` that Kubernetes does not allow beside those of `patch`. Both are under the key `parent`.
+pub(super) fn remove_alternatives(
+    parent: &str,
+    target: &mut Map<String, Value>,
+    patch: &Map<String, Value>,
+) {
+    let is_alternative = |key: &str| match parent {
+        "livenessProbe" | "readinessProbe" | "startupProbe" | "postStart" | "preStop" => {
+            matches!(key, "exec" | "grpc" | "httpGet" | "sleep" | "tcpSocket")
+        }
+        "env" | "valueFrom" | "volumes" => key != "name" && !key.starts_with('$'),
+        _ => false,
+    };
+    // An empty `value` counts as not set.
+    if patch
+        .iter()
+        .any(|(key, value)| is_alternative(key) && !value.is_null() && value != "")
+    {
+        target.retain(|key, _| !is_alternative(key) || patch.contains_key(key));
+    }
+}
+
+/// Returns why Kubernetes would refuse the pod of a workload.
+pub(super) fn error(workload: &Value) -> Option<String> {
+    let pod = POD_SPECS
+        .into_iter()
+        .find_map(|pointer| workload.pointer(pointer))?;
+    let volumes = list(pod, &["volumes"]);
+    let claims = list(workload, &["spec", "volumeClaimTemplates"]);
+    let has_volume = |name: &str| {
+        volumes.iter().any(|volume| text(volume, &["name"]) == name)
+            || claims
+                .iter()
+                .any(|claim| text(claim, &["metadata", "name"]) == name)
+    };
+    let containers = list(pod, &["containers"])
+        .iter()
+        .chain(list(pod, &["initContainers"]));
+    // A container without an image is meant for other pods.
+    for container in containers.filter(|container| container.get("image").is_some()) {
+        let name = text(container, &["name"]);
+        let mut mounts = list(container, &["volumeMounts"])
+            .iter()
+            .map(|mount| text(mount, &["name"]));
+        if let Some(volume) = mounts.find(|volume| !has_volume(volume)) {
+            return Some(format!(
+                "container `{name}` mounts `{volume}`, which is missing from `volumes`"
+            ));
+        }
+        let limits = get(container, &["resources", "limits"]).and_then(Value::as_object);
+        if let Some(resource) = limits
+            .into_iter()
+            .flat_map(Map::keys)
+            .find(|resource| exceeds_limit(container, resource))
+        {
+            return Some(format!(
+                "the {resource} request of container `{name}` exceeds its limit"
+            ));
+        }
+    }
+    let mode = volumes.iter().find_map(invalid_mode)?;
+    Some(format!(
+        "the file mode {mode} is out of range; write an octal mode with a leading zero, such as 0644"
+    ))
+}
+
+fn invalid_mode(value: &Value) -> Option<u64> {
+    match value {
+        Value::Array(items) => items.iter().find_map(invalid_mode),
+        Value::Object(fields) => fields.iter().find_map(|(key, field)| match key.as_str() {
+            "defaultMode" | "mode" => field.as_u64().filter(|mode| *mode > 0o777),
+            _ => invalid_mode(field),
+        }),
+        _ => None,
+    }
+}
