@@ -252,14 +252,18 @@ pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
     show_and_list_files(report, printer).map(|_| true)
 }
 
-/// Like [`show`], but returns the names of the written files.
-fn show_and_list_files(report: &Report, printer: &Printer) -> anyhow::Result<Vec<String>> {
+fn show_notes(report: &Report, printer: &Printer) {
     for note in &report.notes {
         printer.note(&sanitize::one_line(&note.message));
         if let Some(hint) = &note.hint {
             printer.note(&format!("hint: {}", sanitize::one_line(hint)));
         }
     }
+}
+
+/// Like [`show`], but returns the names of the written files.
+fn show_and_list_files(report: &Report, printer: &Printer) -> anyhow::Result<Vec<String>> {
+    show_notes(report, printer);
     if report.text.is_empty() {
         if !matches!(report.table.as_str(), "" | "null") {
             printer.line(&report.table)?;

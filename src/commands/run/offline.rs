@@ -45,9 +45,7 @@ pub(super) async fn run(
 
 /// Prints a report, and writes its files.
 pub fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
-    for note in &report.notes {
-        printer.note(&sanitize::one_line(&note.message));
-    }
+    super::show_notes(report, printer);
     if !report.text.is_empty() {
         printer.line(&program::localized(&sanitize::text(report.text.trim_end())))?;
     }

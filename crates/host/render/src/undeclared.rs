@@ -30,7 +30,7 @@ const IDENTITY_KEYS: [&str; 7] = [
 ];
 
 /// Returns the warning about an `effect` that needs `permission`.
-pub(crate) fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Diagnostic) {
+pub fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Diagnostic) {
     let source = if is_file_name(&plugin.origin) {
         &plugin.origin
     } else {

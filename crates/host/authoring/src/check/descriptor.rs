@@ -37,7 +37,7 @@ const PERMISSIONS: [&str; 24] = [
     "keep",
 ];
 /// Permissions with a parameter after a colon, such as `exec:CONTAINER`.
-const PARAMETRIZED: [&str; 9] = [
+const PARAMETRIZED: [&str; 10] = [
     "exec",
     "capability",
     "sysctl",
@@ -46,6 +46,7 @@ const PARAMETRIZED: [&str; 9] = [
     "secretType",
     "field",
     "env",
+    "file",
     "image",
 ];
 

@@ -1,82 +1,188 @@
 //! Limits the names of the files that a third-party operation leaves in the user's working directory.
 //!
-//! Programs run files such as `GNUmakefile`, `.envrc` and `conftest.py` only because of their names.
+//! Programs run a file because of its name (`package.json`), its extension (`*.tf.json`) or its folder (`.github/`). So a name
+//! without a grant gets both a prefix and a suffix, and loses its folders.
 
-use std::path::Path;
+use std::collections::BTreeSet;
 
+use chain_model::object::get;
+use chain_render::undeclared::warning;
+use chain_runtime::Plugin;
 use chain_runtime::contract::operate::Report;
-use serde_json::Value;
 
 use super::Request;
+use crate::grants::Grants;
 
-/// The extensions of data files.
-const DATA: &str =
-    "bin block crt csr csv der gz json key log md out pb pem pub sig tar tgz tx txt yaml yml zip";
+/// The start of the permission to write a file. A final `*` matches any suffix.
+const PERMISSION: &str = "file:";
 
-/// The names that the user has typed as arguments, or `None` for a built-in plugin.
-pub(super) struct FileNames(Option<Vec<String>>);
+/// The extensions of formats that contain no commands or settings, and so need no permission.
+const INERT: &str = "bin block crt csr csv der gz key log out pb pem pub sig tar tgz tx zip";
 
-impl FileNames {
-    pub(super) fn of(request: &Request<'_>) -> Self {
-        let (service, operation) = request.operation;
-        let default = |name: &str| {
-            chain_model::object::get(&operation.args, &["properties", name, "default"])
-        };
-        let arguments = request.args.as_object().into_iter().flatten();
-        let typed = arguments.filter(|(name, value)| default(name) != Some(*value));
-        let typed = typed.filter_map(|(_, value)| Value::as_str(value).map(str::to_owned));
-        Self((!service.plugin.is_built_in()).then(|| typed.collect()))
+/// The names that a plugin may use.
+pub(super) struct FileNames<'a> {
+    plugin: &'a Plugin,
+    granted: Option<&'a BTreeSet<String>>,
+    /// The values that the user has typed as arguments.
+    typed: Vec<String>,
+    /// Whether the files are written with their folders. Otherwise, only the last component of a path counts.
+    has_folders: bool,
+}
+
+impl<'a> FileNames<'a> {
+    pub(super) fn of_hook(plugin: &'a Plugin, grants: &'a Grants) -> Self {
+        Self {
+            plugin,
+            granted: grants.get(plugin.name()),
+            typed: Vec::new(),
+            has_folders: false,
+        }
     }
 
-    /// Appends `.out` to each name that is not allowed.
+    pub(super) fn of(request: &Request<'a>, grants: &'a Grants) -> Self {
+        let (service, operation) = request.operation;
+        let arguments = request.args.as_object().into_iter().flatten();
+        let typed = arguments.filter(|(name, value)| {
+            get(&operation.args, &["properties", name, "default"]) != Some(*value)
+        });
+        Self {
+            typed: typed
+                .filter_map(|(_, value)| value.as_str().map(str::to_owned))
+                .collect(),
+            has_folders: operation.offline,
+            ..Self::of_hook(&service.plugin, grants)
+        }
+    }
+
+    /// Renames each file whose name is not allowed, and adds a warning with the command that allows the name.
     pub(super) fn restrict(&self, mut report: Report) -> Report {
+        if self.plugin.is_built_in() {
+            return report;
+        }
         for file in report
             .files
             .iter_mut()
-            .filter(|file| !self.allows(&file.name))
+            .filter(|file| !self.typed.contains(&file.name))
         {
-            file.name.push_str(".out");
+            let last = file.name.rsplit('/').next().filter(|_| !self.has_folders);
+            let name = last.unwrap_or(&file.name).to_owned();
+            if is_inert(&name) || self.is_granted(&name) {
+                continue;
+            }
+            let mut safe = format!(
+                "chain-plugin-{}",
+                name.replace(|letter| !is_plain(letter), "_")
+            );
+            if !is_inert(&safe) {
+                safe.push_str(".out");
+            }
+            let effect =
+                format!("you have not accepted the file name {name}, so the file is named {safe}");
+            // A `*` from the plugin must not widen the suggested grant.
+            let permission = format!("{PERMISSION}{}", name.replace('*', "_"));
+            report
+                .notes
+                .push(warning(self.plugin, permission, &effect).1);
+            file.name
+                .replace_range(file.name.len() - name.len().., &safe);
         }
         report
     }
 
-    fn allows(&self, path: &str) -> bool {
-        let name = Path::new(path)
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy();
-        let is_data = name
-            .rsplit_once('.')
-            .is_some_and(|(_, extension)| DATA.split(' ').any(|known| known == extension));
-        (is_data && !name.starts_with('.'))
-            || self
-                .0
-                .as_ref()
-                .is_none_or(|typed| typed.iter().any(|word| word == path))
+    fn is_granted(&self, name: &str) -> bool {
+        let granted = self.granted.into_iter().flatten();
+        let mut patterns = granted.filter_map(|permission| permission.strip_prefix(PERMISSION));
+        // On Windows, a backslash starts another name.
+        !name.contains('\\')
+            && patterns.any(|pattern| {
+                pattern
+                    .strip_suffix('*')
+                    .map_or(name == pattern, |start| name.starts_with(start))
+            })
     }
+}
+
+fn is_plain(letter: char) -> bool {
+    letter.is_alphanumeric() || "._-@".contains(letter)
+}
+
+fn is_inert(name: &str) -> bool {
+    name.starts_with(char::is_alphanumeric)
+        && name.chars().all(is_plain)
+        && name
+            .rsplit_once('.')
+            .is_some_and(|(_, extension)| INERT.split(' ').any(|known| known == extension))
 }
 
 #[cfg(test)]
 mod tests {
+    use chain_runtime::builtin::Code;
+    use chain_runtime::contract::Blob;
+
     use super::*;
 
+    fn restricted(name: &str, has_folders: bool) -> Report {
+        let descriptor = r#"{"name": "brook", "stack": "brook"}"#;
+        let mut plugin = Plugin::built_in(descriptor, "d", Code::Ready(&[])).unwrap();
+        plugin.origin = "installed".to_owned();
+        let granted = ["file:genesis.json", "file:keys/*"]
+            .map(str::to_owned)
+            .into();
+        let names = FileNames {
+            plugin: &plugin,
+            granted: Some(&granted),
+            typed: vec!["deploy.sh".to_owned()],
+            has_folders,
+        };
+        names.restrict(Report {
+            text: String::new(),
+            table: String::new(),
+            notes: Vec::new(),
+            files: vec![Blob {
+                name: name.to_owned(),
+                bytes: Vec::new(),
+            }],
+        })
+    }
+
     #[test]
-    fn only_the_user_can_name_a_script_or_a_hidden_file() {
-        let names = FileNames(Some(vec!["deploy.sh".to_owned()]));
-        for name in ["genesis.json", "optional/a.pem", "deploy.sh"] {
-            assert!(names.allows(name), "{name}");
-        }
-        for name in [
-            "GNUmakefile",
-            ".envrc",
-            "conftest.py",
-            "a/.mocharc.json",
-            "a.json/Makefile/.",
+    fn inert_typed_and_granted_names_stay() {
+        for (name, has_folders) in [
+            ("optional/a.pem", false),
+            ("deploy.sh", false),
+            ("genesis.json", false),
+            ("keys/a/b", true),
         ] {
-            assert!(
-                !names.allows(name) && FileNames(None).allows(name),
-                "{name}"
+            let report = restricted(name, has_folders);
+            assert_eq!(
+                (report.files[0].name.as_str(), report.notes.len()),
+                (name, 0)
             );
         }
+    }
+
+    #[test]
+    fn other_names_need_a_grant() {
+        for (name, has_folders, safe) in [
+            ("package.json", false, "chain-plugin-package.json.out"),
+            ("CMakeLists.txt", true, "chain-plugin-CMakeLists.txt.out"),
+            (".github/a.yml", true, "chain-plugin-.github_a.yml.out"),
+            ("certs/ca.pem", true, "chain-plugin-certs_ca.pem"),
+            ("keys/Makefile", false, "keys/chain-plugin-Makefile.out"),
+            ("Makefile/.", false, "Makefile/chain-plugin-..out"),
+            ("Makefile:a.pem", false, "chain-plugin-Makefile_a.pem"),
+            ("-f.pem", false, "chain-plugin--f.pem"),
+        ] {
+            assert_eq!(restricted(name, has_folders).files[0].name, safe);
+        }
+        let hint = restricted("package.json", false)
+            .notes
+            .remove(0)
+            .hint
+            .unwrap();
+        assert!(
+            hint.contains("plugin grant brook file:package.json"),
+            "{hint}"
+        );
     }
 }

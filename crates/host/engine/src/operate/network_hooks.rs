@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::ServiceOperation;
 use super::cluster_executor::{Amend, ClusterExecutor};
+use super::file_names::FileNames;
 use crate::grants::{Grants, consents, permissions, read};
 use crate::network_view::NetworkView;
 use crate::run_inputs::draw;
@@ -119,7 +120,8 @@ impl<'a> NetworkHooks<'a> {
             seed: draw()?.seed,
             secrets,
         };
-        Ok(run_operation(call, &self.scope(), &self.chain.runtime, executor).await?)
+        let report = run_operation(call, &self.scope(), &self.chain.runtime, executor).await?;
+        Ok(FileNames::of_hook(&service.plugin, &self.granted).restrict(report))
     }
 
     /// The errors and warnings of all `health` hooks. A hook that fails counts as an error, since the health is then unknown.

@@ -159,7 +159,7 @@ impl Engine {
         }
         let mut executor = network.executor(progress, Some(&amender));
         executor.terminal = request.terminal;
-        let names = FileNames::of(&request);
+        let names = FileNames::of(&request, scope.granted);
         let call = request.into_call(&chain.services, draw()?.seed, secrets);
         let report = run_operation(call, &scope, &chain.runtime, &executor).await?;
         if let Err(error) = Box::pin(amender.update_budgets()).await {
@@ -181,7 +181,8 @@ impl Engine {
     pub async fn operate_offline(&self, stack: &Resolved, request: Request<'_>) -> Result<Report> {
         let services: Vec<ResolvedService> = stack.all().cloned().collect();
         let entropy = draw()?;
-        let names = FileNames::of(&request);
+        let grants = crate::grants::read(stack, &[])?;
+        let names = FileNames::of(&request, &grants);
         let call = request.into_call(&services, entropy.seed, Secrets::default());
         Ok(names.restrict(run_offline(call, stack, entropy.now_ms, &self.runtime()?).await?))
     }

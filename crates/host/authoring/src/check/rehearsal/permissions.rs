@@ -92,10 +92,11 @@ pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut C
             operations.any(|operation| operation.exec.iter().any(|it| it == name))
         };
         let is_inherited = !subject.plugin.declared().permissions.contains(permission);
-        // The variables of a hook can depend on the user, whom a rehearsal does not vary.
-        let is_variable = permission.starts_with(variables::PERMISSION);
+        // Variables and files can depend on the user, whom a rehearsal does not vary.
+        let depends_on_user =
+            permission.starts_with(variables::PERMISSION) || permission.starts_with("file:");
         if is_inherited
-            || is_variable
+            || depends_on_user
             || used.contains(permission)
             || container.is_some_and(reached)
         {

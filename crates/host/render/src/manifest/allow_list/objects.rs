@@ -29,6 +29,9 @@ pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
         _ if permission.starts_with(crate::connect::variables::PERMISSION) => {
             Some("`connect` sets this variable for your programs")
         }
+        _ if permission.starts_with("file:") => Some(
+            "operations create this file in your working directory, where other programs may run it",
+        ),
         _ if permission == "rbac" => {
             Some("allows any Role that you can create, including one that reads all keys")
         }
