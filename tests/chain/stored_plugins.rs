@@ -1,5 +1,6 @@
 //! A chain and its backups contain their third-party plugins, and a second user accepts them.
 
+use chain_model::state::Store as _;
 use chain_plugin_toolchain::section;
 use chain_rehearsal::TextAssertions as _;
 
@@ -183,4 +184,44 @@ async fn a_preview_stores_no_grant_and_a_name_never_downgrades() {
     assert_eq!(stored_addon(&user)["image"], "example/cache:2");
     user.run("apply demo --accept-plugin cache@0.1.0");
     assert_eq!(stored_addon(&user)["image"], "example/cache:1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[allow(deprecated, reason = "the test writes a revision of the first release")]
+async fn a_path_that_the_first_release_stored_for_a_node_blocks_no_backup() {
+    let user = Operator::new(plane(), "stored-path").await;
+    write_keys(&user);
+    std::fs::create_dir(user.home.path().join("mine")).unwrap();
+    user.write_file(
+        "mine/plugin.yaml",
+        "{name: mine, version: 1.0.0, stack: cita-cloud, role: storage, series: [v4.0.0], \
+         base: storage_sqlite, options: {notes: {type: string, format: file}}}",
+    );
+    user.write_file("notes.txt", "local content");
+    user.write_file(
+        "chain.yaml",
+        "spec: {nodes: [{services: {storage: {options: {notes: notes.txt}}}}]}",
+    );
+    user.run("plugin install ./mine -y");
+    user.run("create demo -f chain.yaml --storage mine --expose-type ClusterIP");
+    let open = |uid: &str| {
+        chain_cluster::ClusterStore::new(&user.admin, "demo", uid, &user.admin.namespace)
+    };
+    let store = open(&open("").load_head().await.unwrap().unwrap().head.uid);
+    let mut revision = store.read_revision(1).await.unwrap();
+    revision.spec["nodes"][0]["services"]["storage"]["options"]["notes"] = "notes.txt".into();
+    user.kubectl(&["delete", "configmap", "-l"], "chain.dev/record=revision");
+    store.write_revision(&revision).await.unwrap();
+
+    user.fails("apply demo")
+        .assert_contains("comes from stored state");
+    let warns = |line: &str| {
+        let (code, _, messages) = user.output(line);
+        assert_eq!(code, Some(0), "{messages}");
+        messages.assert_contains("stores only the path");
+    };
+    warns("backup demo -o demo.age -R backup.pub --volumes none");
+    user.run("delete demo --purge -y");
+    warns("restore demo.age -i key.txt");
+    user.run("get demo -o yaml").assert_lacks("local content");
 }

@@ -32,10 +32,12 @@ use crate::backup::{BackupEvent, Unlock};
 use crate::change::{self, Options};
 use crate::stored::ChainContext;
 use crate::stored::chain_context::connect_clusters;
+use crate::stored::node_files;
 use crate::stored::other_copies::OtherCopy;
 use crate::stored::stored_spec::file_of;
 use crate::transaction::{self, exclusive};
 use crate::{Engine, Interrupt, Progress, Result};
+use chain_runtime::contract::Diagnostic;
 
 /// What to restore. The chain returns to its original namespace unless the engine's connection names another one.
 pub struct Request {
@@ -87,6 +89,8 @@ pub struct Plan {
     store: ClusterStore,
     other_copies: Vec<OtherCopy>,
     allows_data_loss: bool,
+    /// Warnings about the spec, each with the name of its plugin.
+    warnings: Vec<(String, Diagnostic)>,
 }
 
 impl Plan {
@@ -181,6 +185,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
     let revision = revisions.find(|revision| revision.number == head.revision);
     let revision = revision.ok_or(RestoreError::RevisionMissing(head.revision))?;
     let mut file = file_of(&connection, &head, revision).await?;
+    let warnings = node_files::omit_paths(&mut file.spec, revision, &engine.catalog);
     checks::plugins(engine, &request, &mut file, revision, &records.folders).await?;
     if let Some(class) = &request.storage_class {
         moving::set_storage_class(&mut file.spec, class);
@@ -198,6 +203,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
         store,
         other_copies,
         allows_data_loss: false,
+        warnings,
     })
 }
 
@@ -212,6 +218,9 @@ async fn write(
         plan.saved.contents.chain.clone(),
         connection.namespace.clone(),
     );
+    for (plugin, note) in &plan.warnings {
+        progress.emit(crate::Event::PluginNote { plugin, note });
+    }
     if plan.stage == Stage::NotBegun {
         create_namespaces(&plan.clusters, &plan.head, progress).await?;
         if !transaction::create(

@@ -8,6 +8,7 @@ pub mod key_check;
 pub(crate) mod live_nodes;
 pub mod local_folders;
 pub mod lost_volumes;
+pub(crate) mod node_files;
 pub mod other_copies;
 pub mod stored_spec;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::home_connection::{self, HomeConnection};
-use super::{StoredError, StoredEvent, given_by_path, stored_spec};
+use super::{StoredError, StoredEvent, given_by_path, node_files, stored_spec};
 use crate::acceptance::{Builds, Declined};
 use crate::{Engine, ErrorContext as _, Progress, Result};
 use chain_cluster::{ClusterStore, Clusters, Connection};
@@ -144,7 +144,8 @@ impl ChainContext {
             ClusterStore::new(connection, &head.chain, &head.uid, &namespace).reaching(&clusters);
         let revision = store.read_revision(head.revision).await?;
         let public = store.read_public(&revision.public).await?;
-        let file = stored_spec::with_metadata(&head.chain, &revision, ObjectMetadata::default())?;
+        let mut file =
+            stored_spec::with_metadata(&head.chain, &revision, ObjectMetadata::default())?;
         let is_needed = |name: &str| {
             may_ask
                 && file
@@ -182,6 +183,9 @@ impl ChainContext {
                     recorded: &pin.digest,
                 });
             }
+        }
+        for (plugin, note) in &node_files::omit_paths(&mut file.spec, &revision, catalog) {
+            progress.emit(crate::Event::PluginNote { plugin, note });
         }
         let loaded = LoadedSpec {
             file,

@@ -1,0 +1,50 @@
+//! Opens chains of the first release, which stored the path of a node's own file option instead of the file's content.
+
+use chain_model::spec::{ChainSpec, Nodes};
+use chain_model::state::Revision;
+use chain_render::options::is_file;
+use chain_render::resolve::STACK_ROLE;
+use chain_runtime::Catalog;
+use chain_runtime::contract::{Diagnostic, Severity};
+
+/// Removes such paths from the `spec` of `revision`, because stored state must not name a local file. Returns a warning for each,
+/// with the plugin's name.
+///
+/// Do not render an existing node from the result: the node would lose its file.
+pub(crate) fn omit_paths(
+    spec: &mut ChainSpec,
+    revision: &Revision,
+    catalog: &Catalog,
+) -> Vec<(String, Diagnostic)> {
+    let mut warnings = Vec::new();
+    let Some(Nodes::List(nodes)) = &mut spec.nodes else {
+        return warnings;
+    };
+    for (index, node) in nodes.iter_mut().enumerate() {
+        for (role, service) in &mut node.services {
+            let pin = revision
+                .lock
+                .get(if role == STACK_ROLE { "" } else { role });
+            let name = service.plugin.as_ref().or(pin.map(|pin| &pin.plugin));
+            let Some(plugin) = name.and_then(|name| catalog.known(name).ok()) else {
+                continue;
+            };
+            service.options.retain(|option, value| {
+                let schema = chain_model::object::get(&plugin.descriptor.options, &["properties", option]);
+                let is_path = schema.is_some_and(is_file) && value.as_str().is_some_and(|text| !text.is_empty() && !text.contains('\n'));
+                if is_path {
+                    let note = Diagnostic {
+                        severity: Severity::Warning,
+                        code: "stored-path".to_owned(),
+                        path: String::new(),
+                        message: format!("the chain stores only the path {value} for nodes[{index}].services.{role}.options.{option}, so a restored node lacks this option"),
+                        hint: Some("to store the file, save `get -o yaml`, set the path in it, and run `apply -f`".to_owned()),
+                    };
+                    warnings.push((plugin.name().to_owned(), note));
+                }
+                !is_path
+            });
+        }
+    }
+    warnings
+}
