@@ -6,39 +6,37 @@
 
 mod addons;
 mod chosen;
-pub(crate) mod counted;
+mod counted;
 mod environment;
+pub(crate) mod lists;
 mod platform;
 mod plugin_flag;
 mod selected;
 mod shared;
 mod synonyms;
+mod typed;
 mod unselected;
 mod unused;
 mod values;
 mod working_directory;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
 
-use anyhow::bail;
 use chain_plugin_sdk::descriptor::Descriptor;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
+use self::chosen::stack_of;
 pub use self::chosen::{install_hint, stack_name};
-use self::chosen::{plugin_of, single_service, stack_of};
-use self::environment::{from_environment, variable};
-use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
+use self::plugin_flag::{FlagEffect, plugin_flags};
 pub(crate) use self::synonyms::is_same_setting;
+use self::typed::TypedFlags;
 pub(crate) use self::unselected::unselected_flags;
-use self::values::{count_or_names, option_value};
 use super::number;
 use chain_engine::change::SpecOverlay;
-use chain_model::spec::{ChainSpec, LoadedSpec};
-use chain_render::options::{is_secret, properties};
+use chain_model::spec::LoadedSpec;
 use chain_render::profile;
-use chain_runtime::flags::{RESERVED, SHARED, kebab, qualified};
-use chain_runtime::{Catalog, is_file_name};
+use chain_runtime::Catalog;
+use chain_runtime::flags::{RESERVED, SHARED, qualified};
 
 /// The host's own flags for the spec.
 #[derive(Debug, Clone, Default, Args)]
@@ -313,183 +311,6 @@ fn removal_warning(
     (!removed.is_empty()).then(|| format!("--{flag} {value} removes {}", removed.join(", ")))
 }
 
-/// The values that were typed for flags of plugins.
-struct TypedFlags<'a> {
-    /// The values by the name of the flag.
-    values: &'a BTreeMap<String, Vec<String>>,
-    /// The folder of the chain file.
-    folder: PathBuf,
-    /// The spec without the flags, unless it comes from a file.
-    stored: Option<ChainSpec>,
-}
-
-impl TypedFlags<'_> {
-    fn overlay_flags(
-        &self,
-        spec: &mut ChainSpec,
-        stack: &Descriptor,
-        catalog: &mut Catalog,
-        note: &mut dyn FnMut(&str, &str),
-    ) -> anyhow::Result<Vec<String>> {
-        let flags = plugin_flags(catalog, &BTreeSet::new(), Some(&stack.stack));
-        let mut warnings = Vec::new();
-        let mut options = Vec::new();
-        // First the plugins of the roles, since options belong to them.
-        for (name, values) in self.values {
-            let Some(flag) = flags.get(name) else {
-                bail!("{}", wrong_stack(name, stack, catalog));
-            };
-            let rest = choose_plugin(spec, flag, values, catalog, &mut |pointer| {
-                note(pointer, name);
-            })?;
-            let kind = match &flag.effect {
-                FlagEffect::Kind(kind) => Some(kind),
-                _ => flag.kind.as_ref(),
-            };
-            if let (Some(CountedKind { key, value: under }), false) = (kind, rest.is_empty()) {
-                let text = rest.join(",");
-                let mut wanted = count_or_names(name, &text, under)?;
-                if let Some(kind) = stack.kinds.iter().find(|it| it.key == *key) {
-                    working_directory::separate_paths(&mut wanted, stack, kind, &self.folder);
-                    let removed = counted::merge_into_spec(&mut spec.kinds, stack, kind, &wanted)?;
-                    warnings.extend(removal_warning(name, text, &removed));
-                }
-                note(key, name);
-            }
-            if is_list(&flag.effect, catalog) {
-                options.push((name, &flag.effect, values.join(",")));
-            } else if let Some(value) = values.last() {
-                options.push((name, &flag.effect, value.clone()));
-            }
-        }
-        if let Some(stored) = self.stored.clone() {
-            warnings.extend(chain_render::settings::reset_replaced(
-                spec, stored, catalog,
-            ));
-        }
-        for &(name, effect, ref value) in &options {
-            match effect {
-                FlagEffect::StackOption(option) => {
-                    let schema = properties(&stack.options).find(|(known, _)| *known == option);
-                    if let Some((_, schema)) = schema {
-                        spec.options
-                            .insert(option.clone(), option_value(schema, value, &self.folder));
-                        note(&format!("options/{option}"), name);
-                    }
-                }
-                FlagEffect::RoleImage(role) => {
-                    plugin_of(spec, stack, role, name, catalog)?;
-                    single_service(&mut spec.services, role)?.image = Some(value.clone());
-                    note(&format!("services/{role}/image"), name);
-                }
-                FlagEffect::RoleOption { role, option } => {
-                    let Some(plugin) = plugin_of(spec, stack, role, name, catalog)? else {
-                        continue;
-                    };
-                    let plugin = selected::plugin_with_option(
-                        spec,
-                        self.values,
-                        (role, option),
-                        stack,
-                        catalog,
-                    )
-                    .unwrap_or(plugin);
-                    let pointer = format!("services/{role}");
-                    if set_option(
-                        spec,
-                        &plugin,
-                        role,
-                        option,
-                        (name, value),
-                        &self.folder,
-                        &mut warnings,
-                    )? {
-                        note(&format!("{pointer}/options/{option}"), name);
-                    } else {
-                        note(&format!("{pointer}/image"), name);
-                    }
-                }
-                FlagEffect::Role(_) | FlagEffect::Kind(_) => {}
-            }
-        }
-        from_environment(spec, stack, catalog)?;
-        Ok(warnings)
-    }
-}
-
-/// Sets the plugin of a role, if this is a flag for one. Returns the values that name no plugin: a kind of nodes may
-/// share its flag with the role, and they are for the kind.
-fn choose_plugin(
-    spec: &mut ChainSpec,
-    flag: &PluginFlag,
-    values: &[String],
-    catalog: &mut Catalog,
-    note: &mut dyn FnMut(&str),
-) -> anyhow::Result<Vec<String>> {
-    let FlagEffect::Role(role) = &flag.effect else {
-        return Ok(values.to_vec());
-    };
-    let (plugins, rest): (Vec<String>, Vec<String>) = values.iter().cloned().partition(|value| {
-        flag.kind.is_none() || is_file_name(value) || catalog.find(value).is_ok()
-    });
-    if let Some(plugin) = plugins.last() {
-        single_service(&mut spec.services, role)?.plugin = Some(plugin.clone());
-        note(&format!("services/{role}/plugin"));
-    }
-    Ok(rest)
-}
-
-/// Sets an option of the plugin that fills a role. False if the image of its container was set instead: other plugins
-/// of the role may have an option `image`, and this one has none.
-fn set_option(
-    spec: &mut ChainSpec,
-    plugin: &Descriptor,
-    role: &str,
-    option: &str,
-    (name, value): (&str, &str),
-    folder: &Path,
-    warnings: &mut Vec<String>,
-) -> anyhow::Result<bool> {
-    let base = option.strip_suffix("File").unwrap_or(option);
-    let schema = properties(&plugin.options)
-        .find(|(known, schema)| *known == option || (*known == base && is_secret(schema)))
-        .map(|(_, schema)| schema.clone());
-    let service = single_service(&mut spec.services, role)?;
-    let Some(schema) = schema else {
-        if option == "image" {
-            service.image = Some(value.to_owned());
-            return Ok(false);
-        }
-        let known: Vec<String> = properties(&plugin.options)
-            .map(|(name, _)| format!("--{}-{}", kebab(role), kebab(name)))
-            .collect();
-        let known = if let Some(same) = known.iter().find(|known| is_same_setting(name, known)) {
-            format!("did you mean {same}?")
-        } else if known.is_empty() {
-            "it has no options".to_owned()
-        } else {
-            format!("available options: {}", known.join(" "))
-        };
-        bail!(
-            "--{name}: plugin `{}` has no such option; {known}",
-            plugin.name
-        );
-    };
-    if is_secret(&schema) && option == base {
-        warnings.push(format!(
-            "--{name} exposes a secret on the command line; use --{name}-file or ${}",
-            variable(role, option)
-        ));
-    }
-    let value = if option == base {
-        option_value(&schema, value, folder)
-    } else {
-        working_directory::locate(value, folder)
-    };
-    service.options.insert(option.to_owned(), value);
-    Ok(true)
-}
-
 /// The stacks that have a flag of this name, without those that only extend one of them.
 pub fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
     let has =
@@ -502,24 +323,4 @@ pub fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
     let is_found = |name: &String| found.iter().any(|it| it.stack == *name);
     let own = found.iter().filter(|it| !it.extends.keys().any(is_found));
     own.map(|it| it.stack.as_str()).collect()
-}
-
-/// The error for a flag that only other stacks have.
-fn wrong_stack(name: &str, stack: &Descriptor, catalog: &Catalog) -> String {
-    let others = stacks_with(name, catalog);
-    let own = plugin_flags(catalog, &BTreeSet::new(), Some(&stack.stack)).into_keys();
-    let same: Vec<String> = own.filter(|known| is_same_setting(name, known)).collect();
-    if !same.is_empty() {
-        return format!(
-            "stack `{}` has no flag --{name}\nhint: did you mean --{}?",
-            stack.stack,
-            same.join(" or --")
-        );
-    }
-    format!(
-        "--{name} is a flag of stack `{}`, but the chain uses stack `{}`\nhint: add --stack {}, or remove --{name}",
-        others.join("` and `"),
-        stack.stack,
-        others.first().unwrap_or(&"NAME")
-    )
 }

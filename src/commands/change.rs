@@ -24,7 +24,7 @@ use chain_render::{Inputs, Resolved, connect, resolve_pinned};
 use super::{Context, leave_to_exit};
 use crate::cli::change::{DryRun, Output, Settings};
 use crate::cli::files;
-use crate::cli::spec_flags::{Overlay, counted};
+use crate::cli::spec_flags::{Overlay, lists};
 use crate::ui::events::change::print_preview;
 use crate::ui::events::local::print_written;
 use crate::ui::{Message, Printer, events};
@@ -170,7 +170,7 @@ pub async fn resolve(
     let resolved = declined.check(complete())?;
     plugin_builds::check_accepted(&options.accept_plugins, &resolved)?;
     if let Some(stored) = &stored_kinds {
-        counted::check_lists(stored, &resolved, engine)?;
+        lists::check(stored, &resolved, engine)?;
     }
     if settings.locked {
         plugin_builds::check_locked(&pins, &resolved)?;

@@ -260,8 +260,10 @@ fn a_flag_never_removes_a_whole_list_by_accident() {
     };
     apply("--orgs org3", 1).assert_contains("apply x --orgs org1,org2,org3");
     apply("--channel d", 1).assert_contains("apply x --channel c,d");
+    apply("--orgs org1=a.example", 1).assert_contains("org1=a.example,org2");
+    apply("--peers p9", 1).assert_contains("apply x --peers peer0,p9");
     let messages = apply(
-        "--chaincode a=example/a:2 --orgs org1,org2,org3 --max-message-count 50",
+        "--channel c,d --chaincode a=example/a:2 --orgs org1,org2,org3 --max-message-count 50",
         0,
     );
     messages.assert_contains("`maxMessageCount` applies only to new channels");
@@ -270,6 +272,7 @@ fn a_flag_never_removes_a_whole_list_by_accident() {
     manifests.assert_contains("example/a:2");
     manifests.assert_contains("example/b:1");
     apply("", 0).assert_lacks("applies only");
+    apply("--chaincode new=example/new:1", 1).assert_contains("must specify a channel");
 }
 
 #[test]

@@ -4,7 +4,8 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use serde_json::Value;
 
-use super::{option_value, working_directory};
+use super::values::option_value;
+use super::working_directory;
 use chain_model::addon::owner_of_id;
 use chain_model::spec::{Addon, ChainSpec, LoadedSpec, Stopped};
 use chain_render::options::{is_secret, properties};

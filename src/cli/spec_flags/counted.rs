@@ -10,12 +10,8 @@ use anyhow::bail;
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use serde_json::{Map, Value, json};
 
-use chain_engine::Engine;
 use chain_model::spec::{NodeEntry, Nodes};
 use chain_plugin_sdk::folder::KindPaths;
-use chain_process::suggestion::suggest;
-use chain_render::Resolved;
-use chain_render::expand::expand;
 
 /// Maximum length to which a flag extends a list. A chain's state has room for fewer entries with keys.
 const MAX_ENTRIES: usize = 20_000;
@@ -144,69 +140,8 @@ fn merge(
     Ok(removed)
 }
 
-/// Refuses a flag whose list keeps none of the `stored` entries, because the user probably meant to add an entry.
-pub(crate) fn check_lists(
-    stored: &BTreeMap<String, Value>,
-    resolved: &Resolved,
-    engine: &Engine,
-) -> anyhow::Result<()> {
-    for kind in resolved
-        .stack
-        .plugin
-        .descriptor
-        .kinds
-        .iter()
-        .filter(|kind| kind.within.is_empty())
-    {
-        let listed = |kinds: &BTreeMap<String, Value>| -> Option<Vec<String>> {
-            let entries = kinds.get(&kind.key)?.as_array()?.iter();
-            Some(
-                entries
-                    .filter(|entry| !matches(&kind.uncounted, entry))
-                    .map(|entry| name(entry).to_owned())
-                    .collect(),
-            )
-        };
-        let Some(wanted) = listed(&resolved.spec.kinds).filter(|names| !names.is_empty()) else {
-            continue;
-        };
-        let is_wanted = |old: &String| wanted.iter().any(|name| name.eq_ignore_ascii_case(old));
-        // Only the stack knows the names for a count or a default. It may also add subjects that no list names.
-        let generated = || {
-            let (runtime, mut chain) = (engine.runtime().ok()?, resolved.clone());
-            let after = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
-            chain.spec.kinds.clone_from(stored);
-            let mut before = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
-            before.retain(|old| {
-                old.kind == kind.name
-                    && (is_wanted(&old.name) || after.iter().all(|new| new.id != old.id))
-            });
-            Some(before.into_iter().map(|subject| subject.name).collect())
-        };
-        let existing = listed(stored).or_else(generated).unwrap_or_default();
-        if !existing.is_empty() && !existing.iter().any(is_wanted) {
-            let (flag, wanted, existing) = (
-                format!("--{}", kind.flag),
-                wanted.join(","),
-                existing.join(","),
-            );
-            bail!(
-                "{flag} {wanted} would remove all existing {}: {existing}\nhint: to add {wanted}, run: {}\nhint: to replace the whole list, apply a file with -f",
-                kind.key,
-                suggest!(
-                    "apply",
-                    resolved.chain,
-                    flag,
-                    format!("{existing},{wanted}")
-                )
-            );
-        }
-    }
-    Ok(())
-}
-
 /// A pattern such as `org{1}`, which names entries by their number.
-struct NamePattern<'a> {
+pub(super) struct NamePattern<'a> {
     before: &'a str,
     first: usize,
     after: &'a str,
@@ -214,7 +149,7 @@ struct NamePattern<'a> {
 
 impl<'a> NamePattern<'a> {
     /// Parses `org{1}`: the number in braces is that of the first entry.
-    fn parse(pattern: &'a str) -> Option<Self> {
+    pub(super) fn parse(pattern: &'a str) -> Option<Self> {
         let (before, rest) = pattern.split_once('{')?;
         let (first, after) = rest.split_once('}')?;
         Some(Self {
@@ -224,14 +159,14 @@ impl<'a> NamePattern<'a> {
         })
     }
 
-    fn name(&self, index: usize) -> String {
+    pub(super) fn name(&self, index: usize) -> String {
         let number = self.first.saturating_add(index);
         format!("{}{number}{}", self.before, self.after)
     }
 }
 
 /// The name of an entry, which is a string or a map with `name`.
-fn name(entry: &Value) -> &str {
+pub(super) fn name(entry: &Value) -> &str {
     let named = entry.get("name").and_then(Value::as_str);
     named.or(entry.as_str()).unwrap_or("an unnamed entry")
 }
@@ -251,7 +186,7 @@ fn merged(there: &Value, value: &Value, exclusive: [&str; 2]) -> Value {
 }
 
 /// Whether an entry has all fields of a pattern. No entry matches an empty pattern.
-fn matches(pattern: &Value, entry: &Value) -> bool {
+pub(super) fn matches(pattern: &Value, entry: &Value) -> bool {
     let Some(pattern) = pattern.as_object().filter(|it| !it.is_empty()) else {
         return false;
     };

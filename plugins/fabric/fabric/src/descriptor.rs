@@ -44,6 +44,12 @@ fn options_schema() -> Value {
         ..KindPaths::default()
     };
     schema = block.declare(key::CHANNELS, schema);
+    if let Some(keywords) = schema.as_object_mut() {
+        keywords.insert(
+            "x-chain-refers-to".to_owned(),
+            json!({(key::CHAINCODES): kind::CHANNEL}),
+        );
+    }
     schema = plugin_pods::descriptor::with_data_formats(
         schema,
         &[

@@ -342,7 +342,7 @@ fn about(
                     "chaincode {} must specify a channel, because the chain has several",
                     entry.name
                 ),
-                format!("set `channel` to one of: {}", known()),
+                format!("in chain.yaml, set `channel` to one of: {}", known()),
             ),
         };
         return Err(refuse_with(

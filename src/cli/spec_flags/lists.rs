@@ -1,0 +1,185 @@
+//! Protects the existing entries of a stored chain from a flag such as `--orgs`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::bail;
+use chain_engine::Engine;
+use chain_model::object::text;
+use chain_plugin_sdk::descriptor::{Descriptor, Kind};
+use chain_process::suggestion::suggest;
+use chain_render::Resolved;
+use chain_render::expand::expand;
+use chain_runtime::contract::Subject;
+use serde_json::{Value, json};
+
+use super::counted::{NamePattern, matches, name};
+
+/// The counts and lists of a spec, by the key of their kind.
+type Kinds = BTreeMap<String, Value>;
+
+/// The keyword of a stack's options that maps the key of a list to a kind. An entry of the list names a subject of that kind,
+/// and may omit the name while there is only one.
+const REFERS_TO: &str = "x-chain-refers-to";
+
+/// Writes out the references that `stored` entries have omitted, if a flag has made them ambiguous.
+pub(super) fn pin_references(kinds: &mut Kinds, stored: &Kinds, stack: &Descriptor) {
+    for (key, before) in stored {
+        let target = text(&stack.options, &[REFERS_TO, key]);
+        let Some(kind) = stack.kinds.iter().find(|kind| kind.name == target) else {
+            continue;
+        };
+        let Some(only) = only_name(stored, kind).filter(|_| only_name(kinds, kind).is_none())
+        else {
+            continue;
+        };
+        for entry in kinds
+            .get_mut(key)
+            .and_then(Value::as_array_mut)
+            .into_iter()
+            .flatten()
+        {
+            if before
+                .as_array()
+                .into_iter()
+                .flatten()
+                .all(|old| name(old) != name(entry))
+            {
+                continue;
+            }
+            if entry.is_string() {
+                *entry = json!({"name": entry});
+            }
+            if let Some(fields) = entry.as_object_mut() {
+                fields.entry(target).or_insert_with(|| json!(only));
+            }
+        }
+    }
+}
+
+/// Returns the name of a kind's entry, if the kind has exactly one.
+fn only_name(kinds: &Kinds, kind: &Kind) -> Option<String> {
+    match kinds.get(&kind.key)? {
+        Value::Array(entries) if entries.len() == 1 => Some(name(entries.first()?).to_owned()),
+        count if count == 1 => Some(NamePattern::parse(&kind.numbered)?.name(0)),
+        _ => None,
+    }
+}
+
+/// Refuses a flag that removes `stored` entries, although the user probably meant to add or change one: a list that keeps no entry,
+/// or `NAME=VALUE` in place of a count.
+pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> anyhow::Result<()> {
+    for kind in &resolved.stack.plugin.descriptor.kinds {
+        let wanted = listed(&resolved.spec.kinds, kind).unwrap_or_default();
+        if wanted.is_empty() {
+            continue;
+        }
+        let is_wanted = |old: &str| {
+            wanted
+                .iter()
+                .any(|entry| name(entry).eq_ignore_ascii_case(old))
+        };
+        let (existing, sets_value): (Vec<String>, _) = match listed(stored, kind) {
+            Some(entries) => (
+                entries
+                    .into_iter()
+                    .map(|entry| name(entry).to_owned())
+                    .collect(),
+                false,
+            ),
+            None => (
+                generated_names(stored, kind, resolved, engine, is_wanted).unwrap_or_default(),
+                wanted.iter().any(|entry| entry.get(&kind.value).is_some()),
+            ),
+        };
+        let removed: Vec<&str> = existing
+            .iter()
+            .map(String::as_str)
+            .filter(|old| !is_wanted(old))
+            .collect();
+        let removes_all = removed.len() == existing.len();
+        if removed.is_empty() || !(removes_all || sets_value) {
+            continue;
+        }
+        let word = |entry: &&Value| match text(entry, &[&kind.value]) {
+            "" => name(entry).to_owned(),
+            value => format!("{}={value}", name(entry)),
+        };
+        let mut complete = existing.clone();
+        for entry in &wanted {
+            match complete
+                .iter_mut()
+                .find(|old| name(entry).eq_ignore_ascii_case(old))
+            {
+                Some(old) => *old = word(entry),
+                None => complete.push(word(entry)),
+            }
+        }
+        let flag = format!("--{}", kind.flag);
+        bail!(
+            "{flag} {} would remove {} {}: {}\nhint: to keep them, run: {}\nhint: to replace the whole list, apply a file with -f",
+            wanted.iter().map(word).collect::<Vec<_>>().join(","),
+            if removes_all {
+                "all existing"
+            } else {
+                "the other"
+            },
+            kind.key,
+            removed.join(","),
+            suggest!("apply", resolved.chain, flag, complete.join(","))
+        );
+    }
+    Ok(())
+}
+
+/// Returns the counted entries of a kind, if the spec lists them.
+fn listed<'a>(kinds: &'a Kinds, kind: &Kind) -> Option<Vec<&'a Value>> {
+    let entries = kinds.get(&kind.key)?.as_array()?.iter();
+    Some(
+        entries
+            .filter(|entry| !matches(&kind.uncounted, entry))
+            .collect(),
+    )
+}
+
+/// Returns the names that the stack generates for a stored count or a default, without the subjects that it adds to any list.
+fn generated_names(
+    stored: &Kinds,
+    kind: &Kind,
+    resolved: &Resolved,
+    engine: &Engine,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Option<Vec<String>> {
+    let (runtime, mut chain) = (engine.runtime().ok()?, resolved.clone());
+    // The new list may be invalid because of the entries that it lacks. The plan reports that.
+    let after = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
+    chain.spec.kinds.clone_from(stored);
+    let before = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
+    let stays = |id: &str| after.iter().any(|new| new.id == id);
+    let mut seen = BTreeSet::new();
+    let names = before
+        .iter()
+        .filter(|old| old.kind == kind.name && old.parent.as_deref().is_none_or(stays))
+        .filter(|old| is_wanted(entry_name(old, kind)) || !stays(&old.id))
+        .map(|old| entry_name(old, kind));
+    Some(
+        names
+            .filter(|name| seen.insert(*name))
+            .map(str::to_owned)
+            .collect(),
+    )
+}
+
+/// Returns a subject's name without the name of its parent: `peer0` for `peer0.org1`.
+fn entry_name<'a>(subject: &'a Subject, kind: &Kind) -> &'a str {
+    let parent = subject
+        .parent
+        .as_deref()
+        .filter(|_| !kind.within.is_empty());
+    let short = parent.and_then(|id| {
+        subject
+            .name
+            .strip_suffix(id.rsplit('/').next()?)?
+            .strip_suffix(['.', '@', '-'])
+    });
+    short.unwrap_or(&subject.name)
+}
