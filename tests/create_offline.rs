@@ -463,6 +463,10 @@ fn plugins_are_listed_and_shown() {
         list.lines().count() >= 8 && list.contains("kms_sm"),
         "{list}"
     );
+    let row = |name: &str| list.lines().find(|line| line.starts_with(name)).unwrap();
+    row("besu ").assert_contains(" evm,quorum ");
+    row("besu ").assert_lacks("v24.4.1");
+    row("orderer_bft ").assert_contains("fabric-orderer:3.");
     let info = place.run("plugin info kms_sm");
     info.assert_contains("secret");
     info.assert_contains("citacloud/kms_sm:v4.0.0");

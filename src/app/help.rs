@@ -9,6 +9,7 @@ use clap::builder::StyledStr;
 use clap::{Arg, ArgMatches, Command};
 
 use super::{WITH_PLUGIN_FLAGS, command_for, groups, stack_of};
+use crate::cli::spec_flags::{selected_help, unselected_flags};
 use crate::commands::{explain, run};
 use crate::ui::{definitions, program};
 use chain_runtime::Catalog;
@@ -78,18 +79,40 @@ pub(crate) fn render(args: &[OsString], catalog: &Catalog) -> StyledStr {
     let Some(stack) = stack else {
         return short(command, catalog);
     };
-    let footer = format!("Run `kubectl chain explain {stack}` to browse the stack's options.");
-    let footer = format!(
-        "To see the flags of another plugin, select it with --ROLE PLUGIN.\n{footer}\n{OPTIONS_HINT}"
-    );
     let words: Vec<&str> = args.iter().filter_map(|word| word.to_str()).collect();
-    let unselected = crate::cli::spec_flags::unselected_flags(&words, &stack, catalog);
-    let command = command.mut_args(|arg| {
-        let name = arg.get_id().as_str().strip_prefix("spec:");
-        let is_hidden = arg.is_hide_set() || name.is_some_and(|name| unselected.contains(name));
-        arg.hide(is_hidden)
-    });
+    of_stack(command, &words, &stack, catalog)
+}
+
+/// The help for a selected stack. It describes only the flags that [`short`] omits.
+fn of_stack(command: Command, args: &[&str], stack: &str, catalog: &Catalog) -> StyledStr {
+    let footer = format!(
+        "To see the flags of another plugin, select it with --ROLE PLUGIN.\n\
+         Run `kubectl chain {} --help` for examples and common flags, such as -f.\n\
+         Run `kubectl chain explain {stack}` to browse the stack's options.\n{OPTIONS_HINT}",
+        command.get_name()
+    );
+    let (unselected, help) = (
+        unselected_flags(args, stack, catalog),
+        selected_help(args, stack, catalog),
+    );
+    let command = command
+        .long_about(None::<&str>)
+        .after_help(None::<&str>)
+        .mut_args(|arg| match arg.get_id().as_str().strip_prefix("spec:") {
+            Some(name) if unselected.contains(name) => arg.hide(true),
+            Some(name) => match help.get(name) {
+                Some(text) => arg.help(text.clone()),
+                None => arg,
+            },
+            None if is_advanced(&arg) => arg.help_heading("Advanced flags"),
+            None if arg.is_positional() => arg,
+            None => arg.hide(true),
+        });
     finish(command.mut_args(with_details), &footer)
+}
+
+fn is_advanced(arg: &Arg) -> bool {
+    ADVANCED_FLAGS.contains(&arg.get_long().unwrap_or_default())
 }
 
 /// Finds the subcommands and their arguments in a command line that asks for help.
@@ -119,7 +142,6 @@ fn top_level(root: Command) -> StyledStr {
 
 /// The help of a command that takes plugin flags, when no stack is selected.
 fn short(command: Command, catalog: &Catalog) -> StyledStr {
-    let is_advanced = |arg: &Arg| ADVANCED_FLAGS.contains(&arg.get_long().unwrap_or_default());
     let advanced = command.get_arguments().filter(|arg| is_advanced(arg));
     let advanced = advanced.filter_map(|arg| Some(format!("--{}", arg.get_long()?)));
     let footer = format!(

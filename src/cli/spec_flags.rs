@@ -30,7 +30,7 @@ pub use self::chosen::{install_hint, stack_name};
 use self::plugin_flag::{FlagEffect, plugin_flags};
 pub(crate) use self::synonyms::is_same_setting;
 use self::typed::TypedFlags;
-pub(crate) use self::unselected::unselected_flags;
+pub(crate) use self::unselected::{selected_help, unselected_flags};
 use super::number;
 use chain_engine::change::SpecOverlay;
 use chain_model::spec::LoadedSpec;

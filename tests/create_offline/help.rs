@@ -167,6 +167,9 @@ fn help_lists_only_the_flags_of_the_selected_plugins() {
     let help = place.run("create --stack evm --help");
     assert_contains(&help, &["--client-logging", "--privacy <PLUGIN>"]);
     help.assert_lacks("--client-verbosity");
+    // Only Clique gives the block period this meaning.
+    help.assert_lacks("0 produces blocks");
+    help.assert_lacks("--dry-run");
     help.assert_lacks("--privacy-verbosity");
     let help = place.run("create --stack evm --help --client=goquorum --privacy constellation");
     assert_contains(&help, &["--client-verbosity", "--privacy-verbosity"]);

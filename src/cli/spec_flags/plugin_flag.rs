@@ -233,7 +233,7 @@ pub(super) fn plugin_flags(
 }
 
 /// The first sentence of a property's description, and its default.
-fn summary(schema: &Value) -> String {
+pub(super) fn summary(schema: &Value) -> String {
     let first = schema_text::first_sentence(schema_text::description(schema));
     match schema_text::default(schema) {
         Some(default) => format!("{first} (default {default})"),

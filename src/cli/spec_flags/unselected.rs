@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_render::resolve::STACK_ROLE;
-use chain_runtime::Catalog;
 use chain_runtime::flags::kebab;
+use chain_runtime::{Catalog, SharedPlugin};
 
-use super::plugin_flag::{FlagEffect, plugin_flags};
+use super::plugin_flag::{FlagEffect, plugin_flags, summary};
 
 /// Returns the values of a flag in a command line that may be invalid.
 fn values<'a>(args: &[&'a str], flag: &str) -> Vec<&'a str> {
@@ -23,27 +23,61 @@ fn values<'a>(args: &[&'a str], flag: &str) -> Vec<&'a str> {
         .collect()
 }
 
-/// Returns the flags of `stack` that belong neither to a plugin in `args`, nor to the default plugin of another role.
-pub(crate) fn unselected_flags(args: &[&str], stack: &str, catalog: &Catalog) -> BTreeSet<String> {
-    let Ok(plugin) = catalog.stack(stack) else {
-        return BTreeSet::new();
-    };
+/// Returns the plugin of each role: the plugin in `args`, or else the default. Returns `None` for an unknown stack or release.
+fn selected_plugins(
+    args: &[&str],
+    stack: &str,
+    catalog: &Catalog,
+) -> Option<BTreeMap<String, SharedPlugin>> {
+    let plugin = catalog.stack(stack).ok()?;
     let release = values(args, "release")
         .pop()
         .unwrap_or(&plugin.descriptor.default_release);
-    let Some(release) = plugin.descriptor.releases.get(release) else {
+    let selected = plugin
+        .descriptor
+        .releases
+        .get(release)?
+        .roles
+        .iter()
+        .filter_map(|role| {
+            let typed = values(args, &kebab(&role.name))
+                .into_iter()
+                .find_map(|name| catalog.clone().find(name).ok());
+            Some((
+                role.name.clone(),
+                typed.or_else(|| catalog.known(&role.default).ok())?,
+            ))
+        });
+    Some(selected.collect())
+}
+
+/// Returns the help of the selected plugins' flags. Plugins that share a flag can differ in its meaning and default.
+pub(crate) fn selected_help(
+    args: &[&str],
+    stack: &str,
+    catalog: &Catalog,
+) -> BTreeMap<String, String> {
+    let selected = selected_plugins(args, stack, catalog).unwrap_or_default();
+    let flags = plugin_flags(catalog, &BTreeSet::new(), Some(stack));
+    let help = flags.into_iter().filter_map(|(name, flag)| {
+        let FlagEffect::RoleOption { role, option } = flag.effect else {
+            return None;
+        };
+        let options = selected.get(&role)?.descriptor.options.get("properties")?;
+        let text = match options.get(&option) {
+            Some(schema) => summary(schema),
+            None => format!("file with the value of --{}", name.strip_suffix("-file")?),
+        };
+        Some((name, text))
+    });
+    help.collect()
+}
+
+/// Returns the flags of `stack` that belong neither to a plugin in `args`, nor to the default plugin of another role.
+pub(crate) fn unselected_flags(args: &[&str], stack: &str, catalog: &Catalog) -> BTreeSet<String> {
+    let Some(selected) = selected_plugins(args, stack, catalog) else {
         return BTreeSet::new();
     };
-    let selected = release.roles.iter().filter_map(|role| {
-        let typed = values(args, &kebab(&role.name))
-            .into_iter()
-            .find_map(|name| catalog.clone().find(name).ok());
-        Some((
-            &role.name,
-            typed.or_else(|| catalog.known(&role.default).ok())?,
-        ))
-    });
-    let selected: BTreeMap<_, _> = selected.collect();
     let mut flags = plugin_flags(catalog, &BTreeSet::new(), Some(stack));
     flags.retain(|_, flag| match &flag.effect {
         FlagEffect::RoleOption { role, .. } => selected

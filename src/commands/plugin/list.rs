@@ -1,5 +1,7 @@
 //! `kubectl chain plugin list`: the plugins in sight.
 
+use std::collections::BTreeSet;
+
 use chain_plugin_sdk::descriptor::Descriptor;
 use clap::Args;
 use serde_json::{Value, json};
@@ -8,8 +10,8 @@ use super::{Format, document, print};
 use crate::cli::spec_flags::stack_name;
 use crate::commands::Context;
 use crate::ui::Table;
-use chain_runtime::Plugin;
 use chain_runtime::installed::InstalledPlugins;
+use chain_runtime::{Catalog, Plugin, fits_release, is_made_for};
 
 /// List built-in and installed plugins
 ///
@@ -99,9 +101,9 @@ impl List {
                     "NAME", "STACK", "ROLE", "VERSION", "SERIES", "IMAGE", "ORIGIN",
                 ]);
                 for plugin in plugins {
-                    add_row(&mut table, plugin, origin(plugin));
+                    add_row(&mut table, &context.engine.catalog, plugin, origin(plugin));
                     if let Some(built_in) = &plugin.replaces {
-                        add_row(&mut table, built_in, "overridden");
+                        add_row(&mut table, &context.engine.catalog, built_in, "overridden");
                     }
                 }
                 context.printer.data(table.render(false, true).as_bytes())?;
@@ -120,7 +122,7 @@ fn origin(plugin: &Plugin) -> &str {
     }
 }
 
-fn add_row(table: &mut Table, plugin: &Plugin, origin: &str) {
+fn add_row(table: &mut Table, catalog: &Catalog, plugin: &Plugin, origin: &str) {
     let Descriptor {
         name,
         stack,
@@ -138,8 +140,30 @@ fn add_row(table: &mut Table, plugin: &Plugin, origin: &str) {
     } else {
         releases.keys().map(String::as_str).collect()
     };
-    let series = series.join(",");
-    let image = images.iter().find(|image| image.name == *container);
+    let stacks = catalog.stacks().map(|stack| &stack.descriptor);
+    let stacks: Vec<_> = stacks
+        .filter(|stack| is_made_for(&plugin.descriptor, stack))
+        .collect();
+    // The name of a stack's only release would look like the version of the plugin's program.
+    let fits_all = |stack: &&Descriptor| {
+        stack
+            .releases
+            .keys()
+            .all(|release| fits_release(&plugin.descriptor, stack, release))
+    };
+    let series = if releases.is_empty() && !stacks.is_empty() && stacks.iter().all(fits_all) {
+        "all".to_owned()
+    } else {
+        series.join(",")
+    };
+    let names: BTreeSet<&str> = stacks
+        .iter()
+        .map(|stack| stack.stack.as_str())
+        .chain([stack.as_str()])
+        .collect();
+    let stack = &Vec::from_iter(names).join(",");
+    let find = |name: &str| images.iter().find(|image| image.name == name);
+    let image = find(&format!("{container}-{series}")).or_else(|| find(container));
     let image = image
         .and_then(|image| image.default.rsplit('/').next())
         .unwrap_or_default();
