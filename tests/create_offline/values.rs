@@ -289,6 +289,11 @@ fn a_fixed_option_names_the_way_to_change_a_running_chain() {
             "apply x --client-target-gas-limit 9000000",
         ),
         (
+            "quorum --consensus istanbul",
+            "--consensus qbft",
+            "consensus: qbft} to the client's option",
+        ),
+        (
             "cita-cloud",
             "--controller-block-interval 2",
             "run set-block-interval seconds=2 --chain x",

@@ -72,6 +72,7 @@ pub struct Options {
     pub peers_outside: bool,
     /// make `backup` and schedules copy one of the nodes that store the same ledgers
     #[schemars(extend("default" = null))]
+    #[schemars(extend("x-chain-applies-to" = "new backups"))]
     pub minimal_backups: bool,
 }
 

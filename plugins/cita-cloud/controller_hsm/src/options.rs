@@ -25,6 +25,7 @@ pub struct Options {
     /// maximum total quota (gas) of the transactions in a block
     #[default = 1_073_741_824]
     #[schemars(range(min = 1, max = u32::MAX), extend("x-chain-fixed" = true))]
+    #[schemars(extend("x-chain-change-hint" = "to change a running chain, use `cldi admin set-quota-limit {value}` with the administrator's account"))]
     pub quota_limit: u64,
     /// chain ID: 64 hex digits, or `name` for the SM3 hash of the chain's name, as in cloud-config
     #[default = "name"]

@@ -105,6 +105,7 @@ pub struct Options {
     #[schemars(extend("x-chain-previous-default" = true))]
     pub open_internal_ports: bool,
     /// require the name of the organization's shared Service in the peers' TLS certificates, and use it for the `peer` CLI too
+    #[schemars(extend("x-chain-applies-to" = "`connect` and the check of TLS certificates"))]
     pub peer_service: bool,
     // No default, so that the stored options of chains that do not set it stay the same.
     /// add each organization's revocation list to the local MSP of its peers, which read it at startup
@@ -112,6 +113,7 @@ pub struct Options {
     pub revocation_lists: bool,
     /// make `backup` and schedules copy one of the nodes that store the same ledgers
     #[schemars(extend("default" = null))]
+    #[schemars(extend("x-chain-applies-to" = "new backups"))]
     pub minimal_backups: bool,
     /// ingress controller for which to create a TLS passthrough Ingress for each orderer and peer with a `host`; `routes`
     /// creates the objects that `spec.routes` selects

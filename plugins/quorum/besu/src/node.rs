@@ -144,7 +144,10 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
             "{} is set to {}, but the chain uses {}: all nodes must use the same consensus",
             node.name, member.kind, consensus.kind
         );
-        let hint = "set the consensus once under `services`, not under a node";
+        let hint = format!(
+            "use {} for all nodes; another consensus needs a new chain",
+            consensus.kind
+        );
         return Err(refuse_with("mixed-consensus", "", message, hint));
     }
     let memory = json!({"resourceFieldRef": {

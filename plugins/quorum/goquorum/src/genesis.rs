@@ -252,7 +252,11 @@ pub fn check_consensus(
         "{} is set to {}, but the chain uses {kind}: all nodes must use the same consensus",
         node.name, of_node.kind
     );
-    let hint = "set the consensus once under `services`, not under a node; it cannot change after the chain is created";
+    let hint = if kind == "istanbul" && of_node.kind == "qbft" {
+        "keep istanbul; to switch a running chain, add {block: FUTURE_BLOCK, consensus: qbft} to the client's option `transitions`".to_owned()
+    } else {
+        format!("use {kind} for all nodes; another consensus needs a new chain")
+    };
     Err(refuse_with("mixed-consensus", "", message, hint))
 }
 

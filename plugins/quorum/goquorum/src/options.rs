@@ -61,6 +61,7 @@ pub struct Options {
     pub keystore: ScryptStrength,
     /// client version, if the image tag does not contain one
     #[schemars(pattern(r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$"))]
+    #[schemars(extend("x-chain-applies-to" = "flags and checks, and does not select an image"))]
     pub version: Option<String>,
     /// log verbosity of the client; 3 is info
     #[default = 3]

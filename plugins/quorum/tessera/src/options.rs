@@ -22,6 +22,7 @@ const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 pub struct Options {
     /// Tessera version, if the image tag does not contain one
     #[schemars(pattern(VERSION))]
+    #[schemars(extend("x-chain-applies-to" = "flags and checks, and does not select an image"))]
     pub version: Option<String>,
     /// JVM options
     #[default = "-Xms128M -Xmx256M"]
@@ -34,6 +35,7 @@ pub struct Options {
     pub multiple_private_states: Option<bool>,
     /// Tessera version that you manually migrated the H2 databases to (default: the version that the node was created with)
     #[schemars(pattern(VERSION))]
+    #[schemars(extend("x-chain-applies-to" = "the check before an upgrade, and does not migrate a database"))]
     pub database_version: Option<String>,
     /// JDBC URL of an external database; the image must include the driver, and `{node}` is replaced with the node name
     #[schemars(pattern("^jdbc:"))]

@@ -3,10 +3,11 @@
 use std::sync::LazyLock;
 
 use chain_model::spec::LoadedSpec;
+use chain_model::state::Revision;
 use chain_model::state::lock::LockRequest;
 use chain_model::state::memory::MemoryStore;
 use chain_render::chain_update::{ChainUpdateError, Prepared, Verb, prepare};
-use chain_render::options::{is_file, properties, validator};
+use chain_render::options::{is_file, is_key_folder, properties, validator};
 use chain_render::run::CallOrder;
 use chain_render::{Inputs, Resolved, resolve};
 use chain_runtime::{Catalog, Runtime, SharedPlugin};
@@ -93,12 +94,13 @@ async fn silent_options(
                 .unwrap_or_default(),
         );
     }
-    let resolved = |spec: Value| {
+    let resolved = |spec: Value, last: Option<&Revision>| {
         let mut loaded = LoadedSpec {
             path: Some("chain.yaml".into()),
             ..LoadedSpec::default()
         };
         loaded.file.spec = serde_json::from_value(spec).unwrap();
+        chain_render::profile::fill(&mut loaded, &mut catalog.clone(), last)?;
         resolve(
             Inputs {
                 loaded,
@@ -107,7 +109,7 @@ async fn silent_options(
             &mut catalog.clone(),
         )
     };
-    let first = resolved(spec.clone()).unwrap();
+    let first = resolved(spec.clone(), None).unwrap();
     let store = MemoryStore::new(&first.chain);
     let before = match run(&store, &first, runtime).await {
         Ok(before) => before,
@@ -138,8 +140,9 @@ async fn silent_options(
         .find(|service| service.plugin.name() == plugin.name())
         .unwrap();
     let mut silent = Vec::new();
+    // A folder with keys is an input that is never stored. `tests/create_offline/fabric_import.rs` changes one.
     for (name, schema) in
-        properties(&descriptor.options).filter(|(name, _)| FIXTURE["elsewhere"].get(name).is_none())
+        properties(&descriptor.options).filter(|(_, schema)| !is_key_folder(schema))
     {
         let value = other_value(name, schema, service.options.public.get(name));
         let case = format!("{}.{name}={value}", plugin.name());
@@ -150,7 +153,7 @@ async fn silent_options(
             &mut spec["services"][&descriptor.role]
         };
         entry["options"][name] = value;
-        let changed = match resolved(spec) {
+        let changed = match resolved(spec, Some(&before.revision)) {
             Ok(changed) => changed,
             Err(error) => {
                 silent.push(format!("{case}: {error}"));
