@@ -75,7 +75,10 @@ pub fn expand(
         .iter()
         .flat_map(|head| &head.subjects)
         .filter(|(id, record)| is_of_stack(&record.kind) && !is_of_addon(id))
-        .map(|(id, record)| recorded_subject(id, record))
+        .map(|(id, record)| Subject {
+            parent: record.parent.clone().filter(|_| !record.retired),
+            ..recorded_subject(id, record)
+        })
         .collect();
     let next: Vec<(String, u32)> = head
         .iter()

@@ -110,9 +110,11 @@ pub fn read(
     let only_joins = !channels.is_empty()
         && channels.iter().all(|channel| channel.block.is_some())
         && !existing.iter().any(|subject| subject.kind == kind::ORDERER);
-    // The bundle of another party never removes running orderers.
-    let implicit = format!("{}/{}", kind::ORG, options.orderer_org);
-    let is_running = existing.iter().any(|subject| subject.id == implicit)
+    // The bundle of another party never removes running orderers. Removed subjects have no parent.
+    let implicit = Some(format!("{}/{}", kind::ORG, options.orderer_org));
+    let is_running = existing
+        .iter()
+        .any(|subject| subject.kind == kind::ORDERER && subject.parent == implicit)
         && entries.iter().all(|org| org.name != options.orderer_org);
     if !only_joins
         && !entries.iter().any(|org| org.ordering)

@@ -420,3 +420,30 @@ fn who_joins_a_network_that_is_ordered_has_no_orderers() {
     assert_eq!(about.ordering, ["org/alpha/orders"]);
     assert_eq!(about.orgs, ["org/two"]);
 }
+
+#[test]
+fn a_bundle_neither_removes_nor_revives_the_default_orderers() {
+    let mut shared = spec(&json!({}), &json!({}));
+    shared.foreign.push(ForeignSpec {
+        id: "org/beta/ordb".to_owned(),
+        kind: "org".to_owned(),
+        name: "beta-ordb".to_owned(),
+        extra: json!({"ordering": true}),
+    });
+    let orderers = |existing: &[Subject]| {
+        let subjects = expand(&shared, existing, &BTreeMap::new(), 5).unwrap();
+        subjects
+            .iter()
+            .filter(|subject| subject.kind == "orderer")
+            .count()
+    };
+    let mut existing = expanded(&json!({})).unwrap();
+    assert_eq!(orderers(&existing), 3);
+    for removed in existing
+        .iter_mut()
+        .filter(|subject| subject.kind == "orderer")
+    {
+        removed.parent = None;
+    }
+    assert_eq!(orderers(&existing), 0);
+}
