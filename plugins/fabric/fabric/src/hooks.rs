@@ -3,6 +3,7 @@
 
 pub mod backup;
 pub mod before_apply;
+mod before_restart;
 pub mod connect;
 pub mod gate;
 pub mod health;
@@ -20,7 +21,8 @@ use chain_plugin_sdk::{Diagnostics, Host, Request, Topology};
 use fabric_service::kind;
 use serde_json::{Value, json};
 
-use self::gate::{Gate, Leading};
+use self::before_restart::Leading;
+use self::gate::Gate;
 use self::observe::Observe;
 use self::quorum::Consenters;
 use self::status::Status;
@@ -93,7 +95,7 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
             "wait until a restarted peer has caught up in its channels",
         ),
         (
-            gate::BEFORE_RESTART,
+            before_restart::NAME,
             kind::ORDERER,
             "before-restart",
             "check whether an orderer leads a channel and must restart last",
@@ -177,7 +179,7 @@ pub fn start(
     } else if name.ends_with(gate::GATE) {
         let gate = Gate::gather(all.clone(), what, host)?;
         AsyncOperation::new(now, move |runner| gate.run(runner))
-    } else if name == gate::BEFORE_RESTART {
+    } else if name == before_restart::NAME {
         let turn = Leading::of(all, what);
         AsyncOperation::new(now, move |runner| turn.run(runner))
     } else if name == metrics::NAME {

@@ -26,6 +26,7 @@ pub mod migrate;
 pub mod new_servers;
 pub mod old_servers;
 pub mod orderer_join;
+mod orderer_remove;
 pub mod orderers;
 pub mod profile;
 pub mod register;

@@ -1,5 +1,4 @@
-//! The hooks around restarts of orderers and peers. An orderer that leads a channel is restarted last; a restarted node
-//! is waited for until it takes part in its channels again. Its pod is ready long before that.
+//! The hooks that wait until a restarted orderer or peer takes part in its channels again. Its pod is ready long before that.
 //!
 //! They read metrics, and check that the node answers gRPC calls. No key is read. Channels that the spec does not name
 //! are ignored.
@@ -21,7 +20,7 @@ use serde_json::json;
 use self::listener::Listener;
 use crate::client::context::fact;
 use crate::client::hint;
-use crate::client::metrics::{fetch_metrics, height, led_channel};
+use crate::client::metrics::{fetch_metrics, height};
 use crate::config::consenters::is_consenter_in_block;
 use crate::config::revoked::remembered;
 use crate::config::votes::Votes;
@@ -31,8 +30,6 @@ use crate::report::report;
 
 /// How the names of gate hooks end.
 pub const GATE: &str = "-gate";
-/// The hook that tells whether an orderer leads a channel.
-pub const BEFORE_RESTART: &str = "orderer-turn";
 
 /// How long a node may make no progress, in milliseconds. Elections take up to 20 seconds.
 const NO_PROGRESS_MS: u64 = 120_000;
@@ -484,40 +481,6 @@ fn missing_participation(
         }
     }
     (mine.bft_leader == Some(0)).then(|| format!("it sees no leader in channel {name}"))
-}
-
-/// Whether an orderer should be restarted after the others.
-#[derive(Debug)]
-pub struct Leading {
-    orderer: String,
-    /// Without a channel there is no leader, and no orderer is asked.
-    has_channels: bool,
-}
-
-impl Leading {
-    /// About the subject of a request.
-    pub fn of(all: &Topology, what: &Request) -> Self {
-        Self {
-            orderer: what.subject.clone(),
-            has_channels: all.subjects.iter().any(|it| it.kind == kind::CHANNEL),
-        }
-    }
-
-    /// Asks the orderer.
-    pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
-        let led = if self.has_channels {
-            led_channel(&runner, &self.orderer).await
-        } else {
-            None
-        };
-        Ok(match led {
-            Some(channel) => {
-                let why = format!("it leads channel {channel}");
-                report(why.clone(), &json!({"later": why}))
-            }
-            None => report("it does not lead any channel", &json!({})),
-        })
-    }
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::{
     ADMIN_KEYS, BRING_UP, Operation, Run, addresses, amend, channel, consenter_remove, disable,
-    fetch, invoke, legacy, members, migrate, orderers, profile, register, removed_orgs, renew,
-    revoke, signing, snapshot, steps, update, upgrade,
+    fetch, invoke, legacy, members, migrate, orderer_remove, orderers, profile, register,
+    removed_orgs, renew, revoke, signing, snapshot, steps, update, upgrade,
 };
 
 /// Secrets of an operation that registers as the administrator of a CA server.
@@ -297,11 +297,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
         summary: "remove an orderer from all channels and stop it (Raft, BFT)",
         changes: Some(Changes::Spec),
         kind: kind::ORDERER,
-        args: orderers::removal_args,
+        args: orderer_remove::args,
         secrets: ADMIN_KEYS,
         start: |it| {
             it.run(|it| async move {
-                orderers::remove(it.context, &it.roster, &it.what.subject, &it.args).await
+                orderer_remove::remove(it.context, &it.roster, &it.what.subject, &it.args).await
             })
         },
     },

@@ -25,7 +25,7 @@ use crate::config::consenters::{is_founding_consenter, listed};
 use crate::config::parties;
 use crate::operations::imported::has_later_block;
 use crate::operations::inherited::is_inherited;
-use crate::operations::orderers::leave_channel;
+use crate::operations::orderer_remove::leave_channel;
 
 /// An orderer, and its state in the channel if it has joined.
 type Participant<'a> = (&'a Org, &'a Node, Option<Joined>);

@@ -1,41 +1,31 @@
-//! The operations `orderer-add` and `orderer-remove`, for Raft and BFT.
+//! The operation `orderer-add`, for Raft and BFT.
 //!
-//! Adding: the spec gets the orderer, it starts, joins each channel as a follower, a change of the channel
-//! makes it a consenter, and it takes part. Removing: a change of each channel first, then the orderer leaves the
-//! channels, and only then it is deleted from the spec. Each step is skipped if it is done already. Only one orderer is
-//! added or removed at a time: two at once can cost the quorum.
+//! The orderer starts and joins each channel as a follower. An update of the channel then makes it a consenter. Each step is
+//! skipped if it is already done. Orderers are added one at a time, because two at once can break quorum.
 
 use chain_plugin_sdk::async_operation::join_all;
-use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
-use fabric_channel::tree::ORDERER;
+use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_proto::configuration::ConfigGroup;
-use fabric_service::fault::{at as fault_at, refuse, refuse_with};
+use fabric_service::fault::refuse_with;
 use fabric_service::{extra, kind};
 use fabric_transaction::failure::Verdict;
-use fabric_transaction::participation::{ParticipationError, Relation, channel_path, read_removal};
+use fabric_transaction::participation::Relation;
 use serde_json::{Value, json};
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::{blocks, hint};
-use crate::config::change::{self, ChangeOutcome, change_report, indented};
+use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::consenters::{
-    BFT, RAFT, add_consenter, add_vote, is_founding_consenter, listed_as, remove_consenter,
-    remove_listed,
+    BFT, RAFT, add_consenter, add_vote, is_founding_consenter, listed_as, remove_listed,
 };
-use crate::config::parties::Parties;
 use crate::config::roster::Roster;
-use crate::config::{parties, quorum, votes};
+use crate::config::{parties, votes};
 use crate::input::{self, Several};
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::channel::create_and_join;
 use crate::operations::{orderer_join, shared_ordering, spec};
 use crate::report::report;
-
-/// How often a removed orderer is asked to leave a channel.
-const LEAVE_ATTEMPTS: u32 = 8;
-/// The pause between two of these requests, in milliseconds.
-const LEAVE_PAUSE_MS: u32 = 1_000;
 
 /// Arguments of `orderer-add`.
 pub fn args() -> Value {
@@ -49,21 +39,6 @@ pub fn args() -> Value {
                 "description": "name of the orderer (default: the next free number)",
             },
         },
-    })
-}
-
-/// The argument that allows to remove an orderer though too few others run.
-const ALLOW_QUORUM_LOSS: &str = "allowQuorumLoss";
-
-/// Arguments of `orderer-remove`.
-pub fn removal_args() -> Value {
-    json!({
-        "type": "object",
-        "additionalProperties": false,
-        "properties": {ALLOW_QUORUM_LOSS: {
-            "type": "boolean", "default": false,
-            "description": "remove the orderer even if a channel loses quorum",
-        }},
     })
 }
 
@@ -144,7 +119,7 @@ async fn add_vote_first(
 }
 
 /// The report of an update that other parties must sign, with the command that continues afterward.
-fn pending_report(channel: &Channel, pending: ChangeOutcome, resume: &str) -> Report {
+pub fn pending_report(channel: &Channel, pending: ChangeOutcome, resume: &str) -> Report {
     let report = change_report(channel, pending);
     Report {
         text: format!(
@@ -367,165 +342,6 @@ pub async fn add(
          channels, run `kubectl chain run orderer-add name={name} org={org}`{IN_FILE}"
     );
     Ok(report(text, &json!({"org": org, "orderer": name})))
-}
-
-/// Removes an orderer from the configuration of its channels, makes it leave them, and deletes it from the spec.
-pub async fn remove(
-    mut context: OperationContext,
-    roster: &Roster,
-    id: &str,
-    args: &Value,
-) -> Result<Report, Diagnostics> {
-    check_consensus_type(&context)?;
-    let allow_quorum_loss = args.get(ALLOW_QUORUM_LOSS) == Some(&Value::Bool(true));
-    let consenter = roster.consenter(id)?;
-    let subject = context.network.subject(id)?;
-    let org = context.network.parent(subject)?.name.clone();
-    let full = subject.name.clone();
-    let name = full
-        .strip_suffix(&format!(".{org}"))
-        .unwrap_or(&full)
-        .to_owned();
-    // After its removal an orderer is cut off and still serves the channel as it was before, so nothing is read from
-    // it.
-    let leaving = context
-        .remove_orderer(id)
-        .ok_or_else(|| refuse("orderer", "", format!("{id} not found")))?;
-    let context = &context;
-    let kind = context.ordering.kind.as_str();
-    let mut lines = Vec::new();
-    let mut notes = Diagnostics::new();
-    for channel in &context.channels {
-        let left = context.orderers(channel).count();
-        // Without an orderer, this party needs a peer to reach the orderers of the other parties.
-        let others =
-            if parties::has_foreign_orderers(&context.network) && context.has_gateway(channel) {
-                Parties::of(
-                    context,
-                    channel,
-                    &blocks::configuration(context, channel).await?.group,
-                )
-                .orderers
-                .len()
-            } else {
-                0
-            };
-        if left + others == 0 {
-            let message = format!(
-                "{full} is this party's last orderer in channel {}",
-                channel.name
-            );
-            return Err(refuse_with(
-                "orderer",
-                "",
-                message,
-                "add another orderer first: kubectl chain run orderer-add",
-            ));
-        }
-        if left + others < 3 {
-            let message = format!(
-                "this party will have only {left} orderers in channel {}; the channel may halt if one of them fails",
-                channel.name
-            );
-            notes.push(warning("orderer", "", message));
-        }
-        let silent = quorum::unreachable_orderers(context, channel, &leaving).await?;
-        let edit = |group: &mut ConfigGroup| {
-            if !allow_quorum_loss {
-                quorum::keeps_quorum(kind, group, &leaving, &silent)?;
-            }
-            remove_consenter(kind, group, consenter)?;
-            // Otherwise, the other parties would still need this party's signature to change their orderers.
-            if left == 0
-                && !channel.is_external()
-                && let Some(section) = group.groups.get_mut(ORDERER)
-            {
-                section.groups.remove(&consenter.organization);
-            }
-            Ok(())
-        };
-        votes::update(context, channel, |votes| {
-            votes.leaving.insert(id.to_owned());
-        })
-        .await?;
-        match change::apply(context, channel, edit).await? {
-            open @ ChangeOutcome::Pending(_) => {
-                // It must stay in the channel until the change is made.
-                let resume = hint::command(&context.network, &format!("run orderer-remove {full}"));
-                return Ok(pending_report(channel, open, &resume));
-            }
-            ChangeOutcome::Applied(summary) => {
-                lines.push(format!(
-                    "channel {}:{}",
-                    channel.name,
-                    indented(&summary.lines)
-                ));
-            }
-            ChangeOutcome::Unchanged => {}
-        }
-        votes::update(context, channel, |votes| {
-            votes.non_voters.insert(id.to_owned());
-        })
-        .await?;
-        notes.extend(leave_channel(context, channel, &leaving).await?);
-    }
-    let mut orgs = spec::orgs(&context.network)?;
-    let entry = spec::org(&mut orgs, &org)?;
-    let mut all = spec::node_list(entry.orderers.as_ref(), kind::ORDERER);
-    all.retain(|it| it.name != name);
-    entry.orderers = Some(Several::List(all));
-    let says = format!("stopping orderer {name} of {org}");
-    amend(context, &says, &spec::orgs_patch(&orgs)).await?;
-    if kind == BFT {
-        let message = format!("until they restart, peers may count {full} as a failed orderer");
-        let doctor = hint::command(&context.network, "doctor");
-        let hint = format!("to find the peers that need a restart, run: {doctor}");
-        notes.push(warning("orderer", "", message).hint(hint));
-    }
-    lines.push(format!(
-        "removed orderer {full} from all channels and from the chain{IN_FILE}"
-    ));
-    Ok(Report {
-        notes,
-        ..report(lines.join("\n"), &json!({"orderer": full, "removed": true}))
-    })
-}
-
-/// Makes an orderer leave a channel, with retries. It does not wait until the orderer is a follower: cut off from the
-/// others it reports to be a consenter for minutes.
-///
-/// An orderer that does not answer causes only a warning: it may be lost for good, which is why it is removed.
-pub async fn leave_channel(
-    context: &OperationContext,
-    channel: &Channel,
-    orderer: &Node,
-) -> Result<Option<Diagnostic>, Diagnostics> {
-    let path = channel_path(&channel.name).map_err(fault_at("channel", ""))?;
-    let says = format!("leaving channel {}", channel.name);
-    let mut why = String::new();
-    for _ in 0..LEAVE_ATTEMPTS {
-        let answer = context
-            .participation(orderer, &says, "DELETE", path.clone(), None)
-            .await;
-        let err = match answer.map(|(status, body)| read_removal(status, &body)) {
-            Ok(Ok(()) | Err(ParticipationError::NotFound(_))) => return Ok(None),
-            Ok(Err(fault)) => NodeError::new(&orderer.name, &fault, fault.verdict()),
-            Err(err) => err,
-        };
-        if !err.is_retryable() {
-            return Err(err.into_diagnostics());
-        }
-        why = err.message;
-        context
-            .runner()?
-            .sleep(&orderer.id, "", LEAVE_PAUSE_MS)
-            .await;
-    }
-    let message = format!(
-        "{} did not leave channel {}, so its volume keeps the channel's blocks: {why}",
-        orderer.name, channel.name
-    );
-    Ok(Some(warning("orderer", "", message)))
 }
 
 #[cfg(test)]
