@@ -137,6 +137,7 @@ func refuseWithAbsentOrderer(r *run) {
 	} {
 		beta.expectFailure(beta.try(args...), "alpha's orderer is down", "of party alpha is down")
 	}
+	beta.expectFailure(beta.try("run", "orderer-remove", betasOrderer), "alpha's orderer is down", alphasOrderer+" is down")
 	r.must("start", alphasOrderer, "--wait", timeoutFlag())
 }
 

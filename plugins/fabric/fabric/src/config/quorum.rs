@@ -1,15 +1,11 @@
 //! How many consenters of a channel must run, and whether one may be removed.
 
-use chain_plugin_sdk::Diagnostics;
-use chain_plugin_sdk::async_operation::join_all;
-use chain_plugin_sdk::quorum::Needed;
+use chain_plugin_sdk::quorum::{Liveness, Needed};
 use fabric_proto::configuration::ConfigGroup;
-use fabric_service::fault::refuse_with;
-use fabric_service::port;
 
-use crate::client::context::{Channel, Node, OperationContext};
-use crate::client::metrics::fetch_metrics;
-use crate::config::consenters::{BFT, RAFT, listed};
+use crate::client::context::Node;
+use crate::config::consenters::{BFT, Listed, RAFT, listed};
+use crate::hooks::health::survey::ChannelState;
 
 /// The quorum of a consensus type. None if it has no consenters.
 pub fn quorum_rule(kind: &str) -> Option<Needed> {
@@ -20,55 +16,67 @@ pub fn quorum_rule(kind: &str) -> Option<Needed> {
     }
 }
 
-/// This party's orderers of a channel that do not answer; the one that is to be removed counts too.
-pub async fn unreachable_orderers(
-    context: &OperationContext,
-    channel: &Channel,
-    leaving: &Node,
-) -> Result<Vec<Node>, Diagnostics> {
-    let runner = context.runner()?;
-    let own = context.orderers(channel).map(|(_, it)| it).chain([leaving]);
-    let looks = own.map(|it| async move {
-        let answer = fetch_metrics(runner, &it.id, port::ORDERER_OPS).await;
-        answer.is_err().then(|| it.clone())
-    });
-    let found = join_all(looks.collect::<Vec<_>>()).await;
-    Ok(found.into_iter().flatten().collect())
+/// The orderers of a channel that do not count toward its quorum.
+#[derive(Debug, Default)]
+pub struct Absent {
+    /// This party's orderers, which may include followers.
+    own: Vec<Node>,
+    /// The names of the other consenters that are down.
+    down: Vec<String>,
+    /// The names of the consenters that cannot be observed.
+    unknown: Vec<String>,
 }
 
-/// Refuses to remove an orderer if the channel has a quorum now and would lose it. Consenters of other parties are
-/// taken to be running.
-pub fn keeps_quorum(
-    kind: &str,
-    group: &ConfigGroup,
-    leaving: &Node,
-    silent: &[Node],
-) -> Result<(), Diagnostics> {
-    let (Some(needed), Some(all)) = (quorum_rule(kind), listed(group)) else {
-        return Ok(());
-    };
-    let stands = |node: &Node| all.iter().any(|it| it.is(node));
-    let down: Vec<&str> = silent
-        .iter()
-        .filter(|it| stands(it) && it.id != leaving.id)
-        .map(|it| it.name.as_str())
-        .collect();
-    let is_up = silent.iter().all(|it| it.id != leaving.id);
-    let after = all.len().saturating_sub(1);
-    let left = after.saturating_sub(down.len());
-    let now = left.saturating_add(usize::from(is_up));
-    if !stands(leaving) || now < needed.of(all.len()) || left >= needed.of(after) {
-        return Ok(());
+impl Absent {
+    /// Reads the survey of a channel.
+    pub fn of(state: &ChannelState<'_>) -> Self {
+        let names = |liveness| {
+            state
+                .others
+                .orderers_in(liveness)
+                .map(|orderer| orderer.name.clone())
+        };
+        let own = state.orderers.iter().filter(|own| !own.is_voting());
+        Self {
+            own: own.map(|own| own.node.clone()).collect(),
+            down: names(Liveness::Down)
+                .chain(state.orphans.iter().map(Listed::address))
+                .collect(),
+            unknown: names(Liveness::Unknown).collect(),
+        }
     }
-    let message = format!(
-        "removing {} would break quorum: the channel would have {after} consenters and need {}, with only {left} running (down: {})",
-        leaving.name,
-        needed.of(after),
-        down.join(", ")
-    );
-    let hint = "start the orderers that are down first (see `kubectl chain status`), or pass allowQuorumLoss=true to remove \
-     the orderer anyway and halt the channel";
-    Err(refuse_with("quorum", "", message, hint))
+
+    /// Returns an error message if the channel may have a quorum now, and may lose it without `leaving`.
+    pub fn quorum_loss(&self, kind: &str, group: &ConfigGroup, leaving: &Node) -> Option<String> {
+        let (needed, consenters) = (quorum_rule(kind)?, listed(group)?);
+        let is_listed = |node: &&Node| consenters.iter().any(|entry| entry.is(node));
+        let own = self.own.iter().filter(is_listed);
+        let now = consenters
+            .len()
+            .saturating_sub(own.clone().count() + self.down.len());
+        let down = own
+            .filter(|node| node.id != leaving.id)
+            .map(|node| &node.name)
+            .chain(&self.down);
+        let unknown = self
+            .unknown
+            .iter()
+            .map(|name| format!("{name} cannot be observed"));
+        let absent: Vec<String> = down
+            .map(|name| format!("{name} is down"))
+            .chain(unknown)
+            .collect();
+        let after = consenters.len().saturating_sub(1);
+        let left = after.saturating_sub(absent.len());
+        (is_listed(&leaving) && now >= needed.of(consenters.len()) && left < needed.of(after)).then(|| {
+            format!(
+                "removing {} would break quorum: the channel would have {after} consenters and need {}, with only {left} running ({})",
+                leaving.name,
+                needed.of(after),
+                absent.join(", ")
+            )
+        })
+    }
 }
 
 #[cfg(test)]
@@ -102,21 +110,29 @@ mod tests {
         };
         assert_eq!(hosts.len(), 3);
         let (leaving, other) = (node(0), node(1));
-        let check = |silent: &[Node]| keeps_quorum(RAFT, &group, &leaving, silent);
-        assert!(check(&[]).is_ok());
-        let why = check(std::slice::from_ref(&other)).unwrap_err();
+        let absent = |own: &[Node]| Absent {
+            own: own.to_vec(),
+            ..Absent::default()
+        };
+        let check = |own: &[Node]| absent(own).quorum_loss(RAFT, &group, &leaving);
+        assert!(check(&[]).is_none());
+        let why = check(std::slice::from_ref(&other)).unwrap();
         assert!(
-            why[0]
-                .message
-                .contains("2 consenters and need 2, with only 1 running"),
-            "{why:?}"
+            why.contains("2 consenters and need 2, with only 1 running"),
+            "{why}"
         );
+        let unobserved = Absent {
+            unknown: vec!["1".to_owned(), "2".to_owned()],
+            ..Absent::default()
+        };
+        let why = unobserved.quorum_loss(RAFT, &group, &leaving).unwrap();
+        assert!(why.contains("0 running (1 cannot be observed"), "{why}");
         assert!(
-            check(std::slice::from_ref(&leaving)).is_ok(),
+            check(std::slice::from_ref(&leaving)).is_none(),
             "it is down itself"
         );
         assert!(
-            check(&[leaving.clone(), other]).is_ok(),
+            check(&[leaving.clone(), other]).is_none(),
             "it stands still already"
         );
         let stranger = Node {
@@ -124,6 +140,10 @@ mod tests {
             known_as: "elsewhere".to_owned(),
             ..node(2)
         };
-        assert!(keeps_quorum(RAFT, &group, &stranger, &[node(1)]).is_ok());
+        assert!(
+            absent(&[node(1)])
+                .quorum_loss(RAFT, &group, &stranger)
+                .is_none()
+        );
     }
 }

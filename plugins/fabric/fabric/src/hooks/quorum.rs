@@ -125,7 +125,7 @@ impl Consenters {
         let needed = ordering.and_then(|it| quorum_rule(&it.kind));
         Ok(Self {
             needed,
-            requirements: requirements::of(&network, needed.is_some())?,
+            requirements: requirements::of(&network, needed.is_some(), &views)?,
             orderers,
             channels,
             external,
@@ -177,6 +177,8 @@ impl Consenters {
                     unknown.remove(&state.channel.name);
                     self.views.insert(state.channel.name.clone(), state.others);
                 }
+                self.requirements =
+                    requirements::of(&context.network, self.needed.is_some(), &self.views)?;
             }
             waits = Box::pin(waits::list(context)).await;
         }

@@ -1,5 +1,7 @@
 //! The operation `orderer-remove`, for Raft and BFT. Each step is skipped if it is already done.
 
+use std::collections::BTreeMap;
+
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
 use fabric_channel::tree::ORDERER;
 use fabric_proto::configuration::ConfigGroup;
@@ -14,8 +16,10 @@ use crate::client::{blocks, hint};
 use crate::config::change::{self, ChangeOutcome, indented};
 use crate::config::consenters::{BFT, remove_consenter};
 use crate::config::parties::{self, Parties};
+use crate::config::quorum::Absent;
 use crate::config::roster::Roster;
-use crate::config::{quorum, votes};
+use crate::config::votes;
+use crate::hooks::health::survey::snapshot;
 use crate::input::Several;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::orderers::{check_consensus_type, pending_report};
@@ -42,6 +46,26 @@ pub fn args() -> Value {
     })
 }
 
+/// Surveys the network. Fails if no node responds.
+async fn absent_by_channel(
+    context: &OperationContext,
+) -> Result<BTreeMap<String, Absent>, Diagnostics> {
+    let survey = Box::pin(snapshot(context, |_| true)).await;
+    if survey.channels.len() < context.channels.len() {
+        let message = "cannot check the quorum, because no orderer or peer responds";
+        return Err(refuse_with(
+            "quorum",
+            "",
+            message,
+            hint::command(&context.network, "doctor"),
+        ));
+    }
+    let states = survey.channels.iter();
+    Ok(states
+        .map(|state| (state.channel.id.clone(), Absent::of(state)))
+        .collect())
+}
+
 /// Removes an orderer from the configuration of its channels, makes it leave them, and deletes it from the spec.
 pub async fn remove(
     mut context: OperationContext,
@@ -50,7 +74,11 @@ pub async fn remove(
     args: &Value,
 ) -> Result<Report, Diagnostics> {
     check_consensus_type(&context)?;
-    let allow_quorum_loss = args.get(ALLOW_QUORUM_LOSS) == Some(&Value::Bool(true));
+    let absent = if args.get(ALLOW_QUORUM_LOSS) == Some(&Value::Bool(true)) {
+        BTreeMap::new()
+    } else {
+        absent_by_channel(&context).await?
+    };
     let consenter = roster.consenter(id)?;
     let subject = context.network.subject(id)?;
     let org = context.network.parent(subject)?.name.clone();
@@ -97,15 +125,21 @@ pub async fn remove(
         }
         if left + others < 3 {
             let message = format!(
-                "this party will have only {left} orderers in channel {}; the channel may halt if one of them fails",
+                "channel {} may halt if one of its remaining orderers fails",
                 channel.name
             );
             notes.push(warning("orderer", "", message));
         }
-        let silent = quorum::unreachable_orderers(context, channel, &leaving).await?;
         let edit = |group: &mut ConfigGroup| {
-            if !allow_quorum_loss {
-                quorum::keeps_quorum(kind, group, &leaving, &silent)?;
+            if let Some(message) = absent
+                .get(&channel.id)
+                .and_then(|absent| absent.quorum_loss(kind, group, &leaving))
+            {
+                let hint = format!(
+                    "try again when these orderers run, or pass {ALLOW_QUORUM_LOSS}=true to halt the channel; to check them, run: {}",
+                    hint::command(&context.network, "doctor")
+                );
+                return Err(refuse_with("quorum", "", message, hint));
             }
             remove_consenter(kind, group, consenter)?;
             // Otherwise, the other parties would still need this party's signature to change their orderers.

@@ -21,7 +21,9 @@ fn network(kinds: &Value) -> Network {
 /// The names of the requirements that fail without the pods whose IDs contain one of the words.
 fn unmet(network: &Network, down: &str) -> Vec<String> {
     let runs = |id: &str| !down.split(' ').any(|word| id.contains(word));
-    let all = requirements::of(network, false).unwrap().into_iter();
+    let all = requirements::of(network, false, &BTreeMap::new())
+        .unwrap()
+        .into_iter();
     all.filter(|requirement| !requirement.needs.holds(&runs))
         .map(|requirement| requirement.name)
         .collect()
@@ -40,9 +42,10 @@ fn requirements_follow_the_endorsement_policy() {
         ),
         (
             "AND('Org1MSP.peer',OR('Org2MSP.peer','Other.peer'))",
+            "org3",
             "org2",
-            "org1",
         ),
+        ("AND('Org1MSP.peer','Other.peer')", "org2", "org1"),
     ] {
         let network = network(&json!({
             "orgs": 3,

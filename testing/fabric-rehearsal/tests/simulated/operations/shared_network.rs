@@ -1,5 +1,6 @@
 //! Each party observes the whole network, and a second party adds and removes its orderers.
 
+use chain_plugin_sdk::quorum::Condition;
 use chain_rehearsal::TextAssertions as _;
 use fabric_rehearsal::driver::Responder as _;
 
@@ -70,6 +71,28 @@ fn a_peer_is_compared_with_the_peers_of_other_parties() {
     ledger.isolate(BETAS_PEER);
     make_block(&mut alpha, &mut ledger, 11);
     notes(&mut beta, &mut ledger).assert_contains("stuck at block 4 of 5");
+}
+
+#[test]
+fn endorsement_depends_on_the_observed_peers_and_the_policy_in_the_ledger() {
+    let (mut alpha, _, mut ledger) = parties(1);
+    let mut both = alpha.clone();
+    give_away(&mut both, &[]);
+    let mut stopped = ledger.clone();
+    stopped.stop(BETAS_PEER);
+    stopped.sleep(60_000);
+    notes(&mut alpha, &mut stopped).assert_contains("unavailable: peer0.org2");
+    let mut survives = |ledger: &mut Ledger, args: &Value| {
+        let needs = view(&mut alpha, ledger, args)["requirements"][0]["needs"].take();
+        let needs: Condition = serde_json::from_value(needs).unwrap();
+        ["org1", "org2", "peer"].map(|down| needs.holds(&|id| !id.contains(down)))
+    };
+    let (live, stored) = (json!({"details": true}), json!({"ready": []}));
+    assert_eq!(survives(&mut ledger, &live), [false; 3]);
+    let any = json!({"policies": {"Endorsement": "ANY Endorsement"}});
+    run_operation(&mut both, &mut ledger, "channel-update", CHANNEL, &any);
+    assert_eq!(survives(&mut ledger, &live), [true, true, false]);
+    assert_eq!(survives(&mut ledger, &stored), [false, true, false]);
 }
 
 #[test]
@@ -213,6 +236,17 @@ fn a_second_party_adds_an_orderer_and_removes_it() {
         let seen = view(&mut beta, &mut degraded, &json!({"ready": [BETAS_ORDERER]}));
         assert_eq!(seen["quorums"][0]["voters"].as_array().unwrap().len(), 3);
         assert_eq!(seen["quorums"][0]["away"], json!([absent]));
+        let refusal = run(
+            &mut beta,
+            &mut degraded,
+            "orderer-remove",
+            BETAS_ORDERER,
+            &json!({}),
+            &[],
+            &Faults::none(),
+        );
+        let name = absent.trim_start_matches("orderer/");
+        format!("{refusal:?}").assert_contains(&format!("only 1 running ({name} is down)"));
     }
 
     let pending = run_operation(

@@ -1,6 +1,7 @@
 //! Asks the discovery service whether the chaincodes of a channel can be endorsed, as the Gateway does for each transaction.
 
 use chain_plugin_sdk::async_operation::join_all;
+use chain_plugin_sdk::quorum::Liveness;
 use fabric_proto::peer::DefinedChaincode;
 
 use super::survey::ChannelState;
@@ -54,7 +55,15 @@ pub async fn discover(context: &OperationContext, state: &ChannelState<'_>) -> O
 /// The error text for a chaincode with too few endorsers.
 pub fn describe(state: &ChannelState<'_>, chaincode: &str) -> String {
     let down = state.peers.iter().filter(|peer| !peer.is_working());
-    let down: Vec<&str> = down.map(|peer| peer.node.name.as_str()).collect();
+    let remote = state
+        .others
+        .peers
+        .iter()
+        .filter(|peer| peer.state == Liveness::Down);
+    let down: Vec<&str> = down
+        .map(|peer| peer.node.name.as_str())
+        .chain(remote.map(|peer| peer.name.as_str()))
+        .collect();
     let others = state.members_without_peers();
     let cause = if !down.is_empty() {
         format!("unavailable: {}", down.join(", "))

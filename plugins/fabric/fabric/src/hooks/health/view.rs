@@ -7,6 +7,7 @@ use chain_plugin_sdk::Subject;
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::quorum::Liveness;
 use fabric_channel::block::block_header_hash;
+use fabric_channel::model::Policies;
 use fabric_service::{Network, extra, kind};
 
 use super::forks::BlockId;
@@ -71,6 +72,8 @@ pub struct View {
     pub orderers: Vec<Remote>,
     /// Their peers. An organization without known peers has one placeholder.
     pub peers: Vec<Remote>,
+    /// The application policies that differ from the defaults, if they were read. Other parties can change them.
+    pub policies: Option<Policies>,
 }
 
 impl View {
@@ -94,6 +97,7 @@ impl View {
         Self {
             orderers: orderers.collect(),
             peers,
+            policies: None,
         }
     }
 
@@ -141,6 +145,10 @@ pub async fn observe(
     // Peers come first: read in this order, a healthy peer never has more blocks than the orderers.
     if !view.peers.is_empty() {
         discover_peers(context, state, &mut view.peers).await;
+        view.policies = state
+            .config
+            .as_ref()
+            .and_then(|_| Some(state.model()?.application.policies));
     }
     let mut orderers: Vec<_> = parties.orderers.keys().zip(&mut view.orderers).collect();
     for chunk in orderers.chunks_mut(PARALLEL_FETCHES) {

@@ -1,16 +1,18 @@
 //! What a transaction needs besides a quorum of consenters: endorsers, and the orderers of Solo and Kafka.
 //!
-//! The policies are those of the spec. Organizations of other parties are assumed to endorse. An implicit policy counts only
-//! this party's organizations, because the spec does not list the other members of a channel.
+//! The policies are those of the spec, unless the survey has read the channel's configuration. An organization that was not
+//! observed never replaces another endorser, but its absence is not reported as an outage either.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_plugin_sdk::quorum::{Condition, Requirement};
+use chain_plugin_sdk::quorum::{Condition, Liveness, Requirement};
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_channel::policy::{parse_signature, principal_members};
 use fabric_proto::policies::{MspPrincipal, SignaturePolicy, SignatureRule};
 use fabric_service::{Network, extra, kind};
 use serde_json::json;
+
+use crate::hooks::health::view::{Remote, View};
 
 /// The pods of one of this party's organizations.
 #[derive(Default)]
@@ -25,11 +27,17 @@ struct Org {
 /// The endorsers of one chaincode, or of a channel without chaincode.
 struct Endorsers<'a> {
     members: &'a BTreeMap<&'a str, &'a Org>,
+    /// The peers of other parties.
+    others: &'a [Remote],
     chaincode: Option<&'a str>,
 }
 
 /// Lists the requirements. Of several requirements with the same condition, only the first is listed.
-pub fn of(network: &Network, has_consenters: bool) -> Result<Vec<Requirement>, Diagnostics> {
+pub fn of(
+    network: &Network,
+    has_consenters: bool,
+    views: &BTreeMap<String, View>,
+) -> Result<Vec<Requirement>, Diagnostics> {
     let orgs = orgs(network)?;
     let (mut requirements, mut seen) = (Vec::new(), BTreeSet::new());
     let mut require = |name: String, needs: Condition| {
@@ -48,12 +56,22 @@ pub fn of(network: &Network, has_consenters: bool) -> Result<Vec<Requirement>, D
         chaincodes.entry(about.channel).or_default().push(entry);
     }
     for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
-        let about: extra::Channel = extra::of(channel)?;
+        let mut about: extra::Channel = extra::of(channel)?;
+        let view = views.get(&channel.name);
+        if let Some(policies) = view.and_then(|view| view.policies.as_ref()) {
+            about.policies.clone_from(policies);
+        }
+        let others = view.map_or(&[][..], |view| &view.peers);
         let members = about.orgs.iter().filter_map(|id| orgs.get(id.as_str()));
         let members = &members.map(|org| (org.msp_id.as_str(), org)).collect();
         let deployed = chaincodes.remove(&channel.id);
         for (chaincode, of_name, policy) in deployed.unwrap_or_else(|| vec![Default::default()]) {
-            let needs = Endorsers { members, chaincode }.policy(resolve(network, &about, &policy));
+            let needs = Endorsers {
+                members,
+                others,
+                chaincode,
+            }
+            .policy(resolve(network, &about, &policy));
             require(
                 format!("endorsement{of_name} on channel {}", channel.name),
                 needs,
@@ -130,40 +148,50 @@ impl Endorsers<'_> {
         if let Ok(policy) = parse_signature(text) {
             return Condition::all(self.rules(policy.rule.as_slice(), &policy.identities));
         }
-        let members = self.members.len();
+        let others = self.others.iter().map(|peer| peer.msp_id.as_str());
+        let msp_ids: BTreeSet<&str> = self.members.keys().copied().chain(others).collect();
+        let members = msp_ids.len();
         let count = match text.split_whitespace().next() {
             Some("ANY") => 1,
             Some("MAJORITY") => members / 2 + 1,
             _ => members,
         };
-        threshold(
-            count.min(members),
-            self.members.keys().map(|id| self.org(id, 1)).collect(),
-        )
+        let observed = msp_ids.iter().filter_map(|id| self.org(id, 1));
+        among_observed(count, observed.collect()).unwrap_or_else(|| Condition::all([]))
     }
 
     /// Converts the rules of one `OutOf`. Each mention of an organization among them needs another peer.
     fn rules(&self, rules: &[SignaturePolicy], principals: &[MspPrincipal]) -> Vec<Condition> {
         let mut mentions: BTreeMap<String, usize> = BTreeMap::new();
         let convert = |rule: &SignaturePolicy| match rule.r#type.as_ref()? {
-            SignatureRule::NOutOf(inner) => Some(threshold(
+            SignatureRule::NOutOf(inner) => among_observed(
                 usize::try_from(inner.n).ok()?,
                 self.rules(&inner.rules, principals),
-            )),
+            ),
             SignatureRule::SignedBy(index) => {
                 let principal = principals.get(usize::try_from(*index).ok()?)?;
                 let msp_id = principal_members(principal, 0).pop()?;
                 let peers = mentions.entry(msp_id.clone()).or_default();
                 *peers += 1;
-                Some(self.org(&msp_id, *peers))
+                self.org(&msp_id, *peers)
             }
         };
         rules.iter().filter_map(convert).collect()
     }
 
-    fn org(&self, msp_id: &str, peers: usize) -> Condition {
+    /// Returns `None` for an organization that was not observed.
+    fn org(&self, msp_id: &str, peers: usize) -> Option<Condition> {
         let Some(org) = self.members.get(msp_id) else {
-            return Condition::all([]);
+            let observed = self
+                .others
+                .iter()
+                .filter(|peer| peer.msp_id == msp_id && peer.state != Liveness::Unknown);
+            return among_observed(
+                peers,
+                observed
+                    .map(|peer| Condition::Running(peer.id.clone()))
+                    .collect(),
+            );
         };
         let mut needs = vec![threshold(peers, org.peers.clone())];
         if let Some(chaincode) = self.chaincode {
@@ -171,8 +199,13 @@ impl Endorsers<'_> {
             needs.extend(addresses.map(|(_, servers)| threshold(1, servers.clone())));
             needs.extend(org.docker.clone());
         }
-        threshold(needs.len(), needs)
+        Some(threshold(needs.len(), needs))
     }
+}
+
+/// Requires `count` of the observed endorsers, or all of them if there are fewer.
+fn among_observed(count: usize, observed: Vec<Condition>) -> Option<Condition> {
+    (!observed.is_empty()).then(|| threshold(count.min(observed.len()), observed))
 }
 
 fn running(subject: &Subject) -> Condition {
