@@ -201,9 +201,14 @@ pub struct Endpoint<'a> {
     pub address: &'a str,
 }
 
-/// Adds an address to an orderer organisation, unless it is there.
+/// The endpoint of an ordering organization without a consenter. Capability `V3_0` requires an endpoint. A Gateway skips an address
+/// that does not resolve, whereas it fails the transactions that it sends to an orderer without a vote.
+pub const PLACEHOLDER_ENDPOINT: &str = "no-orderer.invalid:7050";
+
+/// Adds an address to an orderer organisation, unless it is there. It replaces [`PLACEHOLDER_ENDPOINT`].
 pub fn add_endpoint(root: &mut ConfigGroup, endpoint: Endpoint) -> Result<(), EditError> {
     change_endpoints(root, endpoint.organization, |all| {
+        all.retain(|address| address != PLACEHOLDER_ENDPOINT);
         if !all.iter().any(|one| one == endpoint.address) {
             all.push(endpoint.address.to_owned());
         }

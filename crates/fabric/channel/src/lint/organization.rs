@@ -257,7 +257,10 @@ impl<'a> Linter<'a> {
     }
 
     fn check_addresses(&mut self, path: String, all: &[String]) {
-        for address in all {
+        for address in all
+            .iter()
+            .filter(|address| *address != crate::edit::PLACEHOLDER_ENDPOINT)
+        {
             let Some((host, _)) = split_address(address) else {
                 self.add(
                     Severity::Broken,

@@ -3,7 +3,8 @@
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::block::decode_config_block;
 use fabric_channel::edit::{self, Endpoint};
-use fabric_channel::read::{organization_group, subgroup};
+use fabric_channel::model::Release;
+use fabric_channel::read::{organization_group, release_of, subgroup};
 use fabric_channel::tree::ORDERER;
 use fabric_identity::certificate::Certificate;
 use fabric_proto::Message as _;
@@ -233,9 +234,25 @@ fn remove_address(group: &mut ConfigGroup, address: &str) -> Result<(), Diagnost
                 address,
             };
             edit::remove_endpoint(group, endpoint).map_err(fault_at("orderer", ""))?;
+            add_placeholder(group, organization)?;
         }
     }
     Ok(())
+}
+
+/// Gives an ordering organization without endpoints the placeholder, if the channel requires an endpoint.
+pub fn add_placeholder(group: &mut ConfigGroup, organization: &str) -> Result<(), Diagnostics> {
+    if release_of(group) < Release::V3_1
+        || organization_group(group, ORDERER, organization)
+            .is_none_or(|org| org.values.contains_key("Endpoints"))
+    {
+        return Ok(());
+    }
+    let endpoint = Endpoint {
+        organization,
+        address: edit::PLACEHOLDER_ENDPOINT,
+    };
+    edit::add_endpoint(group, endpoint).map_err(fault_at("orderer", ""))
 }
 
 fn too_few(left: usize) -> Diagnostics {

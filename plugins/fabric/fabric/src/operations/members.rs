@@ -9,7 +9,7 @@ use fabric_channel::read::organization_group;
 use fabric_channel::tree::{APPLICATION, ORDERER};
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
-use fabric_service::{Release, extra, kind, port};
+use fabric_service::{extra, kind, port};
 use serde_json::{Value, json};
 
 use crate::client::context::{Channel, OperationContext, Org};
@@ -115,7 +115,7 @@ pub async fn add(
         (None, [file]) => (OrgDefinition::read(file, release, ordering)?, None),
         (Some(name), []) => {
             let org = find_org(context, name)?;
-            if ordering && context.ordering.consenters && context.network.release < Release::V3_1 {
+            if ordering && context.ordering.consenters {
                 let added = shared_ordering::add_org(context, roster, channel, org).await?;
                 return Ok(change_report(channel, added));
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
+use fabric_channel::edit::PLACEHOLDER_ENDPOINT;
 use fabric_channel::tree::ORDERER;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
@@ -14,7 +15,7 @@ use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::{blocks, hint};
 use crate::config::change::{self, ChangeOutcome, indented};
-use crate::config::consenters::{BFT, remove_consenter};
+use crate::config::consenters::{BFT, has_endpoint, remove_consenter};
 use crate::config::parties::{self, Parties};
 use crate::config::quorum::Absent;
 use crate::config::roster::Roster;
@@ -142,8 +143,9 @@ pub async fn remove(
                 return Err(refuse_with("quorum", "", message, hint));
             }
             remove_consenter(kind, group, consenter)?;
-            // Otherwise, the other parties would still need this party's signature to change their orderers.
-            if left == 0
+            // Otherwise, the other parties would still need this party's signature to change their orderers. A placeholder
+            // would count as a failed BFT orderer.
+            if (left == 0 || has_endpoint(group, &consenter.organization, PLACEHOLDER_ENDPOINT))
                 && !channel.is_external()
                 && let Some(section) = group.groups.get_mut(ORDERER)
             {

@@ -63,9 +63,7 @@ pub async fn make_consenters(
         return Ok(outcome);
     }
     for (org, orderer) in context.orderers(channel) {
-        let vote = if kind != RAFT {
-            ChangeOutcome::Unchanged
-        } else if parties::is_newcomer(context, channel, org) {
+        let vote = if parties::is_newcomer(context, channel, org) {
             Box::pin(shared_ordering::request_vote(
                 context,
                 roster,
@@ -74,12 +72,17 @@ pub async fn make_consenters(
             ))
             .await?
         } else {
-            add_vote_first(context, roster, channel, orderer).await?;
+            if kind == RAFT {
+                add_vote_first(context, roster, channel, orderer).await?;
+            }
             ChangeOutcome::Unchanged
         };
         let changed = match vote {
             ChangeOutcome::Pending(_) => vote,
-            _ => make_consenter(context, roster, channel, orderer).await?,
+            _ => match make_consenter(context, roster, channel, orderer).await? {
+                ChangeOutcome::Unchanged => vote,
+                changed => changed,
+            },
         };
         match changed {
             ChangeOutcome::Unchanged => {}

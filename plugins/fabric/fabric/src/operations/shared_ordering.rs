@@ -1,7 +1,7 @@
 //! The steps of `orderer-add` for a party that adds orderers to the channel of other parties.
 //!
 //! The other parties sign two updates: the first lets the organization's orderers fetch blocks, and the second gives an orderer its
-//! vote when it has caught up. This party then announces the orderer's endpoint alone.
+//! vote when it has caught up. With Raft, this party then announces the orderer's endpoint alone.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::edit;
@@ -10,7 +10,7 @@ use fabric_transaction::participation::Relation;
 
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::config::change::{self, ChangeOutcome};
-use crate::config::consenters::{RAFT, add_vote};
+use crate::config::consenters::{BFT, RAFT, add_consenter, add_placeholder, add_vote};
 use crate::config::roster::Roster;
 use crate::config::{parties, votes};
 use crate::input::{self, Several};
@@ -45,7 +45,7 @@ pub fn new_org(
     })
 }
 
-/// Adds an ordering organization without endpoints. A Gateway fails transactions that it sends to an orderer without a vote.
+/// Adds an ordering organization without its endpoints. A Gateway fails transactions that it sends to an orderer without a vote.
 pub async fn add_org(
     context: &OperationContext,
     roster: &Roster,
@@ -58,12 +58,13 @@ pub async fn add_org(
         if parties::orders(root, org) {
             return Ok(());
         }
-        edit::add_orderer_organization(root, &definition).map_err(fault_at("org", "/org"))
+        edit::add_orderer_organization(root, &definition).map_err(fault_at("org", "/org"))?;
+        add_placeholder(root, &org.msp_id)
     })
     .await
 }
 
-/// Continues until a Raft orderer votes, or until other parties must sign.
+/// Continues until an orderer votes, or until other parties must sign.
 pub async fn request_vote(
     context: &OperationContext,
     roster: &Roster,
@@ -75,7 +76,12 @@ pub async fn request_vote(
         imported::follow(context, channel, orderer).await?;
         let consenter = roster.consenter(&orderer.id)?;
         outcome = change::apply(context, channel, |root| {
-            add_vote(RAFT, root, consenter).map(drop)
+            // With BFT, a Gateway sends to all endpoints, and derives the quorum from their number.
+            if context.ordering.kind == BFT {
+                add_consenter(BFT, root, consenter)
+            } else {
+                add_vote(RAFT, root, consenter).map(drop)
+            }
         })
         .await?;
     }

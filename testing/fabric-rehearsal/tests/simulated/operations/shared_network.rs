@@ -2,6 +2,7 @@
 
 use chain_plugin_sdk::quorum::Condition;
 use chain_rehearsal::TextAssertions as _;
+use fabric_channel::read::orderer_endpoints;
 use fabric_rehearsal::driver::Responder as _;
 
 use super::health::{ORDERER0, ORDERER1, assert_error, health, make_block, running};
@@ -14,11 +15,15 @@ const BETAS_ORDERER: &str = "orderer/orderer0.ordb";
 
 /// Alpha has the orderers and org1, and beta has org2.
 fn parties(orderers: u32) -> (Network, Network, Ledger) {
-    let (mut alpha, ledger) = brought_up(Spec::new(
-        Release::V2_5,
-        Orderers::Raft,
-        &kinds(orderers, 1),
-    ));
+    parties_with(Release::V2_5, Orderers::Raft, orderers)
+}
+
+fn parties_with(
+    release: Release,
+    consensus: Orderers,
+    orderers: u32,
+) -> (Network, Network, Ledger) {
+    let (mut alpha, ledger) = brought_up(Spec::new(release, consensus, &kinds(orderers, 1)));
     let mut beta = alpha.clone();
     give_away(&mut alpha, &["org/org2"]);
     give_away(&mut beta, &OF_ALPHA);
@@ -171,9 +176,17 @@ fn submit(alpha: &mut Network, ledger: &mut Ledger, pending: &Report) {
     .unwrap();
 }
 
-#[test]
-fn a_second_party_adds_an_orderer_and_removes_it() {
-    let (mut alpha, mut beta, mut ledger) = parties(2);
+/// Adds an orderer of beta to those of alpha.
+fn shared_ordering(
+    release: Release,
+    consensus: Orderers,
+    orderers: u32,
+) -> (Network, Network, Ledger) {
+    let is_raft = matches!(consensus, Orderers::Raft);
+    let (mut alpha, mut beta, mut ledger) = parties_with(release, consensus, orderers);
+    let voters: Vec<_> = (0..orderers)
+        .map(|index| format!("orderer/orderer{index}.orderer"))
+        .collect();
     let orgs = json!([{"name": "orderer", "ordering": true}, {"name": "org1"}, {"name": "org2"}, {"name": "ordb", "ordering": true, "orderers": 1}]);
     beta.amend(&json!({"orgs": orgs})).unwrap();
     give_away(&mut beta, &OF_ALPHA);
@@ -186,16 +199,36 @@ fn a_second_party_adds_an_orderer_and_removes_it() {
         waiting.assert_lacks("Error");
         assert_eq!(
             view(&mut beta, &mut ledger, &json!({}))["quorums"][0]["voters"],
-            json!([ORDERER0, ORDERER1])
+            json!(voters)
         );
         let pending = run_operation(&mut beta, &mut ledger, "orderer-add", "chain", &add);
         submit(&mut alpha, &mut ledger, &pending);
     }
-    notes(&mut beta, &mut ledger).assert_contains("peers do not use it yet");
+    assert_eq!(
+        notes(&mut beta, &mut ledger).contains("peers do not use it yet"),
+        is_raft
+    );
     run_operation(&mut beta, &mut ledger, "orderer-add", "chain", &add);
     for party in [&mut alpha, &mut beta] {
         assert_eq!(health(party, &mut ledger, &[]), []);
     }
+    (alpha, beta, ledger)
+}
+
+#[test]
+fn a_second_party_adds_and_removes_an_orderer_with_fabric_3() {
+    for (consensus, orderers) in [(Orderers::Raft, 2), (Orderers::Bft, 4)] {
+        let (alpha, beta, ledger) = shared_ordering(Release::V3_1, consensus, orderers);
+        let endpoints = orderer_endpoints("mychannel", ledger.chain("mychannel").unwrap().root());
+        assert_eq!(endpoints.len(), orderers as usize + 1);
+        assert!(endpoints.contains("orderer0.ordb:7050"), "{endpoints:?}");
+        remove_betas_orderer(alpha, beta, ledger);
+    }
+}
+
+#[test]
+fn a_second_party_adds_an_orderer_and_removes_it() {
+    let (mut alpha, mut beta, ledger) = shared_ordering(Release::V2_5, Orderers::Raft, 2);
 
     // After a restore of alpha's quorum, beta's orderer is the node that has forked.
     let mut forked = ledger.clone();
@@ -248,7 +281,10 @@ fn a_second_party_adds_an_orderer_and_removes_it() {
         let name = absent.trim_start_matches("orderer/");
         format!("{refusal:?}").assert_contains(&format!("only 1 running ({name} is down)"));
     }
+    remove_betas_orderer(alpha, beta, ledger);
+}
 
+fn remove_betas_orderer(mut alpha: Network, mut beta: Network, mut ledger: Ledger) {
     let pending = run_operation(
         &mut beta,
         &mut ledger,
