@@ -90,7 +90,7 @@ func restoreLevelWithPartner(r *run) {
 	beta.must("start", server, "--wait", timeoutFlag())
 }
 
-var updateFile = regexp.MustCompile(`--file (\S+\.pb)`)
+var updateFile = regexp.MustCompile(`--file (\S+\.(?:pb|tx))`)
 
 // signForBeta runs a command of beta that writes a channel update, which alpha signs and submits.
 func (r *run) signForBeta(args ...string) {

@@ -15,7 +15,7 @@ use chain_cluster::live::{LiveObjects, is_terminating};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::readiness::readiness;
 use chain_cluster::{ClusterError, Clusters};
-use chain_model::state::{ObjectId, PublicData};
+use chain_model::state::ObjectId;
 use chain_operate::chain_hook::call;
 use chain_operate::operate::{OperateError, QUORUM, hooks, serves};
 use chain_plugin_sdk::quorum::Group;
@@ -274,10 +274,7 @@ impl Plan {
             .map(|node| node.id.clone())
             .collect();
         subjects.extend(changes.removed.iter().cloned());
-        let mut public = PublicData {
-            facts: prepared.outcome.public.facts.clone(),
-            ..PublicData::default()
-        };
+        let mut public = prepared.outcome.public.clone();
         public.facts.extend(changes.facts.clone());
         let topology = topology(&request.resolved, subjects);
         let scope = self.operation_scope(&topology, &public);
