@@ -29,7 +29,8 @@ fn script(parts: &[&str]) -> String {
 ///
 /// A peer waits a minute at each such block, and reads that timeout only when it starts. A permanent timeout of zero would
 /// disable fetching private data at commit time. So the script restarts a stalled peer with zero, and again with the usual
-/// timeout when the peer has caught up. Fabric's reconciler then fetches the skipped data that other peers have.
+/// timeout when the peer has caught up. Fabric's reconciler then fetches the skipped data that other peers have. A peer that
+/// started without ledgers gets three seconds instead of zero, because it lacks all private data.
 pub fn run_peer() -> String {
     format!(
         "{{ {}\nrun_peer {SKIPPED_PRIVATE_DATA}; }}",
@@ -141,7 +142,7 @@ mod tests {
 
     /// Runs the start script with a fake peer. `busy` is a shell expression for the seconds that the peer has spent in commits
     /// at reading `$n`. The peer exits with 7 after 20 readings. Returns the timeout of each start, and the record of skips.
-    fn starts(busy: &str) -> (String, String) {
+    fn starts(busy: &str, channel: &str) -> (String, String) {
         let fakes = r#"
 sleep() { until [ -e running ]; do [ -e starts ] && command sleep 0.01 || exit; done; [ ! -e done ]; }
 peer() {
@@ -155,18 +156,19 @@ kill() { rm running; command kill "$@"; }
 metrics() {
   echo >>readings; n=$(wc -l <readings)
   [ $n -lt 20 ] || touch done
-  grep -qx 0s starts && set -- 1.00002e+06 0 20 || set -- 1e+06 19 19
+  grep -qx .s starts && set -- 1.00002e+06 0 20 || set -- 1e+06 19 19
   printf '%s{channel="main"} %s\n' ledger_blockchain_height $1 gossip_payload_buffer_size $2 \
     gossip_privdata_list_missing_duration_count 20 gossip_privdata_commit_block_duration_count $3 \
     gossip_privdata_commit_block_duration_sum BUSY
 }
-mkdir -p ledgersData/chains/chains/main; touch starts skipped; run_peer ./skipped"#;
+mkdir -p ledgersData/chains/chains/$CHANNEL; touch starts skipped; run_peer ./skipped"#;
         let folder = tempfile::tempdir().unwrap();
         let mut shell = Command::new("sh");
         shell.args(["-c", &script(&[RUN_PEER, &fakes.replace("BUSY", busy)])]);
         let status = shell
             .current_dir(&folder)
             .env("TMPDIR", ".")
+            .env("CHANNEL", channel)
             .status()
             .unwrap();
         assert_eq!(status.code(), Some(7));
@@ -177,14 +179,22 @@ mkdir -p ledgersData/chains/chains/main; touch starts skipped; run_peer ./skippe
     #[test]
     fn a_peer_skips_private_data_only_until_it_has_caught_up() {
         assert_eq!(
-            starts("0.3"),
+            starts("0.3", "main"),
             ("60s\n0s\n60s\n".into(), "main 1000000\n".into())
         );
     }
 
     #[test]
+    fn a_new_peer_shortens_its_waits_but_still_requests_private_data() {
+        assert_eq!(starts("0.3", "").0, "60s\n3s\n60s\n");
+    }
+
+    #[test]
     fn a_peer_with_slow_commits_does_not_restart() {
-        assert_eq!(starts("$((n / 5))"), ("60s\n".into(), String::new()));
+        assert_eq!(
+            starts("$((n / 5))", "main"),
+            ("60s\n".into(), String::new())
+        );
     }
 
     #[test]

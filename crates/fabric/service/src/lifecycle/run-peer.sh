@@ -39,21 +39,21 @@ await_catch_up() {
 # Argument: the file that records where the peer skipped private data, next to the folder ledgersData.
 run_peer() {
   stalled=${TMPDIR:-/tmp}/stalled
-  # A new or repaired peer must fetch private data with each block. Fabric's reconciler retries a failure only after an hour.
-  channels=$(ls "${1%/*}/ledgersData/chains/chains" 2>/dev/null)
+  # A new or repaired peer must still request the private data of each block. Fabric's reconciler retries a failure only after an hour.
+  [ -n "$(ls "${1%/*}/ledgersData/chains/chains" 2>/dev/null)" ] && threshold=0s || threshold=3s
   trap 'kill $peer; wait $peer; exit' TERM
   while :; do
     rm -f "$stalled"
     peer node start & peer=$!
     # After SIGTERM, the peer would finish its wait first.
-    [ -n "$channels" ] && await_stall >"$stalled" && kill -KILL $peer &
+    await_stall >"$stalled" && kill -KILL $peer &
     wait $peer
     status=$?
     [ -s "$stalled" ] || exit $status
     echo 'No peer provides the private data of the next block. Catching up without waiting for private data.'
     cat "$stalled" >>"$1"
     # The other port keeps clients away. Reconciliation would give up on data whose holders are restarting too.
-    CORE_PEER_GOSSIP_PVTDATA_PULLRETRYTHRESHOLD=0s CORE_PEER_GOSSIP_PVTDATA_RECONCILIATIONENABLED=false CORE_PEER_LISTENADDRESS=127.0.0.1:7059 peer node start & peer=$!
+    CORE_PEER_GOSSIP_PVTDATA_PULLRETRYTHRESHOLD=$threshold CORE_PEER_GOSSIP_PVTDATA_RECONCILIATIONENABLED=false CORE_PEER_LISTENADDRESS=127.0.0.1:7059 peer node start & peer=$!
     await_catch_up && kill $peer &
     wait $peer || exit
   done
