@@ -97,6 +97,7 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
         .assert_contains("orderer-add org=NAME");
     let add = "run orderer-add org=pordb name=orderer0";
     beta.run(add).assert_contains(add);
+    beta.run("diff pair");
     sign(add);
     sign(add);
     beta.run(add)

@@ -20,7 +20,9 @@ use crate::{Engine, Progress, Result, change};
 use chain_cluster::attach::Terminal;
 use chain_model::spec::LoadedSpec;
 use chain_model::state::Store as _;
-use chain_operate::operate::{OperationCall, OperationScope, REPAIR, run_operation};
+use chain_operate::operate::{
+    OperationCall, OperationScope, QUORUM, REPAIR, hooks, run_operation, serves,
+};
 use chain_operate::secrets::Secrets;
 use chain_plugin_sdk::descriptor::Changes;
 use chain_render::offline::run_offline;
@@ -249,7 +251,16 @@ impl Amender<'_> {
         }
         let after = before.reload(engine).await?;
         let old = NetworkHooks::new(before)?.quorums(&[]).await?;
-        if old == NetworkHooks::new(&after)?.quorums(&[]).await? {
+        // The budgets were rendered with a vote for each new node, but a node may still wait for its vote.
+        let has_candidate = after.nodes().any(|node| {
+            before
+                .head
+                .subjects
+                .get(&node.id)
+                .is_none_or(|record| record.retired)
+                && hooks(&after.services, QUORUM).any(|(_, hook)| serves(hook, &node.kind))
+        });
+        if !has_candidate && old == NetworkHooks::new(&after)?.quorums(&[]).await? {
             return Ok(());
         }
         match self.amend(Amendment::Spec(json!({}))).await {
