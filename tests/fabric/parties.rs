@@ -69,6 +69,18 @@ fn carry(from: &Operator, to: &Operator, part: &str, sent: &mut Vec<Vec<u8>>) ->
     name.clone()
 }
 
+/// A peer rejects a proposal while it processes another proposal with the same ID. The probe then cannot observe other parties.
+fn assert_probes_use_unique_ids(front: &Front, party: &Operator) {
+    front.ledger().audit.proposals = Some(Vec::new());
+    for _ in 0..2 {
+        party.output("status pair --probe");
+    }
+    let mut proposals = front.ledger().audit.proposals.take().unwrap();
+    proposals.sort();
+    assert!(!proposals.is_empty());
+    assert_eq!(proposals.windows(2).find(|pair| pair[0] == pair[1]), None);
+}
+
 /// Follows the guide's procedure. Alpha has the default ordering organization, which beta's bundle must not replace.
 fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
     let sign = |command: &str| {
@@ -110,10 +122,16 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
     let status = alpha.run("status pair");
     status.assert_contains("orderer0.porder");
     status.assert_contains("beta-orderer0.pordb");
+    beta.fails("stop orderer0.pordb")
+        .assert_contains("2 must run; this leaves 1");
     let remove = "run orderer-remove orderer0.pordb";
     sign(remove);
     beta.run(remove)
         .assert_contains("removed orderer orderer0.pordb");
+    // A removed default ordering organization does not return.
+    let objects = beta.run("apply pair --orgs ptwo --orderer-org pordb --dry-run=server");
+    objects.assert_contains("statefulset.apps/pair-peer0");
+    objects.assert_lacks("statefulset.apps/pair-orderer");
     alpha
         .run("run channel-update shared batchTimeout=3s")
         .assert_contains("updated channel");
@@ -243,6 +261,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     let said = beta.run(r#"run chaincode-query kv --chain pair call=["get","n"]"#);
     assert_eq!(said.trim(), "2");
 
+    assert_probes_use_unique_ids(&front, &beta);
     add_and_remove_orderer(&alpha, &beta);
 
     // Nothing that went from home to home has a key in it.

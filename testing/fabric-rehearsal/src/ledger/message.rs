@@ -173,6 +173,8 @@ pub struct Audit {
     pub duplicates: u64,
     /// Messages that were refused because they broke a rule, with the node that refused.
     pub refusals: Vec<String>,
+    /// If set, records the peer and the transaction ID of each proposal.
+    pub proposals: Option<Vec<(String, String)>>,
 }
 
 impl Audit {

@@ -91,6 +91,9 @@ impl Ledger {
     ) -> Result<ProposalResponse, String> {
         let signed = SignedProposal::decode(message).map_err(|it| it.to_string())?;
         let proposed = decode_proposal(&signed)?;
+        if let Some(proposals) = &mut self.audit.proposals {
+            proposals.push((id.to_owned(), proposed.channel.tx_id.clone()));
+        }
         let now = self.now_ms();
         // Before 3.1 the default configuration of a peer has no such check.
         if self.release >= Release::V3_1 {
