@@ -401,10 +401,9 @@ async fn wait_for_endorsers(
             .as_ref()
             .map(|endorsers| endorsers.endangered(root, &after));
         if endangered.as_ref().is_some_and(Vec::is_empty) {
-            context
-                .runner()?
-                .sleep(&channel.id, "completing the admission", GOSSIP_MS)
-                .await;
+            // No intermediate policy avoids this: the Gateway stops at the first sufficient set of endorsements.
+            let says = "completing the admission; clients must resubmit a transaction that is in flight when the policy changes";
+            context.runner()?.sleep(&channel.id, says, GOSSIP_MS).await;
             return Ok(None);
         }
         let endangered = endangered.unwrap_or_default();
