@@ -59,6 +59,10 @@ impl<'a> FileNames<'a> {
         if self.plugin.is_built_in() {
             return report;
         }
+        // An optional file could replace the file of a built-in plugin.
+        for file in report.files.iter_mut().filter(|_| !self.has_folders) {
+            file.name = file.name.trim_start_matches("optional/").to_owned();
+        }
         for file in report
             .files
             .iter_mut()
@@ -148,7 +152,7 @@ mod tests {
     #[test]
     fn inert_typed_and_granted_names_stay() {
         for (name, has_folders) in [
-            ("optional/a.pem", false),
+            ("certs/a.pem", false),
             ("deploy.sh", false),
             ("genesis.json", false),
             ("keys/a/b", true),
@@ -171,6 +175,7 @@ mod tests {
             ("keys/Makefile", false, "keys/chain-plugin-Makefile.out"),
             ("Makefile/.", false, "Makefile/chain-plugin-..out"),
             ("Makefile:a.pem", false, "chain-plugin-Makefile_a.pem"),
+            ("optional/optional/a.pb", false, "a.pb"),
             ("-f.pem", false, "chain-plugin--f.pem"),
         ] {
             assert_eq!(restricted(name, has_folders).files[0].name, safe);
