@@ -211,7 +211,9 @@ fn commands_are_in_blocks_that_a_test_reads() {
     let sessions = [
         "README.md",
         "docs/guides/template-plugins.md",
+        "docs/guides/write-a-client.md",
         "docs/guides/write-a-plugin.md",
+        "docs/guides/write-a-stack.md",
     ];
     let mut problems = Vec::new();
     for page in pages() {

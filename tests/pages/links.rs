@@ -100,6 +100,23 @@ fn documentation_paths_in_the_code_exist() {
 }
 
 #[test]
+fn user_pages_do_not_link_to_rust_files() {
+    let mut problems = Vec::new();
+    for page in pages() {
+        if page.path.to_lowercase().contains("contributing") {
+            continue;
+        }
+        for target in targets(&page.text) {
+            let file = Path::new(target.split('#').next().unwrap());
+            if file.extension().is_some_and(|extension| extension == "rs") {
+                problems.push(format!("{}: {target}", page.path));
+            }
+        }
+    }
+    assert_none(&problems);
+}
+
+#[test]
 fn the_index_links_to_every_page() {
     let read = |path: &str| std::fs::read_to_string(Path::new(ROOT).join(path)).unwrap();
     let mut linked = targets(&read("CONTRIBUTING.md"));

@@ -53,9 +53,9 @@ fn shell(line: &str, folder: &Path, home: &Path) -> Process {
     shell
 }
 
-/// Runs the `console` blocks of a guide, and writes the blocks whose first line names a file. The guide must push a plugin.
-/// Returns the reader's home and the number of commands.
-fn follow(page: &str) -> (tempfile::TempDir, usize) {
+/// Runs the `console` blocks of a guide, and writes the blocks whose first line names a file. If `prebuilt` names a component,
+/// copying that file replaces `plugin build`. Returns the reader's home and the number of commands.
+fn follow(page: &str, prebuilt: Option<&Path>) -> (tempfile::TempDir, usize) {
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
     let guide = std::fs::read_to_string(checkout.join(page)).unwrap();
     let registry = OciRegistry::start();
@@ -84,9 +84,12 @@ fn follow(page: &str) -> (tempfile::TempDir, usize) {
                 std::fs::copy(lock, folder.join("Cargo.lock")).unwrap();
                 continue;
             }
-            let command = command
+            let mut command = command
                 .replace("registry.example", &registry.address)
                 .replace("../chain", checkout.to_str().unwrap());
+            if let Some(component) = prebuilt.filter(|_| command.ends_with("plugin build")) {
+                command = format!("cp '{}' .", component.display());
+            }
             let output = shell(&command, &folder, home.path()).output().unwrap();
             let out = String::from_utf8_lossy(&output.stdout);
             let said = String::from_utf8_lossy(&output.stderr);
@@ -95,20 +98,61 @@ fn follow(page: &str) -> (tempfile::TempDir, usize) {
             ran += 1;
         }
     }
-    assert!(registry.count("PUT") > 0, "the plugin was pushed");
+    assert_eq!(registry.count("PUT") > 0, guide.contains("plugin push"));
     (home, ran)
 }
 
 #[test]
 fn the_commands_of_the_template_guide_lead_to_a_pushed_plugin() {
-    let (_, ran) = follow("docs/guides/template-plugins.md");
+    let (_, ran) = follow("docs/guides/template-plugins.md", None);
     assert!(ran >= 9, "only {ran} commands were found");
 }
 
 #[test]
 fn the_commands_of_the_guide_lead_to_an_installed_plugin() {
-    let (home, ran) = follow("docs/guides/write-a-plugin.md");
+    let (home, ran) = follow("docs/guides/write-a-plugin.md", None);
     assert!(ran >= 15, "only {ran} commands were found");
     let data = home.path().join(".local/share/kubectl-chain/plugins");
     assert!(data.join("index.json").exists(), "the plugin is installed");
+}
+
+#[test]
+fn the_commands_of_the_client_guide_list_the_missing_features() {
+    let (_, ran) = follow("docs/guides/write-a-client.md", None);
+    assert!(ran >= 3, "only {ran} commands were found");
+}
+
+#[test]
+fn the_stack_guide_runs_and_quotes_the_generated_project() {
+    let (page, project) = ("docs/guides/write-a-stack.md", super::stacks::built());
+    let (_, ran) = follow(page, Some(&project.join("brook.wasm")));
+    assert!(ran >= 7, "only {ran} commands were found");
+
+    let compact = |text: &str| text.split_whitespace().collect::<String>();
+    let source: String = std::fs::read_dir(project.join("src"))
+        .unwrap()
+        .map(|file| compact(&std::fs::read_to_string(file.unwrap().path()).unwrap()))
+        .collect();
+    let guide = std::fs::read_to_string(page).unwrap();
+    let mut blocks = crate::support::pages::fenced(&guide);
+    blocks.retain(|(language, _)| *language == "rust");
+    assert!(!blocks.is_empty());
+    for excerpt in blocks.iter().flat_map(|(_, code)| code.split("// ...")) {
+        assert!(source.contains(&compact(excerpt)), "outdated:\n{excerpt}");
+    }
+}
+
+#[test]
+fn the_plugin_in_the_readme_renders_its_image() {
+    let readme = std::fs::read_to_string("README.md").unwrap();
+    let blocks = crate::support::pages::fenced(&readme);
+    let (_, plugin) = blocks
+        .iter()
+        .find(|(language, _)| *language == "yaml")
+        .unwrap();
+    let user = super::installed::User::new();
+    std::fs::create_dir(user.path("my_storage")).unwrap();
+    user.write("my_storage/plugin.yaml", plugin.as_bytes());
+    user.run("create --storage ./my_storage --dry-run=client -o yaml")
+        .assert_contains("image: registry.example/my_storage:1.0");
 }

@@ -10,7 +10,7 @@ use super::*;
 use chain_rehearsal::TextAssertions as _;
 
 /// The folder of the generated stack `brook`, with its component.
-fn built() -> &'static Path {
+pub fn built() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
         let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
