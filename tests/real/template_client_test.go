@@ -11,7 +11,7 @@ import (
 
 const templateClient = "client_custom"
 
-// template-client runs the sample client, which has no operations of its own and inherits them from the stack.
+// template-client runs the sample client, which inherits all its operations from the stack.
 func init() {
 	n := qbft("template-client", "evm", "quorumengineering/quorum:24.4.1", 1, 4).withSecondRound(8 * time.Second)
 	builtIn := n.spec

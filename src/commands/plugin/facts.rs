@@ -71,7 +71,7 @@ pub(super) fn requirements(stack: &Descriptor, catalog: &Catalog, runtime: &Runt
     let mut text = String::new();
     if !groups.is_empty() {
         text.push_str(
-            "provides:    files, keys, mounts and ports of the usual plugin for each role\n",
+            "provides:    files, keys, mounts and ports of a typical plugin for each role\n",
         );
     }
     for ((role, rows), releases) in groups {

@@ -24,7 +24,7 @@ pub const OBSERVERS: [&str; 3] = [STACK_ROLE, "consensus", "kms"];
 /// How many nodes are asked for their connections.
 const MAX_ASKED_NODES: usize = 3;
 
-/// Returns every node of another party. Sends no request if there is none, or if no own node is `running`.
+/// Returns every node of another party. Sends no request without other parties, or if no local node is `running`.
 pub(crate) async fn observe(
     runner: &StepRunner,
     chain: &ChainInfo,

@@ -141,7 +141,7 @@ fn own_subjects(subjects: &[Subject]) -> impl Iterator<Item = &Subject> {
     })
 }
 
-/// The facts about a subject, without those of add-ons, which other parties do not run.
+/// The facts about a subject. Omits the add-ons' facts, because other parties do not run the add-ons.
 fn stack_facts(chain: &ChainContext, subject: &Subject) -> BTreeMap<String, Value> {
     let facts = chain.public.facts.get(&subject.id);
     let mut facts = facts.cloned().unwrap_or_default();

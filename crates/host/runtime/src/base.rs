@@ -114,7 +114,7 @@ impl Derivation {
     }
 }
 
-/// Puts the entries of `base` before those of `own`, unless `own` has the same entry.
+/// Prepends each entry of `base` to `own`, unless `own` has the same entry.
 fn inherit<T>(own: &mut Vec<T>, mut base: Vec<T>, is_same: impl Fn(&T, &T) -> bool) {
     base.retain(|inherited| !own.iter().any(|entry| is_same(entry, inherited)));
     base.append(own);

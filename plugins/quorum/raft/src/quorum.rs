@@ -59,7 +59,7 @@ fn members(
         ),
         ..Group::default()
     };
-    // A node that is not a member lists nobody.
+    // A node that is not a member returns an empty list.
     let mut ready = validators::ready_nodes(&probe, request)?;
     ready.retain(|id| recorded.voters.contains(id));
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {

@@ -146,7 +146,7 @@ impl Starter<'_> {
     }
 
     /// Starts the first quorum of a network with other parties, unless that could fork their ledger. Returns false if this
-    /// party has no quorum of its own.
+    /// party cannot form a quorum alone.
     async fn start_shared(&self, copied: &[&String], excluded: &BTreeSet<String>) -> Result<bool> {
         let empty = self
             .chain

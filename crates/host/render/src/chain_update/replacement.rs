@@ -1,6 +1,6 @@
 //! Checks that a plugin can use the data and keys of the plugin that it replaces.
 //!
-//! A stack lists the plugins that have a data format of their own. Any plugin can declare the format that it uses. The revision
+//! A stack lists the plugins that have a unique data format. Any plugin can declare the format that it uses. The revision
 //! records that declaration, because the plugin may be unavailable when it is replaced.
 
 use std::collections::BTreeMap;

@@ -167,7 +167,7 @@ pub fn kept_by_node(name: &str, secret: bool) -> KeptSpec {
     }
 }
 
-/// Adds the plugins whose data and keys have a format of their own to the option schema of a stack.
+/// Adds the plugins whose data and keys have a unique format to the option schema of a stack.
 #[must_use]
 pub fn with_data_formats(mut schema: Value, plugins: &[&str]) -> Value {
     if let Some(keywords) = schema.as_object_mut() {

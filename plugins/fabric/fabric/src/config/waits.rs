@@ -21,7 +21,7 @@ use crate::names::comma_separated;
 use crate::operations::chaincode::spec_definition;
 use crate::operations::invoke::committed_definition;
 
-/// After this time, an update that nobody submitted counts as abandoned.
+/// After this time, an update that no party submitted counts as abandoned.
 const UPDATE_LIFETIME_MS: u64 = 14 * 24 * 3_600_000;
 
 /// The waits of one channel. A repeated command replaces its earlier entry.

@@ -1,4 +1,4 @@
-//! Compares a service with the usual plugin of its role, to find constant identities and a missing data volume.
+//! Compares a service with the reference plugin of its role, to find constant identities and a missing data volume.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Keeps the stops and restarts of several parties from breaking quorum together.
 //!
 //! Parties share no lock, and two commands that check at the same moment both see a complete network. So the parties take turns
-//! by the clock: a party checks and stops a voter only at the start of its own turn, and the next party then sees that stop.
+//! by the clock: a party checks and stops a voter only at the start of its turn, and the next party then sees that stop.
 
 use std::time::Duration;
 

@@ -101,7 +101,7 @@ impl OrdererRepair {
                 repair.add(context, state, &others, target.node)?;
                 if let Some(Problem::Forked(_, other)) = &own.problem {
                     let channel = &state.channel.name;
-                    repair.plan.losses.push(format!("the orderer's blocks of channel {channel} that differ from those of {other}"));
+                    repair.plan.losses.push(format!("the orderer's blocks of channel {channel} that differ from the blocks of {other}"));
                 }
             } else {
                 unaffected.push((state, others));

@@ -18,8 +18,8 @@ use crate::names::comma_separated;
 use crate::operations::current_peers::CurrentPeers;
 use crate::operations::invoke::committed_definition;
 
-/// Commits a definition, endorsed by organisations of this party, and by those of other parties that the channel's
-/// policy needs besides. Their endorsements travel as a file, unless `use_gateway` is set and the Gateway reaches their
+/// Commits a definition, endorsed by this party's organizations and by any other organizations that the channel's
+/// policy requires. Their endorsements travel as a file, unless `use_gateway` is set and the Gateway reaches their
 /// peers. The file is the default because version 0.2.0 returns no endorsement for a committed definition, which breaks scripts.
 pub async fn commit(
     context: &OperationContext,
