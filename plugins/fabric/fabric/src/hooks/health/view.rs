@@ -135,7 +135,7 @@ pub fn known_height(nodes: &[Remote]) -> u64 {
         .unwrap_or(0)
 }
 
-/// Observes the other parties of a channel. Takes no step if there are none.
+/// Observes the other parties of a channel. Takes no step unless the channel is shared.
 pub async fn observe(
     context: &OperationContext,
     state: &ChannelState<'_>,
