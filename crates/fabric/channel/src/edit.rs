@@ -205,7 +205,7 @@ pub struct Endpoint<'a> {
 /// that does not resolve, whereas it fails the transactions that it sends to an orderer without a vote.
 pub const PLACEHOLDER_ENDPOINT: &str = "no-orderer.invalid:7050";
 
-/// Adds an address to an orderer organisation, unless it is there. It replaces [`PLACEHOLDER_ENDPOINT`].
+/// Adds an address to an orderer organization if the address is missing. It replaces [`PLACEHOLDER_ENDPOINT`].
 pub fn add_endpoint(root: &mut ConfigGroup, endpoint: Endpoint) -> Result<(), EditError> {
     change_endpoints(root, endpoint.organization, |all| {
         all.retain(|address| address != PLACEHOLDER_ENDPOINT);

@@ -137,7 +137,7 @@ pub(crate) fn party_findings(view: &NetworkView, status: &ChainStatus) -> Vec<Fi
     view.findings(&node_ids(status, false).collect())
 }
 
-/// Adds the errors about other parties to `faults`, and keeps only one explanation of a lost quorum. The fault about this party's
+/// Adds the errors about other parties to `faults`, and keeps only one explanation of a lost quorum. The error about this party's
 /// stopped voters has priority, because it has a remedy.
 pub(crate) fn add_party_faults(faults: &mut Vec<Finding>, findings: &[Finding]) {
     let has_no_quorum =

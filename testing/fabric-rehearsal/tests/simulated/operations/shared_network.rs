@@ -176,7 +176,7 @@ fn submit(alpha: &mut Network, ledger: &mut Ledger, pending: &Report) {
     .unwrap();
 }
 
-/// Adds an orderer of beta to those of alpha.
+/// Adds an orderer of beta to alpha's ordering service.
 fn shared_ordering(
     release: Release,
     consensus: Orderers,

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use super::POD_SPECS;
 use crate::manifest::requests::exceeds_limit;
 
-/// Removes the fields of `target` that Kubernetes does not allow beside those of `patch`. Both are under the key `parent`.
+/// Removes the fields of `target` that Kubernetes does not allow with the fields of `patch`. Both are under the key `parent`.
 pub(super) fn remove_alternatives(
     parent: &str,
     target: &mut Map<String, Value>,

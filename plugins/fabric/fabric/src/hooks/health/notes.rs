@@ -164,7 +164,7 @@ fn of_outage(
             )
         }
         Outage::NoQuorum { available, needed } => {
-            // The host reports stopped orderers and those of other parties itself, and then omits a note with this code.
+            // The host reports stopped orderers and other parties' orderers itself, and then omits a note with this code.
             let is_stopped = |own: &&Member<'_>| !survey.nodes.contains_key(own.node.id.as_str());
             if state.orphans.is_empty() && down.iter().all(is_stopped) {
                 code = "quorum";

@@ -1,6 +1,6 @@
 //! What a transaction needs besides a quorum of consenters: endorsers, and the orderers of Solo and Kafka.
 //!
-//! The policies are those of the spec, unless the survey has read the channel's configuration. An organization that was not
+//! The policies come from the spec, unless the survey has read the channel's configuration. An organization that was not
 //! observed never replaces another endorser, but its absence is not reported as an outage either.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -110,8 +110,7 @@ pub async fn state(
     })
 }
 
-/// The organisations that can endorse a commit: those that have approved, and those of this party, which approve before
-/// it.
+/// The organizations that can endorse a commit. Each has approved, or belongs to this party and approves before the commit.
 fn possible_endorsers<'a>(
     approvals: &BTreeMap<String, bool>,
     own: impl Iterator<Item = &'a String>,
