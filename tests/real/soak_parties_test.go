@@ -28,7 +28,7 @@ func partyStepKinds(n network) []stepKind {
 		{onPartyNode(func(s *soak, _ string) { s.restoreParty() }), "restore", 1, 8 * time.Second, partners},
 		{onPartyNode(func(s *soak, node string) { s.loseVolumes(node) }), "lose-volume", 1, 0, all},
 		{onPartyNode(func(s *soak, node string) { s.kubectl("delete", "pod", s.pod(node).Name) }), "lose-pod", 2, 0, all},
-		{func(s *soak) { s.shareBundle(s.party(s.step.argument)) }, "bundle", 2, 0, all},
+		{func(s *soak) { s.damaged = false; s.shareBundle(s.party(s.step.argument)) }, "bundle", 2, 0, all},
 	}...)
 }
 
@@ -65,8 +65,18 @@ func (s *soak) beginWithParties() {
 func (s *soak) checkParties() {
 	parties := s.parties()
 	actor := max(0, slices.IndexFunc(parties, func(party *run) bool { return party.partyName == s.step.argument }))
-	for _, party := range slices.Concat(parties[actor:], parties[:actor]) {
-		s.as(party, s.heal)
+	parties = slices.Concat(parties[actor:], parties[:actor])
+	if s.damaged {
+		s.as(parties[0], s.heal)
+	}
+	// Each `doctor` waits for a block, so they run together.
+	diagnoses := tryConcurrently(parties, slices.Repeat([][]string{{"doctor", chainName}}, len(parties))...)
+	for index, party := range parties {
+		if !strings.Contains(diagnoses[index].output, "no problems found") {
+			s.as(party, s.heal)
+		} else if err := s.traffic.AwaitCommit(s.pauseLimit() + reconnectAllowance); err != nil {
+			s.check(fmt.Errorf("`doctor` reports no problem, but %w", err))
+		}
 		if fabric, ok := party.ledger.(*client.Fabric); ok {
 			s.check(fabric.Reload(interrupted))
 		}
