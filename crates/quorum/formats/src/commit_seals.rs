@@ -79,6 +79,7 @@ fn recover(hash: &[u8], seal: &[u8]) -> Option<Address> {
 mod tests {
     use super::*;
 
+    /// The blocks are from Besu 26.8.0: QBFT with Berlin, and IBFT 2 with Osaka.
     #[test]
     fn the_seals_of_real_blocks_belong_to_a_quorum_of_their_validators() {
         let blocks = include_str!("../../../../tests/fixtures/quorum/besu-blocks.json");
