@@ -107,7 +107,8 @@ pub fn descriptions() -> impl Iterator<Item = Description> {
                 exec: match it.name {
                     addresses::NAME => kinds(&[dial::CONTAINER]),
                     BRING_UP => kinds(&[dial::CONTAINER, kind::PEER]),
-                    "channel-join" | "channel-add-org" | "orderer-remove" => kinds(&[kind::PEER]),
+                    "channel-join" | "channel-add-org" | "channel-submit" | "orderer-remove"
+                    | "consenter-remove" => kinds(&[kind::PEER]),
                     _ => Vec::new(),
                 },
                 ..Description::default()

@@ -1,11 +1,34 @@
 //! How many consenters of a channel must run, and whether one may be removed.
 
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::quorum::{Liveness, Needed};
 use fabric_proto::configuration::ConfigGroup;
+use fabric_service::fault::refuse_with;
+use serde_json::{Value, json};
 
-use crate::client::context::Node;
+use crate::client::context::{Channel, Node, OperationContext};
+use crate::client::hint;
 use crate::config::consenters::{BFT, Listed, RAFT, listed};
-use crate::hooks::health::survey::ChannelState;
+use crate::hooks::health::survey::{ChannelState, snapshot};
+use crate::hooks::health::view::Remote;
+
+/// The argument that skips the [`RemovalCheck`].
+pub const ALLOW_QUORUM_LOSS: &str = "allowQuorumLoss";
+
+/// The schema of [`ALLOW_QUORUM_LOSS`].
+pub fn override_schema() -> Value {
+    json!({
+        "type": "boolean", "default": false,
+        "description": "remove the consenter even if a channel loses quorum",
+    })
+}
+
+/// The arguments of an operation that takes only [`ALLOW_QUORUM_LOSS`].
+pub fn args() -> Value {
+    json!({"type": "object", "additionalProperties": false, "properties": {ALLOW_QUORUM_LOSS: override_schema()}})
+}
 
 /// The quorum of a consensus type. None if it has no consenters.
 pub fn quorum_rule(kind: &str) -> Option<Needed> {
@@ -16,134 +39,180 @@ pub fn quorum_rule(kind: &str) -> Option<Needed> {
     }
 }
 
-/// The orderers of a channel that do not count toward its quorum.
+/// Refuses to remove a consenter if too few other consenters run.
 #[derive(Debug, Default)]
-pub struct Absent {
+pub struct RemovalCheck {
+    by_channel: BTreeMap<String, Absent>,
+}
+
+impl RemovalCheck {
+    /// Surveys the network, unless `args` allow the loss of quorum. Fails if no node responds.
+    pub async fn new(context: &OperationContext, args: &Value) -> Result<Self, Diagnostics> {
+        if args.get(ALLOW_QUORUM_LOSS) == Some(&Value::Bool(true)) {
+            return Ok(Self::default());
+        }
+        let states = Box::pin(snapshot(context, |_| true)).await.channels;
+        if states.len() < context.channels.len() {
+            return Err(refusal(
+                context,
+                "cannot check the quorum, because no orderer or peer responds",
+            ));
+        }
+        let absent = states
+            .iter()
+            .map(|state| (state.channel.id.clone(), Absent::of(state)));
+        Ok(Self {
+            by_channel: absent.collect(),
+        })
+    }
+
+    /// Fails if the channel may have a quorum `before` an update, and may have none `after` it.
+    pub fn check(
+        &self,
+        context: &OperationContext,
+        channel: &Channel,
+        before: &ConfigGroup,
+        after: &ConfigGroup,
+    ) -> Result<(), Diagnostics> {
+        let shortage = self.by_channel.get(&channel.id).and_then(|absent| {
+            absent.shortage(
+                quorum_rule(&context.ordering.kind)?,
+                &listed(before)?,
+                &listed(after)?,
+            )
+        });
+        shortage.map_or(Ok(()), |shortage| {
+            let message = format!(
+                "the removal would break the quorum of channel {}: {shortage}",
+                channel.name
+            );
+            Err(refusal(context, &message))
+        })
+    }
+}
+
+fn refusal(context: &OperationContext, message: &str) -> Diagnostics {
+    let hint = format!(
+        "try again when the orderers run, or pass {ALLOW_QUORUM_LOSS}=true to risk a halt; to check them, run: {}",
+        hint::command(&context.network, "doctor")
+    );
+    refuse_with("quorum", "", message, hint)
+}
+
+/// The orderers of a channel that do not count toward its quorum.
+#[derive(Debug)]
+struct Absent {
     /// This party's orderers, which may include followers.
     own: Vec<Node>,
-    /// The names of the other consenters that are down.
-    down: Vec<String>,
-    /// The names of the consenters that cannot be observed.
-    unknown: Vec<String>,
+    /// The other consenters that are down or unknown.
+    others: Vec<Remote>,
 }
 
 impl Absent {
-    /// Reads the survey of a channel.
-    pub fn of(state: &ChannelState<'_>) -> Self {
-        let names = |liveness| {
-            state
-                .others
-                .orderers_in(liveness)
-                .map(|orderer| orderer.name.clone())
-        };
+    fn of(state: &ChannelState<'_>) -> Self {
         let own = state.orderers.iter().filter(|own| !own.is_voting());
+        let foreign = state
+            .others
+            .orderers
+            .iter()
+            .filter(|orderer| orderer.state != Liveness::Alive);
+        let orphans = state.orphans.iter().map(|orphan| Remote {
+            name: orphan.address(),
+            address: orphan.address(),
+            state: Liveness::Down,
+            ..Remote::default()
+        });
         Self {
             own: own.map(|own| own.node.clone()).collect(),
-            down: names(Liveness::Down)
-                .chain(state.orphans.iter().map(Listed::address))
-                .collect(),
-            unknown: names(Liveness::Unknown).collect(),
+            others: foreign.cloned().chain(orphans).collect(),
         }
     }
 
-    /// Returns an error message if the channel may have a quorum now, and may lose it without `leaving`.
-    pub fn quorum_loss(&self, kind: &str, group: &ConfigGroup, leaving: &Node) -> Option<String> {
-        let (needed, consenters) = (quorum_rule(kind)?, listed(group)?);
-        let is_listed = |node: &&Node| consenters.iter().any(|entry| entry.is(node));
-        let own = self.own.iter().filter(is_listed);
-        let now = consenters
-            .len()
-            .saturating_sub(own.clone().count() + self.down.len());
-        let down = own
-            .filter(|node| node.id != leaving.id)
-            .map(|node| &node.name)
-            .chain(&self.down);
-        let unknown = self
-            .unknown
+    /// Returns the name and state of each absent consenter that a removal leaves.
+    fn remaining(&self, before: &[Listed], after: &[Listed]) -> Vec<(&str, Liveness)> {
+        let own = self
+            .own
             .iter()
-            .map(|name| format!("{name} cannot be observed"));
-        let absent: Vec<String> = down
-            .map(|name| format!("{name} is down"))
-            .chain(unknown)
-            .collect();
-        let after = consenters.len().saturating_sub(1);
-        let left = after.saturating_sub(absent.len());
-        (is_listed(&leaving) && now >= needed.of(consenters.len()) && left < needed.of(after)).then(|| {
-            format!(
-                "removing {} would break quorum: the channel would have {after} consenters and need {}, with only {left} running ({})",
-                leaving.name,
-                needed.of(after),
-                absent.join(", ")
-            )
-        })
+            .filter(|node| after.iter().any(|entry| entry.is(node)));
+        let others = self.others.iter().filter(|other| {
+            before
+                .iter()
+                .all(|entry| entry.address() != other.address || after.contains(entry))
+        });
+        own.map(|node| (node.name.as_str(), Liveness::Down))
+            .chain(others.map(|other| (other.name.as_str(), other.state)))
+            .collect()
+    }
+
+    fn shortage(&self, needed: Needed, before: &[Listed], after: &[Listed]) -> Option<String> {
+        let mut down = self.remaining(before, before);
+        down.retain(|(_, state)| *state == Liveness::Down);
+        let absent = self.remaining(before, after);
+        let (size, left) = (after.len(), after.len().saturating_sub(absent.len()));
+        let is_halted = before.len().saturating_sub(down.len()) < needed.of(before.len());
+        if size >= before.len() || is_halted || left >= needed.of(size) {
+            return None;
+        }
+        let reasons = absent.iter().map(|(name, state)| match state {
+            Liveness::Down => format!("{name} is down"),
+            _ => format!("{name} cannot be observed"),
+        });
+        Some(format!(
+            "it would have {size} consenters and need {}, with only {left} running ({})",
+            needed.of(size),
+            reasons.collect::<Vec<_>>().join(", ")
+        ))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use fabric_channel::edit::add_raft_consenter;
-    use fabric_channel::model::RaftConsenter;
-
     use super::*;
 
     #[test]
-    fn an_orderer_stays_where_too_few_others_run() {
-        let mut group = crate::config::fixture::channel();
-        for host in ["orderer8.orderer", "orderer9.orderer"] {
-            let consenter = RaftConsenter {
-                host: host.to_owned(),
-                port: 7050,
-                client_tls_cert: host.to_owned(),
-                server_tls_cert: host.to_owned(),
-            };
-            add_raft_consenter(&mut group, &consenter, None).unwrap();
-        }
-        let hosts = listed(&group).unwrap();
-        let node = |at: usize| Node {
-            id: format!("orderer/{at}"),
-            name: at.to_string(),
-            host: hosts[at].host.clone(),
-            known_as: hosts[at].host.clone(),
+    fn a_removal_needs_a_quorum_of_observed_consenters() {
+        let before = ["a", "b", "c"].map(|host| Listed {
+            host: host.to_owned(),
+            port: 7050,
+            certificate: Vec::new(),
+        });
+        let node = |host: char| Node {
+            id: host.into(),
+            name: host.into(),
+            host: host.into(),
+            known_as: host.into(),
             known_port: 7050,
             tls_certificate: String::new(),
             tls_ca: Vec::new(),
         };
-        assert_eq!(hosts.len(), 3);
-        let (leaving, other) = (node(0), node(1));
-        let absent = |own: &[Node]| Absent {
-            own: own.to_vec(),
-            ..Absent::default()
+        let remote = |host: char| Remote {
+            name: host.into(),
+            address: format!("{host}:7050"),
+            ..Remote::default()
         };
-        let check = |own: &[Node]| absent(own).quorum_loss(RAFT, &group, &leaving);
-        assert!(check(&[]).is_none());
-        let why = check(std::slice::from_ref(&other)).unwrap();
-        assert!(
-            why.contains("2 consenters and need 2, with only 1 running"),
-            "{why}"
-        );
-        let unobserved = Absent {
-            unknown: vec!["1".to_owned(), "2".to_owned()],
-            ..Absent::default()
-        };
-        let why = unobserved.quorum_loss(RAFT, &group, &leaving).unwrap();
-        assert!(why.contains("0 running (1 cannot be observed"), "{why}");
-        assert!(
-            check(std::slice::from_ref(&leaving)).is_none(),
-            "it is down itself"
-        );
-        assert!(
-            check(&[leaving.clone(), other]).is_none(),
-            "it stands still already"
-        );
-        let stranger = Node {
-            host: "elsewhere".to_owned(),
-            known_as: "elsewhere".to_owned(),
-            ..node(2)
-        };
-        assert!(
-            absent(&[node(1)])
-                .quorum_loss(RAFT, &group, &stranger)
-                .is_none()
-        );
+        // Consenter a leaves, and x is a follower.
+        for (own_down, unknown, expected) in [
+            ("", "", None),
+            ("ax", "", None),
+            ("", "a", None),
+            ("ab", "", None),
+            ("b", "", Some("1 running (b is down)")),
+            (
+                "b",
+                "c",
+                Some("0 running (b is down, c cannot be observed)"),
+            ),
+        ] {
+            let absent = Absent {
+                own: own_down.chars().map(node).collect(),
+                others: unknown.chars().map(remote).collect(),
+            };
+            assert_eq!(
+                absent.shortage(Needed::Majority, &before, &before[1..]),
+                expected
+                    .map(|end| format!("it would have 2 consenters and need 2, with only {end}"))
+            );
+            assert_eq!(absent.shortage(Needed::Majority, &before, &before), None);
+        }
     }
 }

@@ -9,6 +9,7 @@ use super::{
     fetch, invoke, legacy, members, migrate, orderer_remove, orderers, profile, register,
     removed_orgs, renew, revoke, signing, snapshot, steps, update, upgrade,
 };
+use crate::config::quorum;
 
 /// Secrets of an operation that registers as the administrator of a CA server.
 const CA_PASSWORD: &[&str] = &[item::CA_PASSWORD];
@@ -137,11 +138,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
         summary: "submit a signed channel update or signed transactions from files",
         changes: Some(Changes::Network),
         kind: kind::CHANNEL,
-        args: no_args,
+        args: quorum::args,
         secrets: ADMIN_KEYS,
         start: |it| {
             it.run(|it| async move {
-                signing::submit_files(&it.context, &it.what.subject, &it.what.files).await
+                signing::submit_files(&it.context, &it.what.subject, &it.what.files, &it.args).await
             })
         },
     },
@@ -297,7 +298,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         summary: "remove an orderer from all channels and stop it (Raft, BFT)",
         changes: Some(Changes::Spec),
         kind: kind::ORDERER,
-        args: orderer_remove::args,
+        args: quorum::args,
         secrets: ADMIN_KEYS,
         start: |it| {
             it.run(|it| async move {

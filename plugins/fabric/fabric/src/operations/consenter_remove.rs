@@ -8,6 +8,7 @@ use crate::client::context::OperationContext;
 use crate::client::hint;
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::consenters::{listed, remove_listed};
+use crate::config::quorum::{ALLOW_QUORUM_LOSS, RemovalCheck, override_schema};
 use crate::operations::orderers::check_consensus_type;
 use crate::report::report;
 
@@ -20,7 +21,7 @@ pub fn args() -> Value {
         "properties": {"address": {
             "type": "string", "minLength": 1,
             "description": "HOST:PORT of the consenter in the channel's configuration",
-        }},
+        }, ALLOW_QUORUM_LOSS: override_schema()},
     })
 }
 
@@ -29,6 +30,7 @@ pub async fn remove(context: &OperationContext, args: &Value) -> Result<Report, 
     check_consensus_type(context)?;
     let address = args.get("address").and_then(Value::as_str);
     let address = address.unwrap_or_default();
+    let quorum = RemovalCheck::new(context, args).await?;
     let mut changed = Vec::new();
     for channel in &context.channels {
         // An imported orderer has the key of the consenter that it replaces, and joins only after this removal.
@@ -54,7 +56,9 @@ pub async fn remove(context: &OperationContext, args: &Value) -> Result<Report, 
                 let hint = hint::command(&context.network, &command);
                 return Err(refuse_with("orderer", "/address", message, hint));
             }
-            remove_listed(&context.ordering.kind, group, &consenter)
+            let before = group.clone();
+            remove_listed(&context.ordering.kind, group, &consenter)?;
+            quorum.check(context, channel, &before, group)
         });
         match outcome.await? {
             ChangeOutcome::Unchanged => {}

@@ -1,7 +1,5 @@
 //! The operation `orderer-remove`, for Raft and BFT. Each step is skipped if it is already done.
 
-use std::collections::BTreeMap;
-
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
 use fabric_channel::edit::PLACEHOLDER_ENDPOINT;
 use fabric_channel::tree::ORDERER;
@@ -17,10 +15,9 @@ use crate::client::{blocks, hint};
 use crate::config::change::{self, ChangeOutcome, indented};
 use crate::config::consenters::{BFT, has_endpoint, remove_consenter};
 use crate::config::parties::{self, Parties};
-use crate::config::quorum::Absent;
+use crate::config::quorum::RemovalCheck;
 use crate::config::roster::Roster;
 use crate::config::votes;
-use crate::hooks::health::survey::snapshot;
 use crate::input::Several;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::orderers::{check_consensus_type, pending_report};
@@ -32,41 +29,6 @@ const LEAVE_ATTEMPTS: u32 = 8;
 /// The pause between two of these requests, in milliseconds.
 const LEAVE_PAUSE_MS: u32 = 1_000;
 
-/// The argument that allows to remove an orderer though too few others run.
-const ALLOW_QUORUM_LOSS: &str = "allowQuorumLoss";
-
-/// Arguments of `orderer-remove`.
-pub fn args() -> Value {
-    json!({
-        "type": "object",
-        "additionalProperties": false,
-        "properties": {ALLOW_QUORUM_LOSS: {
-            "type": "boolean", "default": false,
-            "description": "remove the orderer even if a channel loses quorum",
-        }},
-    })
-}
-
-/// Surveys the network. Fails if no node responds.
-async fn absent_by_channel(
-    context: &OperationContext,
-) -> Result<BTreeMap<String, Absent>, Diagnostics> {
-    let survey = Box::pin(snapshot(context, |_| true)).await;
-    if survey.channels.len() < context.channels.len() {
-        let message = "cannot check the quorum, because no orderer or peer responds";
-        return Err(refuse_with(
-            "quorum",
-            "",
-            message,
-            hint::command(&context.network, "doctor"),
-        ));
-    }
-    let states = survey.channels.iter();
-    Ok(states
-        .map(|state| (state.channel.id.clone(), Absent::of(state)))
-        .collect())
-}
-
 /// Removes an orderer from the configuration of its channels, makes it leave them, and deletes it from the spec.
 pub async fn remove(
     mut context: OperationContext,
@@ -75,11 +37,7 @@ pub async fn remove(
     args: &Value,
 ) -> Result<Report, Diagnostics> {
     check_consensus_type(&context)?;
-    let absent = if args.get(ALLOW_QUORUM_LOSS) == Some(&Value::Bool(true)) {
-        BTreeMap::new()
-    } else {
-        absent_by_channel(&context).await?
-    };
+    let quorum = RemovalCheck::new(&context, args).await?;
     let consenter = roster.consenter(id)?;
     let subject = context.network.subject(id)?;
     let org = context.network.parent(subject)?.name.clone();
@@ -132,17 +90,9 @@ pub async fn remove(
             notes.push(warning("orderer", "", message));
         }
         let edit = |group: &mut ConfigGroup| {
-            if let Some(message) = absent
-                .get(&channel.id)
-                .and_then(|absent| absent.quorum_loss(kind, group, &leaving))
-            {
-                let hint = format!(
-                    "try again when these orderers run, or pass {ALLOW_QUORUM_LOSS}=true to halt the channel; to check them, run: {}",
-                    hint::command(&context.network, "doctor")
-                );
-                return Err(refuse_with("quorum", "", message, hint));
-            }
+            let before = group.clone();
             remove_consenter(kind, group, consenter)?;
+            quorum.check(context, channel, &before, group)?;
             // Otherwise, the other parties would still need this party's signature to change their orderers. A placeholder
             // would count as a failed BFT orderer.
             if (left == 0 || has_endpoint(group, &consenter.organization, PLACEHOLDER_ENDPOINT))

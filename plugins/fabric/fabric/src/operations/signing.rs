@@ -8,13 +8,15 @@ use fabric_channel::update::{UpdateError, merge, review};
 use fabric_proto::Message as _;
 use fabric_proto::configuration::{ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope};
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::client::blocks;
 use crate::client::context::{Channel, OperationContext};
 use crate::client::hint;
 use crate::config::change::{self, Signatures, indented, submit};
+use crate::config::consenters::listed;
 use crate::config::describe;
+use crate::config::quorum::RemovalCheck;
 use crate::files::proposed::{FileKind, file_kind};
 use crate::files::update::{UpdateFile, next_step};
 use crate::names::comma_separated;
@@ -87,6 +89,7 @@ pub async fn submit_files(
     context: &OperationContext,
     id: &str,
     files: &[Blob],
+    args: &Value,
 ) -> Result<Report, Diagnostics> {
     let channel = context.channel(id)?;
     if files
@@ -115,6 +118,12 @@ pub async fn submit_files(
         let message = format!("this party has no orderer in channel {}", channel.name);
         let hint = "send the files to a party that has an orderer";
         return Err(refuse_with("channel", "", message, hint));
+    }
+    // An orderer may have stopped since the file was written.
+    let size = |group| listed(group).map(|consenters| consenters.len());
+    if size(&seen.result) < size(&block.group) {
+        let quorum = RemovalCheck::new(context, args).await?;
+        quorum.check(context, channel, &block.group, &seen.result)?;
     }
     for _ in 0..3 {
         submit(context, channel, &envelope, &block).await?;

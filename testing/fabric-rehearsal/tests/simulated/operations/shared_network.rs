@@ -216,6 +216,48 @@ fn shared_ordering(
 }
 
 #[test]
+fn a_party_does_not_remove_a_foreign_consenter_that_the_quorum_needs() {
+    let (mut alpha, mut beta, mut ledger) = shared_ordering(Release::V2_5, Orderers::Raft, 2);
+    let files = run_operation(
+        &mut beta,
+        &mut ledger,
+        "orderer-remove",
+        BETAS_ORDERER,
+        &json!({}),
+    )
+    .files;
+    for (name, subject, args) in [
+        ("channel-submit", CHANNEL, json!({})),
+        (
+            "consenter-remove",
+            "chain",
+            json!({"address": "orderer0.ordb:7050"}),
+        ),
+    ] {
+        for (down, is_refused) in [(ORDERER1, true), (BETAS_ORDERER, false)] {
+            let mut degraded = ledger.clone();
+            degraded.stop(down);
+            let result = run(
+                &mut alpha,
+                &mut degraded,
+                name,
+                subject,
+                &args,
+                &files,
+                &Faults::none(),
+            );
+            let text = format!("{result:?}");
+            assert_eq!(result.is_err(), is_refused, "{name}: {text}");
+            assert_eq!(
+                text.contains("orderer1.orderer is down"),
+                is_refused,
+                "{name}: {text}"
+            );
+        }
+    }
+}
+
+#[test]
 fn a_second_party_adds_and_removes_an_orderer_with_fabric_3() {
     for (consensus, orderers) in [(Orderers::Raft, 2), (Orderers::Bft, 4)] {
         let (alpha, beta, ledger) = shared_ordering(Release::V3_1, consensus, orderers);

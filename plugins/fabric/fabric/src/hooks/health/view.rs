@@ -28,6 +28,8 @@ pub struct Remote {
     pub id: String,
     /// The name in messages.
     pub name: String,
+    /// The address of an orderer, if it is known.
+    pub address: String,
     /// The MSP ID of its organization, if that is known.
     pub msp_id: String,
     /// Whether the node runs.
@@ -80,8 +82,9 @@ impl View {
     /// Lists the nodes without observing them.
     pub fn unobserved(network: &Network, parties: &Parties) -> Self {
         let orderers = parties.orderers.iter();
-        let orderers = orderers.map(|(address, msp_id)| {
-            Remote::new(node_at(network, kind::ORDERER, address), address, msp_id)
+        let orderers = orderers.map(|(address, msp_id)| Remote {
+            address: address.clone(),
+            ..Remote::new(node_at(network, kind::ORDERER, address), address, msp_id)
         });
         let mut peers = Vec::new();
         for msp_id in &parties.orgs {
