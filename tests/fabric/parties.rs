@@ -129,7 +129,7 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
     beta.run(remove)
         .assert_contains("removed orderer orderer0.pordb");
     // A removed default ordering organization does not return.
-    let objects = beta.run("apply pair --orgs ptwo --orderer-org pordb --dry-run=server");
+    let objects = beta.run("apply pair --orgs ptwo --dry-run=server");
     objects.assert_contains("statefulset.apps/pair-peer0");
     objects.assert_lacks("statefulset.apps/pair-orderer");
     alpha
@@ -154,7 +154,9 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
 
     // Who joins has the block of the channel, and no orderers of its own.
     beta.write_file("alpha.yaml", &from_alpha);
-    let (code, out, said) = beta.output(&format!("join -f alpha.yaml {base} --orgs ptwo"));
+    let (code, out, said) = beta.output(&format!(
+        "join -f alpha.yaml {base} --orgs ptwo --orderer-org pordb"
+    ));
     assert_eq!(code, Some(0), "{out}\n{said}");
     said.assert_contains("are not members yet");
     let status = beta.run("status pair -o json");

@@ -21,6 +21,7 @@ func init() {
 		scenario{name: "absent-orderer", create: createSharedOrdering, steps: refuseWithAbsentOrderer},
 		scenario{name: "concurrent-changes", create: createSharedOrdering, steps: stopOrderersConcurrently},
 		scenario{name: "remove-orderer", create: createSharedOrdering, steps: removeBetasOrderer},
+		scenario{name: "lost-approvals", create: createParties, steps: loseApprovals},
 	))
 }
 
@@ -157,4 +158,26 @@ func removeBetasOrderer(r *run) {
 	beta.must(remove...)
 	beta.awaitStopped(betasOrderer)
 	r.expectOutput("updated channel", "run", "channel-update", client.FabricChannel, "maxMessageCount=17")
+}
+
+// loseApprovals loses beta's only peer, which has the only copy of beta's chaincode approvals. Later peers must still catch up.
+func loseApprovals(r *run) {
+	beta := r.party("beta")
+	for _, version := range []string{"version=1.1", "version=1.2"} {
+		for _, party := range r.parties() {
+			party.must("run", "chaincode-upgrade", client.FabricChaincode, version, "gateway=true")
+		}
+	}
+	r.must("run", "bring-up")
+	old := beta.pod("peer0.org3")
+	beta.kubectl("delete", "pvc/"+old.Claims[0], "pod/"+old.Name)
+	beta.must("apply", chainName, timeoutFlag())
+	for _, args := range [][]string{{"repair", "peer0.org3", "-y"}, {"apply", chainName, "--peers=2", "--wait"}} {
+		start := time.Now()
+		beta.must(append(args, timeoutFlag())...)
+		if time.Since(start) > 3*time.Minute {
+			r.errorf("%s waited a minute at each of three approvals", args[0])
+		}
+		r.awaitCommit()
+	}
 }
