@@ -20,7 +20,7 @@ func init() {
 // forkQuorumParties restores a quorum with data loss. Both parties must report the fork, and beta must keep its branch until `repair`.
 func forkQuorumParties(r *run) {
 	beta, start := r.party("beta"), time.Now()
-	r.must(partyBackup("fork.age")...)
+	r.must(append(partyBackup("fork.age"), "--minimal")...)
 	kept := beta.awaitBlocks(len(r.awaitBlocks(1)) + 10)
 	beta.must("stop", "node0", "--wait", timeoutFlag())
 	height := len(r.awaitBlocks(1))
@@ -29,6 +29,8 @@ func forkQuorumParties(r *run) {
 	r.traffic.AllowLoss(start)
 	r.check(os.WriteFile(filepath.Join(r.cluster.Home, "key"), []byte(agePrivateKey), 0o600))
 	r.must("restore", "fork.age", "-i", "key", "--allow-data-loss", timeoutFlag())
+	// Without the turns of the absent validator, this branch soon becomes the longer one.
+	r.must("run", "remove-validator", "beta-node0")
 	r.awaitBlocks(height + 3)
 
 	beta.must("start", "node0")
