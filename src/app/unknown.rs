@@ -57,13 +57,7 @@ pub(super) fn improve_suggestion(
         .and_then(|flag| {
             stack_to_install(&args, catalog)
                 .or_else(|| helm::flag_tip(flag).map(str::to_owned))
-                .or_else(|| {
-                    same_setting(
-                        flag,
-                        verb,
-                        &spec_flags::unselected_flags(&args, stack.as_ref()?, catalog),
-                    )
-                })
+                .or_else(|| same_setting(flag, &args, stack.as_deref(), catalog))
                 .or_else(|| flags_with_prefix(flag, verb))
                 .or_else(|| flag_of_other_stack(flag, catalog))
         })
@@ -109,13 +103,30 @@ fn flags_with_prefix(flag: &str, verb: &Command) -> Option<String> {
         .then(|| format!("did you mean '--{}'?", matching.join("' or '--")))
 }
 
-/// The suggestion for a setting that the selected plugins have under another name.
-fn same_setting(flag: &str, verb: &Command, unselected: &BTreeSet<String>) -> Option<String> {
-    let known = verb.get_arguments().filter_map(clap::Arg::get_long);
-    let same: Vec<&str> = known
-        .filter(|name| !unselected.contains(*name) && spec_flags::is_same_setting(flag, name))
+/// The suggestion for a setting that the selected plugins have under another name. Without `--stack`, it covers every stack,
+/// because the stored chain is not known yet.
+fn same_setting(
+    flag: &str,
+    args: &[&str],
+    stack: Option<&str>,
+    catalog: &Catalog,
+) -> Option<String> {
+    let of_stack = |stack: &str| {
+        let same = spec_flags::selected_synonyms(flag, args, stack, catalog);
+        (!same.is_empty()).then(|| format!("'--{}'", same.join("' or '--")))
+    };
+    if let Some(stack) = stack {
+        return Some(format!("did you mean {}?", of_stack(stack)?));
+    }
+    let stacks: BTreeSet<&str> = catalog
+        .stacks()
+        .map(|plugin| plugin.descriptor.stack.as_str())
         .collect();
-    (!same.is_empty()).then(|| format!("did you mean '--{}'?", same.join("' or '--")))
+    let lines: Vec<String> = stacks
+        .into_iter()
+        .filter_map(|stack| Some(format!("\n    {stack}: {}", of_stack(stack)?)))
+        .collect();
+    (!lines.is_empty()).then(|| format!("the flag depends on the chain's stack:{}", lines.concat()))
 }
 
 /// Removes the flag that clap suggests, and the usage line that repeats the flag.

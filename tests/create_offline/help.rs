@@ -179,6 +179,13 @@ fn help_lists_only_the_flags_of_the_selected_plugins() {
 #[test]
 fn the_word_of_another_stack_leads_to_the_right_flag() {
     let place = Place::new();
+    assert_contains(
+        &place.refused("apply demo --block-time 2", 2),
+        &[
+            "evm: '--consensus-block-period'",
+            "fabric: '--batch-timeout'",
+        ],
+    );
     for (flags, code, right) in [
         (
             "--stack evm --block-interval 1",

@@ -88,3 +88,17 @@ pub(crate) fn unselected_flags(args: &[&str], stack: &str, catalog: &Catalog) ->
     });
     flags.into_keys().collect()
 }
+
+/// Returns the flags of the selected plugins that name the same setting as `flag`.
+pub(crate) fn selected_synonyms(
+    flag: &str,
+    args: &[&str],
+    stack: &str,
+    catalog: &Catalog,
+) -> Vec<String> {
+    let unselected = unselected_flags(args, stack, catalog);
+    let known = plugin_flags(catalog, &BTreeSet::new(), Some(stack)).into_keys();
+    known
+        .filter(|name| !unselected.contains(name) && super::is_same_setting(flag, name))
+        .collect()
+}
