@@ -146,7 +146,10 @@ function verdict({ tolerance, nodes, nodeCount, members }) {
     tolerance.kubernetesNode.survives && "any Kubernetes node",
     tolerance.zone?.survives && "any zone",
   ].filter(Boolean);
-  return `Enough nodes to commit · ${losses.length > 0 ? `survives the loss of ${losses.join(" or ")}` : "one failure can halt the chain"}`;
+  const margin = losses.length > 0 ? `survives the loss of ${losses.join(" or ")}` : "one failure can halt the chain";
+  // A transaction may also need nodes without a vote.
+  const isPartial = members.some((member) => member.state === "unknown");
+  return `Enough nodes to commit${isPartial ? " if the unknown nodes of other parties run" : ""} · ${margin}`;
 }
 
 function show() {
