@@ -428,7 +428,13 @@ async fn wait_for_endorsers(
             "this party".to_owned(),
             hint::command(&context.network, "run bring-up"),
         ),
-        None => (comma_separated(&newcomers), COMMAND.to_owned()),
+        None => (
+            comma_separated(&newcomers),
+            format!(
+                "{COMMAND}; if it uses version 0.2.0 or other tools, wait for its approval and run here: {}",
+                hint::command(&context.network, "run bring-up")
+            ),
+        ),
     };
     let needed = if needed.is_empty() {
         "the chaincodes".to_owned()
