@@ -91,14 +91,9 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
         let file = carry(beta, alpha, words.nth(1).expect(&output), &mut Vec::new());
         alpha.run(&format!("run channel-submit shared --file {file}"));
     };
-    for line in [
-        "restart orderer0.porder",
-        "apply pair --orderer-logging warning",
-    ] {
-        alpha
-            .fails(line)
-            .assert_contains("would pause chain `pair` for all parties");
-    }
+    let (code, _, warnings) = alpha.output("apply pair --orderer-logging warning --dry-run");
+    assert_eq!(code, Some(0), "{warnings}");
+    warnings.assert_contains("pauses the network for all parties");
     let recipient = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
     let refusal = alpha.fails(&format!(
         "backup pair -o pair.age -r {recipient} --volumes stop"

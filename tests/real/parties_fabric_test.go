@@ -29,9 +29,8 @@ const alphasOrderer, betasOrderer = "orderer0.orderer", "orderer0.ordb"
 
 func reportForeignOrderer(r *run) {
 	beta, start := r.party("beta"), time.Now()
-	r.expectFailure(r.try("restart", alphasOrderer), "beta needs this orderer", "for all parties")
 	r.expectFailure(r.try(partyBackup("refused.age")...), "beta needs this orderer", "would lose quorum")
-	r.expectNoFailureSince(start, "during the refused commands")
+	r.expectNoFailureSince(start, "during the refused backup")
 	r.must("stop", alphasOrderer, "--allow-quorum-loss", "--wait", timeoutFlag())
 	for _, o := range []outcome{beta.try("status"), beta.status(), beta.doctor(), r.try("status"), r.status()} {
 		if !o.refused() || strings.Count(o.output, "no quorum") != 1 {

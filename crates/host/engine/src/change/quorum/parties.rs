@@ -28,10 +28,6 @@ const MAX_TURNS: u64 = 6;
 /// The pause between two checks of an absent voter.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The commands that need [`OVERRIDE_FLAG`] to restart an indispensable voter, and their preview. Renewals, rotations and repairs
-/// only announce the pause, because a refusal would leave the network in a worse state.
-const CONFIRMS_PAUSE: [&str; 6] = ["apply", "diff", "restart", "rollback", "scale", "set"];
-
 /// Returns the position of the chain with this UID among all parties. Parties with the same bundles agree on the order.
 pub(crate) fn party_rank(uid: &str, public: &PublicData) -> u64 {
     public
@@ -118,7 +114,7 @@ impl Plan {
             .await
     }
 
-    /// Refuses to restart the selected workloads if a shared network has no quorum without one of them. A node that hangs observes
+    /// Refuses to restart the selected workloads if absent voters of other parties leave no margin. A node that hangs observes
     /// nothing and needs its restart, so a network that cannot be observed at all causes only a warning.
     pub(in crate::change) async fn check_restarts(
         &self,
@@ -133,25 +129,19 @@ impl Plan {
             .own_subjects()
             .filter(|node| workload(node).is_some_and(|id| restarts(&id)));
         let batches: Vec<Nodes> = restarted.map(|node| [node.id.clone()].into()).collect();
-        let command = self.request.command.name.split(' ').next();
-        let needs_flag = command.is_some_and(|name| CONFIRMS_PAUSE.contains(&name));
-        match self.worst_risk(&batches, false, progress).await? {
-            Risk::Indispensable(shortage) if needs_flag => {
-                return Err(ChangeError::QuorumLoss(format!(
-                    "a restart would pause chain `{}` for all parties: {shortage}\nhint: agree on a time with the other parties, and then pass {OVERRIDE_FLAG}",
-                    self.prepared.head.chain
-                )).into());
-            }
+        let message = match self.worst_risk(&batches, false, progress).await? {
             Risk::Halt(shortage) => return Err(self.halt_error(&shortage).into()),
-            Risk::Unobserved => progress.emit(OperationEvent::HealthWarning(Diagnostic {
-                severity: Severity::Warning,
-                code: "quorum".to_owned(),
-                path: String::new(),
-                message: "the voters of other parties cannot be observed; if one is down, a restart may halt the network".to_owned(),
-                hint: None,
-            })),
-            Risk::None | Risk::Concurrent | Risk::Indispensable(_) => {}
-        }
+            Risk::Indispensable(shortage) => format!("the restart pauses the network for all parties: {shortage}"),
+            Risk::Unobserved => "the voters of other parties cannot be observed; if one is down, a restart may halt the network".to_owned(),
+            Risk::None | Risk::Concurrent => return Ok(()),
+        };
+        progress.emit(OperationEvent::HealthWarning(Diagnostic {
+            severity: Severity::Warning,
+            code: "quorum".to_owned(),
+            path: String::new(),
+            message,
+            hint: None,
+        }));
         Ok(())
     }
 
