@@ -164,11 +164,7 @@ fn check_health_reports(alpha: &Alpha) {
     alpha.set_beta(None);
     for line in ["status q", "status q --probe", "doctor q"] {
         let (code, output, _) = user.output(line);
-        assert_eq!(
-            (code, output.matches("no quorum").count()),
-            (Some(1), 1),
-            "{line}: {output}"
-        );
+        assert_eq!(code, Some(1), "{line}: {output}");
         output.assert_contains("stopped: node0; beta-node0 of party beta is down");
     }
     browser.wait(&shows("verdict", "Cannot commit"));

@@ -33,8 +33,8 @@ func reportForeignOrderer(r *run) {
 	r.expectNoFailureSince(start, "during the refused backup")
 	r.must("stop", alphasOrderer, "--allow-quorum-loss", "--wait", timeoutFlag())
 	for _, o := range []outcome{beta.try("status"), beta.status(), beta.doctor(), r.try("status"), r.status()} {
-		if !o.refused() || strings.Count(o.output, "no quorum") != 1 {
-			r.errorf("`%s` must fail, and report the lost quorum once", o.command)
+		if !o.refused() || !strings.Contains(o.output, "no quorum") {
+			r.errorf("`%s` must fail, and report the lost quorum", o.command)
 		}
 	}
 	r.must("start", alphasOrderer, "--wait", timeoutFlag())

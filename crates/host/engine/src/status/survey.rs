@@ -10,9 +10,6 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// The codes with which a `health` hook reports a lost quorum.
-const PLUGIN_NO_QUORUM: [&str; 2] = ["quorum", "no-quorum"];
-
 /// The state of a network as a whole.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
@@ -137,20 +134,13 @@ pub(crate) fn party_findings(view: &NetworkView, status: &ChainStatus) -> Vec<Fi
     view.findings(&node_ids(status, false).collect())
 }
 
-/// Adds the errors about other parties to `faults`, and keeps only one explanation of a lost quorum. The error about this party's
-/// stopped voters has priority, because it has a remedy.
+/// Adds the errors about other parties to `faults`, unless this party's stopped voters already explain the lost quorum.
 pub(crate) fn add_party_faults(faults: &mut Vec<Finding>, findings: &[Finding]) {
-    let has_no_quorum =
-        |faults: &[Finding]| faults.iter().any(|fault| fault.code == Code::NoQuorum);
-    if !has_no_quorum(faults) {
+    if !faults.iter().any(|fault| fault.code == Code::NoQuorum) {
         let errors = findings
             .iter()
             .filter(|finding| finding.severity == Severity::Error);
         faults.extend(errors.cloned());
-    }
-    if has_no_quorum(faults) {
-        let repeated = PLUGIN_NO_QUORUM.map(Code::of_plugin);
-        faults.retain(|fault| !repeated.contains(&fault.code));
     }
 }
 
@@ -178,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_quorum_is_reported_once() {
+    fn the_host_reports_a_lost_quorum_once_and_keeps_the_codes_of_plugins() {
         let findings = |sources: &str| -> Vec<Finding> {
             let finding = |source: &str| {
                 let code = match source {
@@ -191,8 +181,8 @@ mod tests {
         };
         for (own, others, expected) in [
             ("no-quorum", "", "no-quorum"),
-            ("quorum fork", "party", "fork party"),
-            ("stopped no-quorum", "party", "stopped"),
+            ("quorum fork", "party", "quorum fork party"),
+            ("stopped no-quorum", "party", "stopped no-quorum"),
         ] {
             let mut faults = findings(own);
             add_party_faults(&mut faults, &findings(others));

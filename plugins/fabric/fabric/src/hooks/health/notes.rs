@@ -164,11 +164,6 @@ fn of_outage(
             )
         }
         Outage::NoQuorum { available, needed } => {
-            // The host reports stopped orderers and other parties' orderers itself, and then omits a note with this code.
-            let is_stopped = |own: &&Member<'_>| !survey.nodes.contains_key(own.node.id.as_str());
-            if state.orphans.is_empty() && down.iter().all(is_stopped) {
-                code = "quorum";
-            }
             let names: Vec<&str> = down.iter().map(|own| own.node.name.as_str()).collect();
             let orphans = state.orphans.iter().map(|orphan| orphan.host.as_str());
             let names: Vec<&str> = names.into_iter().chain(orphans).chain(absent).collect();
