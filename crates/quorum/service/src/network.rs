@@ -16,12 +16,14 @@ use quorum_formats::address::Address;
 
 use self::peers::Peers;
 use self::signatures::Signatures;
+use crate::fork::{Rejection, rejection};
 use crate::nodes::party_of;
 use crate::probe::{ChainProbe, NodeState};
 
 /// How many blocks a working node may lag. A node that missed a block announcement fetches the block with the next one.
 pub const TOLERATED_LAG: u64 = 2;
 
+const FORKED: &str = "its ledger differs from yours";
 const NOT_CONNECTED: &str = "not connected to your nodes";
 
 /// A node of any party, or a voter without a known node.
@@ -106,7 +108,20 @@ impl NetworkView {
                 member.height = member.height.max(signatures.newest(&member.id));
             }
         }
-        Self { peers, ..view }
+        view.peers = peers;
+        // GoQuorum drops only the highest peer of a longer branch. The other peers of that branch stay connected.
+        if view.ahead_of(top.height).is_some()
+            && let Some((_, Rejection::ByOwnNode)) = rejection(runner, probe, &view, top).await
+        {
+            for member in view
+                .members
+                .iter_mut()
+                .filter(|member| member.height > Some(top.height))
+            {
+                (member.state, member.reason) = (Liveness::Down, FORKED);
+            }
+        }
+        view
     }
 
     /// Returns a view with these voter IDs, in which every member is unknown.
@@ -276,7 +291,7 @@ fn liveness(
     let id = member.id.as_str();
     let is_idle = member.votes && signatures.is_idle(id);
     if member.has_forked {
-        return (Liveness::Down, "its ledger differs from yours");
+        return (Liveness::Down, FORKED);
     }
     if signatures.is_fresh(id) || signs_indirectly(probe, id, signatures) {
         return (Liveness::Alive, "");

@@ -13,7 +13,7 @@ mod waits;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::quorum::Wait;
-use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_formats::address::Address;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -273,7 +273,7 @@ impl Vote {
                 .filter_map(|(id, answer)| answer.is_err().then_some(id))
                 .collect();
         }
-        let mut notes = Vec::new();
+        let mut notes = Vec::from_iter(self.fork_warning(members));
         if !pending.is_empty() {
             let message = format!(
                 "cannot confirm that the pending vote was discarded on {}; it could count in a later vote",
@@ -295,6 +295,22 @@ impl Vote {
         let text = format!("{} is {}", self.target, self.target_state());
         let table = json!({"validator": self.target.to_string(), "in": self.join});
         Ok(report(text, &table, notes))
+    }
+
+    /// GoQuorum refuses a longer branch only if it has started with other parties. That matters once they can commit alone.
+    fn fork_warning(&self, members: &[String]) -> Option<Diagnostic> {
+        let nodes = members
+            .iter()
+            .filter_map(|address| self.probe.node_of(address));
+        let is_at_risk = !self.is_rotation
+            && self.methods.propose.starts_with("istanbul_")
+            && nodes.filter(|node| node.foreign).count()
+                >= self.probe.consensus.needed(members.len());
+        is_at_risk.then(|| {
+            let message = "the other parties can commit without you; a node that has run since before the first party joined would lose its blocks in a fork";
+            let hint = format!("if you have such nodes, run: {}", self.probe.nodes.command("restart --all"));
+            warning("fork", "", message).hint(hint)
+        })
     }
 
     fn target_state(&self) -> &'static str {

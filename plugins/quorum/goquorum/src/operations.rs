@@ -99,7 +99,7 @@ pub fn operations() -> Vec<Operation> {
     all.extend([
         transition_check::operation(),
         metrics::operation(),
-        Operation { exec: vec![CONTAINER.to_owned()], ..resync::operation() },
+        resync::operation(),
         rotation::goquorum_operation(rotation::NAME),
         restart_validators::operation(CONTAINER), drop_transaction::operation(CONTAINER),
         of_node(
@@ -133,5 +133,11 @@ pub fn operations() -> Vec<Operation> {
             "run acceptance tests: check peers, the chain head, public contracts and the visibility of private contracts",
         ),
     ]);
+    // These hooks find a fork between parties in the log.
+    for operation in &mut all {
+        if matches!(operation.hook.as_str(), "quorum" | "repair") {
+            operation.exec = vec![CONTAINER.to_owned()];
+        }
+    }
     all
 }

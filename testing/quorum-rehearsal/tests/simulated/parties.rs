@@ -191,6 +191,12 @@ fn a_fork_is_reported_although_goquorum_drops_the_connection() {
         network.silent.clear();
         notes(&mut network, "health", json!({})).assert_lacks("fork");
     }
+    network.log = format!("retrieved ancestor is invalid {peer}");
+    network.ledger.stuck.insert(OWN.to_owned(), 12);
+    assert_eq!(
+        member(&mut network, ALPHA[0])["reason"],
+        "its ledger differs from yours"
+    );
 }
 
 #[test]
@@ -233,6 +239,19 @@ fn votes_of_all_parties_are_counted() {
             .assert_ends_with("is a non-validator");
         assert_eq!(view(&mut network, &[])["waits"], Value::Null);
     }
+}
+
+#[test]
+fn goquorum_asks_for_a_restart_when_other_parties_can_commit_alone() {
+    let [goquorum, besu] = networks().map(|mut network| {
+        notes(
+            &mut network,
+            "add-validator",
+            json!({"validator": "gamma-node0"}),
+        )
+    });
+    goquorum.assert_contains("restart --all");
+    besu.assert_lacks("restart");
 }
 
 #[test]
