@@ -121,6 +121,7 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
         .assert_contains("2 must run; this leaves 1");
     let remove = "run orderer-remove orderer0.pordb";
     sign(remove);
+    beta.run("stop orderer0.pordb --allow-quorum-loss");
     beta.run(remove)
         .assert_contains("removed orderer orderer0.pordb");
     // A removed default ordering organization does not return.

@@ -72,7 +72,7 @@ use crate::stored::ChainContext;
 use crate::transaction::{self, exclusive};
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
-use chain_model::spec::ChainFile;
+use chain_model::spec::{ChainFile, Stopped};
 use chain_render::resolve::DEFAULT_NAME;
 use chain_transaction::amend::{AmendError, amended_spec};
 
@@ -332,6 +332,11 @@ pub(crate) async fn apply_amendment_with(
                 }
                 spec => spec?,
             };
+            // The plan then inherits the stopped nodes, without those that the patch removes.
+            if patch.get("stopped").is_none() && matches!(file.spec.stopped, Some(Stopped::Some(_)))
+            {
+                file.spec.stopped = None;
+            }
         }
         Amendment::Renew(renewal) => options.renew.clone_from(renewal),
         Amendment::Node { subject, .. } => {

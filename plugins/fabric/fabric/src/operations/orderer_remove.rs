@@ -160,7 +160,7 @@ pub async fn leave_channel(
     orderer: &Node,
 ) -> Result<Option<Diagnostic>, Diagnostics> {
     let path = channel_path(&channel.name).map_err(fault_at("channel", ""))?;
-    let says = format!("leaving channel {}", channel.name);
+    let mut says = format!("leaving channel {}", channel.name);
     let mut why = String::new();
     for _ in 0..LEAVE_ATTEMPTS {
         let answer = context
@@ -175,6 +175,7 @@ pub async fn leave_channel(
             return Err(err.into_diagnostics());
         }
         why = err.message;
+        says.clear();
         context
             .runner()?
             .sleep(&orderer.id, "", LEAVE_PAUSE_MS)
