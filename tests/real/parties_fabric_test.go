@@ -153,9 +153,12 @@ func stopOrderersConcurrently(r *run) {
 func removeBetasOrderer(r *run) {
 	beta := r.party("beta")
 	remove := []string{"run", "orderer-remove", betasOrderer}
+	beta.must("stop", betasOrderer, "--wait", timeoutFlag())
+	r.awaitCommit()
+	start := time.Now()
 	r.signForBeta(remove...)
 	beta.must(remove...)
-	beta.awaitStopped(betasOrderer)
+	r.expectNoFailureSince(start, "while beta removed its orderer")
 	r.expectOutput("updated channel", "run", "channel-update", client.FabricChannel, "maxMessageCount=17")
 }
 

@@ -111,7 +111,11 @@ pub async fn remove(
             open @ ChangeOutcome::Pending(_) => {
                 // It must stay in the channel until the change is made.
                 let resume = hint::command(&context.network, &format!("run orderer-remove {full}"));
-                return Ok(pending_report(channel, open, &resume));
+                let mut report = pending_report(channel, open, &resume);
+                if kind != BFT && left + others > 1 && context.metrics(&leaving).await.is_some() {
+                    report.notes.push(stop_advice(context, &full));
+                }
+                return Ok(report);
             }
             ChangeOutcome::Applied(summary) => {
                 lines.push(format!(
@@ -148,6 +152,13 @@ pub async fn remove(
         notes,
         ..report(lines.join("\n"), &json!({"orderer": full, "removed": true}))
     })
+}
+
+/// A Gateway that misses the update skips a stopped Raft orderer, but does not retry what a running one rejects.
+fn stop_advice(context: &OperationContext, orderer: &str) -> Diagnostic {
+    let message = format!("transactions can fail while {orderer} runs after its removal");
+    let stop = hint::command(&context.network, &format!("stop {orderer}"));
+    warning("orderer", "", message).hint(format!("before you send the file, run: {stop}"))
 }
 
 /// Makes an orderer leave a channel, with retries. It does not wait until the orderer is a follower: cut off from the

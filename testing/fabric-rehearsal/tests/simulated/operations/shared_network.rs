@@ -218,14 +218,14 @@ fn shared_ordering(
 #[test]
 fn a_party_does_not_remove_a_foreign_consenter_that_the_quorum_needs() {
     let (mut alpha, mut beta, mut ledger) = shared_ordering(Release::V2_5, Orderers::Raft, 2);
-    let files = run_operation(
+    let Report { files, notes, .. } = run_operation(
         &mut beta,
         &mut ledger,
         "orderer-remove",
         BETAS_ORDERER,
         &json!({}),
-    )
-    .files;
+    );
+    format!("{notes:?}").assert_contains("kubectl chain stop orderer0.ordb");
     for (name, subject, args) in [
         ("channel-submit", CHANNEL, json!({})),
         (
