@@ -263,6 +263,9 @@ async fn execute(
                     .context("without --dry-run, this command would fail");
                 printer.message(&Message::from_error(refusal.as_ref()).as_warning());
             }
+            if plan.prepared().changed {
+                printer.note("permissions, quotas and immutable fields are not checked; to check them, use --dry-run=server");
+            }
             (plan, Comparison::Client)
         }
     };

@@ -142,6 +142,7 @@ async fn commands_agree_about_a_lost_quorum_and_a_bad_image() {
     for text in [
         "plan: remove",
         "this command would fail",
+        "use --dry-run=server",
         "would lose quorum",
     ] {
         notes.assert_contains(text);
