@@ -121,11 +121,48 @@ fn same(sent: &Value, live: &Value, fields: &Value) -> bool {
     };
     if fields.keys().all(|key| key == ".") {
         // A leaf: a scalar, or a map or list that is owned as a whole.
-        return covers(live, sent);
+        // An empty map looks the same, although other managers may own its entries.
+        let is_empty = sent.as_object().is_some_and(Map::is_empty);
+        return covers(live, sent) && (is_empty || adds_only_defaults(live, sent));
     }
     match (sent, live) {
         (Value::Object(sent), Value::Object(live)) => same_map(sent, live, fields, &[], false),
         (Value::Array(sent), Value::Array(live)) => same_list(sent, live, fields),
+        _ => false,
+    }
+}
+
+/// Whether the server may have added all keys that only `live` has. `managedFields` does not show the removal of a key inside an
+/// atomic value, such as a node selector or the rules of a `NetworkPolicy`.
+fn adds_only_defaults(live: &Value, sent: &Value) -> bool {
+    match (live, sent) {
+        (Value::Object(live), Value::Object(sent)) => {
+            live.iter().all(|(key, value)| match sent.get(key) {
+                Some(sent) => adds_only_defaults(value, sent),
+                None => is_default(key, value),
+            })
+        }
+        (Value::Array(live), Value::Array(sent)) => live
+            .iter()
+            .zip(sent)
+            .all(|(live, sent)| adds_only_defaults(live, sent)),
+        _ => true,
+    }
+}
+
+/// The defaults inside atomic values of Kubernetes and the Gateway API. With any other default, the object is applied again.
+fn is_default(key: &str, value: &Value) -> bool {
+    match (key, value.as_str()) {
+        ("apiVersion", Some("v1"))
+        | ("apiGroup", Some("rbac.authorization.k8s.io"))
+        | ("divisor", Some("0"))
+        | ("group", Some("" | "gateway.networking.k8s.io"))
+        | ("kind", Some("Gateway" | "PersistentVolumeClaim" | "Service"))
+        | ("protocol", Some("TCP"))
+        | ("volumeMode", Some("Filesystem"))
+        | ("creationTimestamp" | "status", None) => true,
+        ("expirationSeconds", None) => value == 3600,
+        ("weight", None) => value == 1,
         _ => false,
     }
 }
@@ -278,6 +315,18 @@ mod tests {
         let mut port = sent();
         port["spec"]["ports"] = json!([{"name": "p", "port": 80}, {"name": "q", "port": 81}]);
         assert!(!is_unchanged(&port, &live()));
+    }
+
+    #[test]
+    fn a_key_that_is_removed_from_an_atomic_value_is_a_change() {
+        let mut selected = live();
+        selected["spec"]["selector"]["disk"] = json!("ssd");
+        assert!(!is_unchanged(&sent(), &selected));
+        let rules = json!([{"ports": [{"port": 80}]}]);
+        let mut stored = json!([{"ports": [{"port": 80, "protocol": "TCP"}]}]);
+        assert!(same(&rules, &stored, &json!({})));
+        stored[0]["from"] = json!([{"podSelector": {}}]);
+        assert!(!same(&rules, &stored, &json!({})));
     }
 
     #[test]
