@@ -80,10 +80,12 @@ func (t *Traffic) send(number int, record transaction) {
 		if fabric, ok := t.Ledger.(*Fabric); ok && t.Reloads.Load() {
 			first = errors.Join(first, fabric.Reload(t.Cluster.ctx))
 		}
-		// Fabric invalidates a transaction that is endorsed before a policy change and ordered after it. The node is not at fault.
+		// Fabric invalidates a transaction that is endorsed before a policy change and ordered after it. A sole peer gets the retry too.
 		if rejection, ok := errors.AsType[*rpcError](err); ok && rejection.PolicyFailure {
 			log.Printf("resubmitting the transaction of %s: %v", record.sent.Format("15:04:05.000"), err)
-			node = ""
+			if len(t.Cluster.Pods("peer")) == 1 {
+				node = ""
+			}
 		}
 		if _, id, err = t.attempt(number, record.label, node); err != nil {
 			err = fmt.Errorf("%w; retry: %w", first, err)
