@@ -126,7 +126,10 @@ fn two_parties_commit_a_chaincode_and_call_it() {
             let again = step.run(&mut parties, &made, &Faults::none());
             let report = again.unwrap_or_else(|why| panic!("{}: {why:?}", step.operation));
             assert!(
-                report.files.is_empty(),
+                report
+                    .files
+                    .iter()
+                    .all(|file| file.name.starts_with("optional/")),
                 "{}: {}",
                 step.operation,
                 report.text

@@ -235,7 +235,17 @@ pub async fn endorse(
     let creator = &checked.creator.msp_id;
     let (rule, others) =
         match proposal_state(context, channel, &proposed, creator, peer_query).await? {
-            ProposalState::Done(text) => return Ok(done_report(channel, &proposed, &text)),
+            ProposalState::Done(text) => {
+                // An interrupted run may have submitted the transaction without writing its receipt.
+                if context
+                    .members(channel)
+                    .any(|(org, _)| org.msp_id == *creator)
+                {
+                    let (stem, id) = (proposed.file_stem(), &proposed.prepared.tx_id);
+                    receipts::add_transaction(context, channel, &stem, id).await;
+                }
+                return Ok(done_report(channel, &proposed, &text));
+            }
             ProposalState::Open { rule, others } => (rule, others),
         };
     let chosen = choose_orgs(
