@@ -407,6 +407,12 @@ pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
         }
     }
     let mut asked = it.permissions.clone();
+    let variables = chain_render::connect::variables::of_template(subject.plugin);
+    asked.extend(
+        variables
+            .into_iter()
+            .filter(|name| !it.permissions.contains(name)),
+    );
     asked.extend(it.budget.iter().map(|(phase, budget)| {
         format!(
             "{} MiB and {} s in {}",
