@@ -136,7 +136,7 @@ async fn commands_name_the_absent_validator_of_another_party() {
     assert_eq!(running(user).await.len(), 3);
 
     alpha.set_beta(Some(9));
-    user.run("stop node0");
+    user.run("stop node0 --wait");
     check_health_reports(&alpha);
 
     let mut hours = [user, &alpha.beta].map(|party| {
