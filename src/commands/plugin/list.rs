@@ -11,7 +11,7 @@ use crate::cli::spec_flags::stack_name;
 use crate::commands::Context;
 use crate::ui::Table;
 use chain_runtime::installed::InstalledPlugins;
-use chain_runtime::{Catalog, Plugin, fits_release, is_made_for};
+use chain_runtime::{Plugin, fits_release, is_made_for};
 
 /// List built-in and installed plugins
 ///
@@ -100,10 +100,12 @@ impl List {
                 let mut table = Table::new([
                     "NAME", "STACK", "ROLE", "VERSION", "SERIES", "IMAGE", "ORIGIN",
                 ]);
+                let stacks = context.engine.catalog.stacks();
+                let stacks: Vec<_> = stacks.map(|stack| &stack.descriptor).collect();
                 for plugin in plugins {
-                    add_row(&mut table, &context.engine.catalog, plugin, origin(plugin));
+                    add_row(&mut table, &stacks, plugin, origin(plugin));
                     if let Some(built_in) = &plugin.replaces {
-                        add_row(&mut table, &context.engine.catalog, built_in, "overridden");
+                        add_row(&mut table, &stacks, built_in, "overridden");
                     }
                 }
                 context.printer.data(table.render(false, true).as_bytes())?;
@@ -122,7 +124,7 @@ fn origin(plugin: &Plugin) -> &str {
     }
 }
 
-fn add_row(table: &mut Table, catalog: &Catalog, plugin: &Plugin, origin: &str) {
+fn add_row(table: &mut Table, stacks: &[&Descriptor], plugin: &Plugin, origin: &str) {
     let Descriptor {
         name,
         stack,
@@ -140,8 +142,9 @@ fn add_row(table: &mut Table, catalog: &Catalog, plugin: &Plugin, origin: &str) 
     } else {
         releases.keys().map(String::as_str).collect()
     };
-    let stacks = catalog.stacks().map(|stack| &stack.descriptor);
     let stacks: Vec<_> = stacks
+        .iter()
+        .copied()
         .filter(|stack| is_made_for(&plugin.descriptor, stack))
         .collect();
     // The name of a stack's only release would look like the version of the plugin's program.
