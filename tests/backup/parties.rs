@@ -188,11 +188,21 @@ async fn a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
         .env("CHAIN_CRASH_AT", "4,after,statefulset")
         .assert()
         .code(chain_process::crash::EXIT_CODE);
-    assert_eq!(running(user).await.len(), 1);
+    // The node whose copy finished last observes beta. Stopped nodes are copied in parallel, so that can be any node.
+    let [observer]: [String; 1] = running(user).await.try_into().unwrap();
     user.output("doctor q --fix --force-unlock")
         .1
         .assert_contains("kubectl chain restore FILE");
-    for line in ["start q --all", "start node0", "repair node0 -y"] {
+    let held = if observer == "q-node0" {
+        "node1"
+    } else {
+        "node0"
+    };
+    for line in [
+        "start q --all",
+        &format!("start {held}"),
+        &format!("repair {held} -y"),
+    ] {
         user.fails(line).assert_contains("could fork the ledger");
     }
     let mut file: Value = serde_json::from_str(&user.run("get q -o json")).unwrap();
