@@ -66,30 +66,37 @@ fn merge(
     let before = std::mem::take(entries);
     let is_counted = |entry: &Value| !matches(&kind.uncounted, entry);
     if let Some(wanted) = value.as_array() {
+        let by_name: BTreeMap<&str, &Value> =
+            wanted.iter().map(|given| (name(given), given)).collect();
+        // A stack may allow several entries with one name. The flag applies to all of them.
+        let mut existing: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
+        for entry in &before {
+            existing.entry(name(entry)).or_default().push(entry);
+        }
         // `NAME=VALUE` adds or changes an entry, and says nothing about the others.
         let has_value = |given: &Value| given.as_object().is_some_and(|fields| fields.len() > 1);
         if wanted.iter().any(has_value) {
             entries.extend(before.iter().map(|entry| {
-                let given = wanted.iter().rfind(|given| name(given) == name(entry));
-                given.map_or_else(
+                by_name.get(name(entry)).map_or_else(
                     || entry.clone(),
                     |given| merged(entry, given, [&kind.value, path_key]),
                 )
             }));
-            let is_new = |given: &&Value| before.iter().all(|entry| name(entry) != name(given));
+            let is_new = |given: &&Value| !existing.contains_key(name(given));
             entries.extend(wanted.iter().filter(is_new).cloned());
             return Ok(Vec::new());
         }
-        let stays = |entry: &&Value| wanted.iter().any(|it| name(it) == name(entry));
+        let stays = |entry: &&Value| by_name.contains_key(name(entry));
         let apart = before.iter().filter(|it| !is_counted(it) && !stays(it));
         entries.extend(apart.cloned());
         for given in wanted {
-            // A stack may allow several entries with one name. The flag applies to all of them.
-            let listed = before.iter().filter(|it| name(it) == name(given));
-            let count = entries.len();
-            entries.extend(listed.map(|it| merged(it, given, [&kind.value, path_key])));
-            if entries.len() == count {
-                entries.push(given.clone());
+            match existing.get(name(given)) {
+                Some(listed) => entries.extend(
+                    listed
+                        .iter()
+                        .map(|it| merged(it, given, [&kind.value, path_key])),
+                ),
+                None => entries.push(given.clone()),
             }
         }
         let removed = before.iter().filter(|it| is_counted(it) && !stays(it));

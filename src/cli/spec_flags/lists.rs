@@ -32,18 +32,14 @@ pub(super) fn pin_references(kinds: &mut Kinds, stored: &Kinds, stack: &Descript
         else {
             continue;
         };
+        let existing: BTreeSet<&str> = before.as_array().into_iter().flatten().map(name).collect();
         for entry in kinds
             .get_mut(key)
             .and_then(Value::as_array_mut)
             .into_iter()
             .flatten()
         {
-            if before
-                .as_array()
-                .into_iter()
-                .flatten()
-                .all(|old| name(old) != name(entry))
-            {
+            if !existing.contains(name(entry)) {
                 continue;
             }
             if entry.is_string() {
