@@ -6,15 +6,13 @@
 use std::collections::BTreeSet;
 
 use chain_model::object::get;
+use chain_render::manifest::FILE_PERMISSION;
 use chain_render::undeclared::warning;
 use chain_runtime::Plugin;
 use chain_runtime::contract::operate::Report;
 
 use super::Request;
 use crate::grants::Grants;
-
-/// The start of the permission to write a file. A final `*` matches any suffix.
-const PERMISSION: &str = "file:";
 
 /// The extensions of formats that contain no commands or settings, and so need no permission.
 const INERT: &str = "bin block crt csr csv der gz key log out pb pem pub sig tar tgz tx zip";
@@ -83,7 +81,7 @@ impl<'a> FileNames<'a> {
             let effect =
                 format!("you have not accepted the file name {name}, so the file is named {safe}");
             // A `*` from the plugin must not widen the suggested grant.
-            let permission = format!("{PERMISSION}{}", name.replace('*', "_"));
+            let permission = format!("{FILE_PERMISSION}{}", name.replace('*', "_"));
             report
                 .notes
                 .push(warning(self.plugin, permission, &effect).1);
@@ -95,7 +93,8 @@ impl<'a> FileNames<'a> {
 
     fn is_granted(&self, name: &str) -> bool {
         let granted = self.granted.into_iter().flatten();
-        let mut patterns = granted.filter_map(|permission| permission.strip_prefix(PERMISSION));
+        let mut patterns =
+            granted.filter_map(|permission| permission.strip_prefix(FILE_PERMISSION));
         // On Windows, a backslash starts another name.
         !name.contains('\\')
             && patterns.any(|pattern| {

@@ -49,7 +49,7 @@ mod fixture;
 #[cfg(test)]
 mod tests;
 
-pub use allow_list::{PATCHES, unchecked_effect};
+pub use allow_list::{FILE_PERMISSION, PATCHES, unchecked_effect};
 pub use assemble::{Assembled, assemble};
 pub use chain_model::object;
 pub use finished::Finished;

@@ -10,7 +10,7 @@ use crate::check::{Check, CheckedPlugin};
 use chain_model::state::memory::MemoryStore;
 use chain_render::chain_update::{ChainUpdateError, Verb, prepare};
 use chain_render::connect::variables;
-use chain_render::manifest::Problem;
+use chain_render::manifest::{FILE_PERMISSION, Problem};
 use chain_render::run::CallOrder;
 use chain_render::{Resolved, undeclared};
 use chain_runtime::Runtime;
@@ -93,8 +93,8 @@ pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut C
         };
         let is_inherited = !subject.plugin.declared().permissions.contains(permission);
         // Variables and files can depend on the user, whom a rehearsal does not vary.
-        let depends_on_user =
-            permission.starts_with(variables::PERMISSION) || permission.starts_with("file:");
+        let depends_on_user = permission.starts_with(variables::PERMISSION)
+            || permission.starts_with(FILE_PERMISSION);
         if is_inherited
             || depends_on_user
             || used.contains(permission)

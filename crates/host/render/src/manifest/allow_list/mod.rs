@@ -24,7 +24,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use serde_json::Value;
 
-pub use objects::{requirements, unchecked_effect};
+pub use objects::{FILE_PERMISSION, requirements, unchecked_effect};
 pub use pod::template_requirements;
 
 use super::input::AddonLayout;

@@ -20,6 +20,9 @@ const INSPECTED_KINDS: [&str; 6] = [
     "/Pod",
 ];
 
+/// The start of the permission to write a file. A final `*` matches any suffix.
+pub const FILE_PERMISSION: &str = "file:";
+
 /// Explains a permission whose effect the host cannot limit.
 pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
     match permission.strip_prefix("kind:") {
@@ -29,7 +32,7 @@ pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
         _ if permission.starts_with(crate::connect::variables::PERMISSION) => {
             Some("`connect` sets this variable for your programs")
         }
-        _ if permission.starts_with("file:") => Some(
+        _ if permission.starts_with(FILE_PERMISSION) => Some(
             "operations create this file in your working directory, where other programs may run it",
         ),
         _ if permission == "rbac" => {
