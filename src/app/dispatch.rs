@@ -36,7 +36,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     anstyle_query::windows::enable_ansi_colors();
     #[cfg(windows)]
     let args = completion::install::link::with_request(args);
-    if may_take_plugin_flags(&args) {
+    if may_take_plugin_flags(&args) && !args.iter().any(|word| word == "--help") {
         prepare_validators();
     }
     if let Some(name) = args.first() {

@@ -13,10 +13,11 @@ use crate::commands::{built_in, plugin, wait};
 /// The built-in and installed plugins, and every `.wasm` file and template folder that the command line names, so that their flags are known. Where
 /// the installed ones cannot be used, the error says why.
 pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledError>), PluginError> {
-    let mut catalog = Catalog::built_in()?;
-    // A user without a home has none.
-    let installed = InstalledPlugins::of_user().ok();
-    let unread = installed.and_then(|plugins| catalog.add_installed(&plugins).err());
+    let (mut catalog, unread) = match InstalledPlugins::of_user() {
+        Ok(installed) => Catalog::with_installed(&installed)?,
+        // A user without a home has no installed plugins.
+        Err(_) => (Catalog::built_in()?, None),
+    };
     // The words after `--` belong to another program.
     for (before, arg) in args
         .iter()

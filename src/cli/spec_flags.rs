@@ -94,21 +94,6 @@ fn reserved_flags(command: &Command) -> BTreeSet<String> {
         .collect()
 }
 
-/// Whether a flag sets an option that is a list. Such a flag may be repeated.
-fn is_list(effect: &FlagEffect, catalog: &Catalog) -> bool {
-    let (role, option) = match effect {
-        FlagEffect::StackOption(option) => ("", option),
-        FlagEffect::RoleOption { role, option } => (role.as_str(), option),
-        _ => return false,
-    };
-    let mut plugins = catalog.all().map(|plugin| &plugin.descriptor);
-    plugins.any(|plugin| {
-        plugin.role == role
-            && chain_model::object::text(&plugin.options, &["properties", option, "type"])
-                == "array"
-    })
-}
-
 /// Adds the flags of all plugins in the catalog to a command, or only those of `stack`.
 pub fn augment(mut command: Command, catalog: &Catalog, stack: Option<&str>) -> Command {
     let mut reserved = reserved_flags(&command);
@@ -127,12 +112,11 @@ pub fn augment(mut command: Command, catalog: &Catalog, stack: Option<&str>) -> 
             FlagEffect::Role(_) if !counted => "PLUGIN",
             _ => "VALUE",
         };
-        let action =
-            if counted || is_list(&added.effect, catalog) || SHARED.contains(&name.as_str()) {
-                ArgAction::Append
-            } else {
-                ArgAction::Set
-            };
+        let action = if counted || added.is_list || SHARED.contains(&name.as_str()) {
+            ArgAction::Append
+        } else {
+            ArgAction::Set
+        };
         let mut flag = Arg::new(format!("spec:{name}"))
             .long(name)
             .value_name(value)

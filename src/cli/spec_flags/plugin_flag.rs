@@ -48,6 +48,8 @@ pub(super) struct PluginFlag {
     pub(super) kind: Option<CountedKind>,
     /// Whether it sets something that is true or false: without a value it is true.
     pub(super) is_switch: bool,
+    /// Whether it sets a list, and so may be repeated.
+    pub(super) is_list: bool,
 }
 
 impl PluginFlag {
@@ -81,21 +83,24 @@ pub(super) fn plugin_flags(
                 plugins: Vec::new(),
                 kind: None,
                 is_switch: false,
+                is_list: false,
             });
             // Each release of a stack lists its roles again.
             let new = plugins.filter(|it| !flag.plugins.contains(it));
             flag.plugins.extend(new);
         };
     let mut kinds = Vec::new();
-    // By flag: whether all who have it take true or false.
-    let mut switches: BTreeMap<String, bool> = BTreeMap::new();
+    // By flag: whether the option is a boolean in all plugins, and whether it is a list in any plugin.
+    let mut types: BTreeMap<String, (bool, bool)> = BTreeMap::new();
     let mut note = |flag: String, schema: &Value| {
         // Another stack may have a boolean option `profile`, whose flag needs no value.
         if schema.get(chain_render::profile::KEYWORD).is_some() {
             return;
         }
-        let is_boolean = schema.get("type").and_then(Value::as_str) == Some("boolean");
-        *switches.entry(flag).or_insert(true) &= is_boolean;
+        let declared = chain_model::object::text(schema, &["type"]);
+        let (is_switch, is_list) = types.entry(flag).or_insert((true, false));
+        *is_switch &= declared == "boolean";
+        *is_list |= declared == "array";
     };
     let wanted =
         |descriptor: &Descriptor| stack.is_none_or(|stack| catalog.is_of_stack(descriptor, stack));
@@ -206,13 +211,14 @@ pub(super) fn plugin_flags(
             None,
         );
     }
-    for (name, is_switch) in switches {
+    for (name, (is_switch, is_list)) in types {
         if let Some(flag) = flags.get_mut(&name) {
             let is_option = matches!(
                 flag.effect,
                 FlagEffect::RoleOption { .. } | FlagEffect::StackOption(_)
             );
             flag.is_switch = is_switch && is_option;
+            flag.is_list = is_list && is_option;
         }
     }
     for (name, counted, summary) in kinds {

@@ -15,8 +15,7 @@ use super::environment::{from_environment, variable};
 use super::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
 use super::values::{count_or_names, option_value};
 use super::{
-    counted, is_list, is_same_setting, lists, removal_warning, selected, stacks_with,
-    working_directory,
+    counted, is_same_setting, lists, removal_warning, selected, stacks_with, working_directory,
 };
 
 /// The values that were typed for flags of plugins.
@@ -62,7 +61,7 @@ impl TypedFlags<'_> {
                 }
                 note(key, name);
             }
-            if is_list(&flag.effect, catalog) {
+            if flag.is_list {
                 options.push((name, &flag.effect, values.join(",")));
             } else if let Some(value) = values.last() {
                 options.push((name, &flag.effect, value.clone()));

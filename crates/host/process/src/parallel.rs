@@ -1,6 +1,6 @@
 //! Runs work on several cores.
 //!
-//! [`map`] uses rayon, and is for work that takes no lock. Work that calls or compiles a plugin uses [`on_threads`] instead.
+//! [`map`] and [`join`] use rayon, and are for work that takes no lock. Work that calls or compiles a plugin uses [`on_threads`] instead.
 //! A plugin is compiled under a lock, and wasmtime compiles with rayon. A rayon thread that waits for the compiler takes other
 //! tasks in the meantime, so it would deadlock on a task that needs the same plugin.
 
@@ -13,6 +13,10 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 
 /// More threads gain nothing here, and each has sandboxes and a heap of its own.
 const MAX_THREADS: usize = 8;
+
+/// rayon's global pool has a thread for every core, and panics if the system cannot start them.
+static POOL: LazyLock<Option<ThreadPool>> =
+    LazyLock::new(|| ThreadPoolBuilder::new().num_threads(threads()).build().ok());
 
 /// How many threads work side by side. The system is asked once: it reads several files for the answer.
 pub fn threads() -> usize {
@@ -31,9 +35,6 @@ pub fn map<T: Send, R: Send>(
     per_thread: usize,
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
-    // rayon's global pool has a thread for every core, and panics if the system cannot start them.
-    static POOL: LazyLock<Option<ThreadPool>> =
-        LazyLock::new(|| ThreadPoolBuilder::new().num_threads(threads()).build().ok());
     let entries: Vec<T> = entries.into_iter().collect();
     if threads().min(entries.len() / per_thread.max(1)) > 1
         && let Some(pool) = POOL.as_ref()
@@ -42,6 +43,17 @@ pub fn map<T: Send, R: Send>(
         return pool.install(|| entries.map(&work).collect());
     }
     entries.into_iter().map(work).collect()
+}
+
+/// Calls two functions in parallel, and returns both results.
+pub fn join<A: Send, B: Send>(
+    first: impl FnOnce() -> A + Send,
+    second: impl FnOnce() -> B + Send,
+) -> (A, B) {
+    match POOL.as_ref() {
+        Some(pool) => pool.join(first, second),
+        None => (first(), second()),
+    }
 }
 
 /// Runs `work` on `threads` threads, including the current thread. The threads belong to no pool, so `work` may block.

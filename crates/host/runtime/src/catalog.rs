@@ -16,7 +16,7 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use super::builtin;
 use super::component::{Plugin, SharedPlugin};
 use super::error::PluginError;
-use super::installed::{InstalledError, InstalledPlugins, KeptBuilds};
+use super::installed::{InstalledError, InstalledPlugin, InstalledPlugins, KeptBuilds};
 use super::template;
 
 /// Plugins by name.
@@ -52,8 +52,27 @@ impl Catalog {
     /// # Errors
     /// The folder or its index cannot be used. No plugin was added then.
     pub fn add_installed(&mut self, installed: &InstalledPlugins) -> Result<(), InstalledError> {
+        self.add_index(installed, installed.all())
+    }
+
+    /// Returns the built-in and the installed plugins, and the error if the installed plugins cannot be used. Every command
+    /// starts with this step, so both sets are read in parallel.
+    pub fn with_installed(
+        installed: &InstalledPlugins,
+    ) -> Result<(Self, Option<InstalledError>), PluginError> {
+        let (index, built_in) = chain_process::parallel::join(|| installed.all(), Self::built_in);
+        let mut catalog = built_in?;
+        let error = catalog.add_index(installed, index).err();
+        Ok((catalog, error))
+    }
+
+    fn add_index(
+        &mut self,
+        installed: &InstalledPlugins,
+        index: Result<Vec<InstalledPlugin>, InstalledError>,
+    ) -> Result<(), InstalledError> {
         self.kept = Some((installed.kept(), Arc::default()));
-        for plugin in installed.all()? {
+        for plugin in index? {
             let (name, path) = (plugin.name().to_owned(), installed.component(&plugin));
             match Plugin::installed(plugin, path) {
                 Ok(mut plugin) => {
