@@ -342,9 +342,12 @@ fn an_upgrade_starts_a_repaired_raft_node_that_was_stopped() {
     let mut world = start("qr-22a52ba");
     world.expect("lose-volume node1", &[]);
     world.expect("stop node1", &[0]);
-    world
-        .expect("repair node1", &[1])
-        .assert_contains("kubectl chain apply");
+    // The first attempt stores a revision with the pending upgrade. The second attempt must not roll it out as its own.
+    for _ in 0..2 {
+        world
+            .expect("repair node1", &[1])
+            .assert_contains("kubectl chain apply");
+    }
     world.expect("apply --timeout 1m", &[0]);
     world.expect("heal", &[0]);
 }
