@@ -1,5 +1,6 @@
 //! `create` without a cluster: on paper, into a folder, and what is told when the input is bad.
 
+mod arguments;
 mod commands_page;
 mod converted;
 mod evm_files;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use chain_rehearsal::TextAssertions as _;
-use chain_render::manifest::seed::SCRIPT;
+use chain_render::manifest::seed::{CHECKING_SCRIPT, SCRIPT};
 use tempfile::TempDir;
 
 /// A pod with one volume and two sources: `key`, copied once, and `config`, copied at each start.
@@ -344,4 +344,37 @@ fn needs_tools_it_runs_under_busybox_too() {
     pod.starts();
     pod.source("key", "KEY-TWO");
     pod.refuses("do not belong together");
+}
+
+#[test]
+fn on_a_shared_pvc_nothing_is_written_into_the_folder_of_another_tool() {
+    // With the second key, the user has imported the key of the other tool.
+    for key in ["OTHER-KEY", "KEY-ONE"] {
+        let pod = Pod::new();
+        pod.source("seed.sh", CHECKING_SCRIPT);
+        let existing = [("conf/config", "another genesis"), ("keys/node key", key)];
+        for (name, text) in existing {
+            crate::support::guests::put(&pod.volume.join(name), text.as_bytes());
+        }
+        pod.refuses("nothing was written");
+        pod.refuses("conf/config");
+        assert_eq!(fs::read_dir(&pod.volume).unwrap().count(), 2);
+        assert!(existing.iter().all(|(name, text)| pod.read(name) == *text));
+    }
+}
+
+#[test]
+fn on_a_shared_pvc_a_folder_stays_with_the_chain_that_first_wrote_to_it() {
+    let mut pod = Pod::new();
+    pod.source("seed.sh", CHECKING_SCRIPT);
+    crate::support::guests::put(&pod.volume.join("keys/node key"), b"KEY-ONE");
+    // The first start fails after it has written the configuration, which then changes.
+    fs::write(pod.volume.join("a"), "not a folder").unwrap();
+    pod.refuses("cannot make folder");
+    fs::remove_file(pod.volume.join("a")).unwrap();
+    crate::support::guests::put(&pod.volume.join("conf/config"), b"config 0");
+    pod.starts();
+    assert_eq!(pod.read("conf/config"), "config 1\n");
+    pod.chain = "uid-2";
+    pod.refuses("belongs to another chain (uid-1); if that chain was purged, delete the folder");
 }

@@ -19,6 +19,7 @@ mod known;
 mod own_secrets;
 pub(crate) mod replacement;
 mod returning;
+mod shared_claims;
 pub(crate) mod volume_sizes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -253,6 +254,8 @@ pub async fn prepare_from<S: Store>(
     let spec = stopped::spec_with_stopped(resolved, effective_stopped);
     let added_hosts = hosts::added(&spec, last.as_ref().map(|last| &last.spec));
     hosts::check_parties(&subjects, &added_hosts)?;
+    let stored_spec = last.as_ref().map(|last| &last.spec);
+    key_warnings.extend(crate::arguments::check(resolved, stored_spec, &subjects)?);
     let earlier = last.as_ref().map(|last| (last, &public));
     let changes = NodeChanges::new(before.as_ref(), earlier, &leaving, &subjects, &stopped);
     update_subjects(&mut head, &subjects, resolved, &public);
@@ -338,6 +341,7 @@ pub async fn prepare_from<S: Store>(
     outcome.notes.extend(undeclared);
     let (mut shape, mut parts) = shape(resolved, &mut outcome, &identity);
     addons::layout::add(&mut shape, &mut parts, resolved, &for_addons);
+    shared_claims::add_checks(&mut shape, &mut head, before.as_ref(), last.as_ref());
     shape.connect_secrets = connect_secrets.objects;
     shape.schedules = crate::schedules::objects(&resolved.spec, &shape, phase == Phase::Stopped);
     (shape.is_stopped, shape.removed) = (phase == Phase::Stopped, head::removed_pods(&head));

@@ -18,6 +18,7 @@ use crate::manifest::input::{
 };
 use chain_model::spec::{self, Placement};
 use chain_model::state::{ItemAddress, Vault};
+use chain_runtime::contract::Subject;
 
 /// The name of the Secret that holds version `version` of what `subject` of `chain` keeps: always the same, so that an
 /// interrupted run finds it again.
@@ -267,6 +268,27 @@ fn settings(
             (subject.id.clone(), settings)
         })
         .collect()
+}
+
+/// Returns the user's PVC on which a subject has its folder, if it has no PVCs of its own.
+pub fn shared_claim(
+    spec: &spec::ChainSpec,
+    subject: &Subject,
+    subjects: &[Subject],
+) -> Option<String> {
+    if let Some(addon) = chain_runtime::addon::addon_of(subject).and_then(|name| spec.addon(name)) {
+        let mut settings = SubjectSettings::default();
+        apply_addon_settings(&mut settings, spec, addon);
+        return settings.storage.claim;
+    }
+    let entries = spec.node_entries();
+    let entry = node_of(subject, subjects).and_then(|index| entries.get(index));
+    let layers = [
+        Some(&spec.storage),
+        spec.storage.by_kind.get(&subject.kind),
+        entry.map(|entry| &entry.storage),
+    ];
+    storage(&layers.into_iter().flatten().collect::<Vec<_>>()).claim
 }
 
 /// The pods of an add-on inherit the chain's placement and storage, but not the size of the nodes' volumes or their exposure.

@@ -351,6 +351,33 @@ fn arguments(
     all
 }
 
+/// The arguments on which the volume, the keys, the Services, the probes and the operations depend.
+pub fn reserved_arguments() -> Value {
+    let file = |path: String| json!({"values": [path], "required": true});
+    json!({
+        "--data-path": {"values": [DATA], "required": true, "ledger": true},
+        "--key-value-storage": {"values": ["rocksdb"], "ledger": true},
+        "--data-storage-format": {"option": "storageFormat"},
+        "--genesis-file": file(format!("{FILES}/{}", genesis::FILE)),
+        "--node-private-key-file": file(format!("{FILES}/keys/{}", keys::NODE_KEY)),
+        "--static-nodes-file": file(format!("{DATA}/static-nodes.json")),
+        "--security-module": {"values": ["localfile"]},
+        "--network": {},
+        "--network-id": {"option": "networkId"},
+        "--min-gas-price": {"option": "minGasPrice"},
+        "--p2p-enabled": {"values": ["true"]},
+        "--p2p-port": {"values": ["30303"]},
+        "--rpc-http-enabled": {"values": ["true"]},
+        "--rpc-http-host": {"values": ["0.0.0.0", "127.0.0.1"]},
+        "--rpc-http-port": {"values": ["8545", "8544"]},
+        "--rpc-http-authentication-enabled": {"values": ["false"]},
+        "--rpc-http-tls-enabled": {"values": ["false"]},
+        "--rpc-ws-port": {"values": ["8546"]},
+        "--graphql-http-port": {"values": [GRAPHQL_PORT.to_string()]},
+        "--metrics-port": {"values": ["9545"]},
+    })
+}
+
 /// The name of an argument, without its value.
 fn name_of(argument: &str) -> &str {
     argument.split_once('=').map_or(argument, |(name, _)| name)

@@ -98,6 +98,7 @@ pub struct Options {
     #[schemars(extend("enum" = ["off", "error", "warn", "info", "debug", "trace"]))]
     pub logging: String,
     /// extra arguments to append to the client's command line
+    #[schemars(extend("x-chain-reserved" = crate::node::reserved_arguments()))]
     pub extra_args: Vec<String>,
 }
 

@@ -392,6 +392,32 @@ fn further_arguments(options: &Options, version: &Version, nodes: &Nodes) -> Vec
     all
 }
 
+/// The arguments on which the volume, the keys, the Services, the probes and the operations depend.
+pub fn reserved_arguments() -> Value {
+    let file = |name: &str| json!({"values": [format!("{KEYS}/{name}")], "required": true});
+    let number = |port: u16| json!({"values": [port.to_string()]});
+    let rpc = json!({"values": ["8545", "8544"]});
+    json!({
+        "--datadir": {"values": [DATA], "required": true, "ledger": true},
+        "--datadir.ancient": {"ledger": true},
+        "--raftlogdir": {"values": [DATA], "ledger": true},
+        "--nodekey": file(keys::NODE_KEY),
+        "--nodekeyhex": {},
+        "--keystore": file(keys::KEYSTORE),
+        "--networkid": {"option": "networkId"},
+        "--raftjoinexisting": {},
+        "--ipcdisable": {"values": ["false"]},
+        "--ipcpath": {"values": ["geth.ipc", format!("{DATA}/geth.ipc")]},
+        "--port": number(port(P2P)),
+        "--raftport": number(RAFT_PORT),
+        "--http.port": rpc,
+        "--rpcport": rpc,
+        "--ws.port": number(port("ws")),
+        "--wsport": number(port("ws")),
+        "--metrics.port": number(METRICS_PORT),
+    })
+}
+
 /// An HTTP probe: the client answers GET without reading the chain. There is no liveness probe, since a client that hangs
 /// should be examined by a person, not restarted.
 fn probe(period: u32, failures: u32) -> Value {

@@ -84,6 +84,7 @@ pub struct Options {
     /// serve metrics on port 6060 even if the chain has no monitor
     pub metrics: bool,
     /// extra arguments to append to the client's command line; renamed flags are translated for the client version
+    #[schemars(extend("x-chain-reserved" = crate::node::reserved_arguments()))]
     pub extra_args: Vec<String>,
     /// genesis file of an existing chain, used unchanged (default: generated)
     #[schemars(extend("format" = "file", "x-chain-fixed" = true, "x-chain-bulk" = ["alloc"], "x-chain-private-fields" = quorum_service::alloc::PRIVATE_FIELDS, "x-chain-selects" = consensus_rules()))]

@@ -27,6 +27,8 @@ const KEYS: &[&str] = &[
     "x-chain-flag",
     "x-chain-addresses",
     "x-chain-hidden",
+    "x-chain-irreversible",
+    chain_render::arguments::KEYWORD,
     "x-chain-program",
     "x-chain-single-namespace",
     chain_plugin_sdk::descriptor::Operation::CHANGES,

@@ -390,10 +390,14 @@ impl<'a> Assembler<'a> {
             mutable: false,
         };
         if kind == "StatefulSet" || !plan.volume_uses.is_empty() || !plan.init_steps.is_empty() {
+            let own = self
+                .layout
+                .configured
+                .get(&seed::script_address(&subject.id));
             let script = store.put(
                 group.clone(),
                 (&subject.id, "chain", "chain", "seed.sh"),
-                Cow::Borrowed(seed::SCRIPT.as_bytes()),
+                Cow::Borrowed(own.map_or(seed::SCRIPT.as_bytes(), Vec::as_slice)),
             );
             let manifest = store.put(
                 group,

@@ -4,18 +4,27 @@
 
 use std::collections::BTreeMap;
 
+use chain_model::state::ItemAddress;
+
 use super::bind::{InitStep, PodPlan, join};
 use super::input::{ChainLayout, Storage, VolumeDecl, VolumeMedium};
 use super::parsed::parse_workload;
 
 /// The script, run by `sh`.
 pub const SCRIPT: &str = include_str!("seed.sh");
+/// The script that first checks the folders on a shared PVC.
+pub const CHECKING_SCRIPT: &str = concat!(include_str!("seed_check.sh"), include_str!("seed.sh"));
 /// Name of the init container.
 pub const CONTAINER: &str = "chain-init";
 /// Where the script is mounted.
 pub const SCRIPT_PATH: &str = "/chain/seed.sh";
 /// Where its manifest is mounted.
 pub const MANIFEST_PATH: &str = "/chain/manifest";
+
+/// The address, among the configured files of a layout, of a script that replaces [`SCRIPT`] for one subject.
+pub(crate) fn script_address(subject: &str) -> ItemAddress {
+    ItemAddress::new(subject, "chain", "chain", "seed.sh")
+}
 
 /// Where a volume is mounted in the init container: its root, whatever the services see of it.
 pub fn volume_path(volume: &str) -> String {

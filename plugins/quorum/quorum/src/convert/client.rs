@@ -14,8 +14,14 @@ use super::overlay::{ARGUMENTS, NodeService, Overlay};
 const MAX_VERBOSITY: u8 = 5;
 
 /// Arguments that the plugin `goquorum` sets itself, since the pod depends on their values.
-const MANAGED_ARGUMENTS: [&str; 11] = [
+const MANAGED_ARGUMENTS: [&str; 17] = [
     "--datadir",
+    "--datadir.ancient",
+    "--raftlogdir",
+    "--nodekeyhex",
+    "--ipcdisable",
+    "--ipcpath",
+    "--metrics.port",
     "--networkid",
     "--nodekey",
     "--keystore",

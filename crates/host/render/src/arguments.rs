@@ -1,0 +1,375 @@
+//! The command line arguments that a plugin depends on. Neither its option for extra arguments nor a patch may replace them.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+use chain_model::object::{list, text};
+use chain_process::suggestion::Suggestion;
+use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::chain_update::ChainUpdateError;
+use crate::manifest::PATCHES;
+use crate::options::properties;
+use crate::resolve::{Resolved, ResolvedService};
+
+/// The keyword, on a list option, that maps each flag to its rule.
+pub const KEYWORD: &str = "x-chain-reserved";
+
+/// Copies the folder `$0` into the folder `$1`. Older entries of the same names are moved aside, because they would corrupt a database.
+const COPY: &str = r#"cd "$0" && old=$(mktemp -d "$1/.replaced.XXXXXX") && for entry in *; do [ ! -e "$1/$entry" ] || mv "$1/$entry" "$old"; done && cp -R . "$1""#;
+
+/// How a flag may be used.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Rule {
+    /// The values that the plugin itself uses, which are harmless.
+    values: Vec<String>,
+    /// The option that sets the flag. Its value is harmless too.
+    option: Option<String>,
+    /// Whether a patch of `args` must keep the flag.
+    required: bool,
+    /// Whether the flag says where the ledger is stored.
+    ledger: bool,
+}
+
+impl Rule {
+    fn accepts(&self, value: &str, options: &Value) -> bool {
+        let of_option = self.option.as_ref().and_then(|name| options.get(name));
+        let of_option =
+            of_option.map(|own| own.as_str().map_or_else(|| own.to_string(), str::to_owned));
+        self.values
+            .iter()
+            .any(|own| own == value.trim_end_matches('/'))
+            || of_option.is_some_and(|own| own.eq_ignore_ascii_case(value))
+    }
+}
+
+/// Returns the name of each option for extra arguments, with its rules.
+fn declared(service: &ResolvedService) -> impl Iterator<Item = (&str, BTreeMap<String, Rule>)> {
+    properties(&service.plugin.descriptor.options).filter_map(|(name, schema)| {
+        Some((
+            name.as_str(),
+            BTreeMap::deserialize(schema.get(KEYWORD)?).ok()?,
+        ))
+    })
+}
+
+/// Returns each value of a flag. The value follows `=` or is the next argument, and one dash is as good as two.
+fn values<'a>(arguments: &'a [Value], flag: &str) -> Vec<&'a str> {
+    let mut words = arguments.iter().filter_map(Value::as_str).peekable();
+    let mut found = Vec::new();
+    while let Some(word) = words.next() {
+        let (name, value) = word
+            .split_once('=')
+            .map_or((word, None), |(name, value)| (name, Some(value)));
+        if name.starts_with('-') && name.trim_start_matches('-') == flag.trim_start_matches('-') {
+            let value = value.or_else(|| words.next_if(|next| !next.starts_with('-')));
+            found.push(value.unwrap_or("true"));
+        }
+    }
+    found
+}
+
+/// Returns the objects, at any depth, that have this key.
+pub(crate) fn objects_with<'a>(value: &'a Value, key: &str) -> Vec<&'a Value> {
+    let children: Vec<&Value> = match value {
+        Value::Object(fields) => fields.values().collect(),
+        Value::Array(items) => items.iter().collect(),
+        _ => Vec::new(),
+    };
+    let inner = children
+        .into_iter()
+        .flat_map(|child| objects_with(child, key));
+    value
+        .get(key)
+        .map(|_| value)
+        .into_iter()
+        .chain(inner)
+        .collect()
+}
+
+/// A flag that the user has replaced, or dropped if it has no value.
+struct Conflict<'a> {
+    flag: &'a str,
+    rule: &'a Rule,
+    value: Option<&'a str>,
+    /// Whether the stored spec has the same conflict.
+    is_stored: bool,
+}
+
+/// Compares the user's `arguments` with the rules. `stored` has the lists of the stored spec that are in the same role.
+fn conflicts<'a>(
+    rules: &'a BTreeMap<String, Rule>,
+    (arguments, replaces_all): (&'a [Value], bool),
+    options: &Value,
+    stored: &[&[Value]],
+) -> Vec<Conflict<'a>> {
+    let mut found = Vec::new();
+    for (flag, rule) in rules {
+        let used = values(arguments, flag);
+        let dropped = (replaces_all && rule.required && used.is_empty()).then_some(None);
+        // A patch repeats the rendered arguments, and the rules do not list the values that differ between chains.
+        let is_checked = !replaces_all || rule.ledger || !rule.values.is_empty();
+        let replaced = used
+            .into_iter()
+            .filter(|value| is_checked && !rule.accepts(value, options));
+        found.extend(replaced.map(Some).chain(dropped).map(|value| {
+            let mut before = stored.iter().map(|arguments| values(arguments, flag));
+            Conflict {
+                flag,
+                rule,
+                value,
+                is_stored: before
+                    .any(|used| value.map_or(used.is_empty(), |value| used.contains(&value))),
+            }
+        }));
+    }
+    // The ledger matters most.
+    found.sort_by_key(|conflict| !conflict.rule.ledger);
+    found
+}
+
+impl Conflict<'_> {
+    /// Returns the message and the hint. Without `option`, the arguments come from a patch.
+    fn describe(
+        &self,
+        service: &ResolvedService,
+        option: Option<&str>,
+        extra: &str,
+    ) -> (String, String) {
+        let (flag, plugin) = (self.flag, service.plugin.name());
+        let source = option.map_or_else(
+            || "a patch of `args`".to_owned(),
+            |name| format!("`{name}`"),
+        );
+        let verb = if self.value.is_some() {
+            "replaces"
+        } else {
+            "removes"
+        };
+        let effect = if self.rule.ledger {
+            ", so the ledger can leave its volume"
+        } else {
+            ""
+        };
+        let message = format!(
+            "{source} {verb} the argument {flag}, which plugin `{plugin}` depends on{effect}"
+        );
+        let hint = match (option, &self.rule.option) {
+            (None, _) => format!(
+                "a patch replaces the whole list; remove the patch, and add your arguments to `{extra}`"
+            ),
+            (_, Some(name)) => format!("remove {flag} from {source}, and use the option `{name}`"),
+            (_, None) => format!("remove {flag} from {source}"),
+        };
+        (message, hint)
+    }
+}
+
+fn warning(source: &str, message: String, hint: String) -> (String, Diagnostic) {
+    let note = Diagnostic {
+        severity: Severity::Warning,
+        code: "reserved-argument".to_owned(),
+        path: String::new(),
+        message,
+        hint: Some(hint),
+    };
+    (source.to_owned(), note)
+}
+
+/// Refuses each new conflict with a reserved argument, and returns a warning for each conflict that the `stored` spec already has.
+pub(crate) fn check(
+    resolved: &Resolved,
+    stored: Option<&Value>,
+    subjects: &[Subject],
+) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
+    let (patches, stored) = (json!(resolved.spec.patches), stored.unwrap_or(&Value::Null));
+    let patched = objects_with(&patches, "args");
+    let patched_before = objects_with(stored.get("patches").unwrap_or(&Value::Null), "args");
+    let new = patched.iter().filter(|container| {
+        container.get("image").is_none() && !patched_before.contains(container)
+    });
+    let mut warnings: Vec<_> = new
+        .map(|container| {
+            let message = format!(
+                "`args` replaces all arguments of container `{}`",
+                text(container, &["name"])
+            );
+            warning(
+                PATCHES,
+                message,
+                "make sure that the list keeps the node's data on its volume".to_owned(),
+            )
+        })
+        .collect();
+    let node = subjects
+        .iter()
+        .find(|node| !node.foreign && node.workload.is_some());
+    for service in resolved.all().chain(resolved.overrides.values()) {
+        let (container, options) = (
+            &service.plugin.descriptor.container,
+            json!(service.options.public),
+        );
+        let is_own = |patch: &&&Value| text(patch, &["name"]) == container;
+        for (name, rules) in declared(service) {
+            let before: Vec<_> = objects_with(stored, name)
+                .into_iter()
+                .map(|options| list(options, &[name]))
+                .collect();
+            let of_option = conflicts(&rules, (list(&options, &[name]), false), &options, &before);
+            let before: Vec<_> = patched_before
+                .iter()
+                .filter(is_own)
+                .map(|patch| list(patch, &["args"]))
+                .collect();
+            let of_patches = patched.iter().filter(is_own);
+            let of_patches = of_patches.flat_map(|patch| {
+                conflicts(&rules, (list(patch, &["args"]), true), &options, &before)
+            });
+            let all = of_option.into_iter().map(|conflict| (conflict, Some(name)));
+            for (conflict, option) in all.chain(of_patches.map(|conflict| (conflict, None))) {
+                let (message, mut hint) = conflict.describe(service, option, name);
+                if !conflict.is_stored {
+                    return Err(ChainUpdateError::Fixed { message, hint });
+                }
+                if let Some(node) = node.filter(|_| conflict.rule.ledger) {
+                    let cluster = resolved.spec.clusters.get(&node.cluster);
+                    let context = cluster.map_or("", |cluster| &cluster.context);
+                    let ledger = MisplacedLedger::new(
+                        container,
+                        conflict.flag,
+                        conflict.rule,
+                        conflict.value,
+                    );
+                    hint = ledger.steps(node, context);
+                }
+                warnings.push(warning(service.plugin.name(), message, hint));
+            }
+        }
+    }
+    Ok(warnings)
+}
+
+/// Returns whether one of the plugins has an argument that says where its ledger is stored.
+pub fn can_move_ledger(services: &[ResolvedService]) -> bool {
+    let mut all = services.iter().flat_map(declared);
+    all.any(|(_, rules)| rules.values().any(|rule| rule.ledger))
+}
+
+/// A ledger that an argument has moved out of the volumes of its pod. Displayed as that argument.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MisplacedLedger {
+    /// The container that stores the ledger.
+    pub container: String,
+    flag: String,
+    /// The value of the flag, unless the flag is missing.
+    path: Option<String>,
+    /// The value that the plugin uses.
+    intended: String,
+}
+
+impl MisplacedLedger {
+    fn new(container: &str, flag: &str, rule: &Rule, path: Option<&str>) -> Self {
+        Self {
+            container: container.to_owned(),
+            flag: flag.to_owned(),
+            path: path.map(str::to_owned),
+            intended: rule.values.first().cloned().unwrap_or_default(),
+        }
+    }
+
+    /// Checks a pod or a pod template.
+    pub fn of(services: &[ResolvedService], pod: &Value) -> Option<Self> {
+        services.iter().find_map(|service| {
+            let container = &service.plugin.descriptor.container;
+            declared(service).find_map(|(_, rules)| Self::in_container(pod, container, &rules))
+        })
+    }
+
+    fn in_container(pod: &Value, name: &str, rules: &BTreeMap<String, Rule>) -> Option<Self> {
+        let mut containers = list(pod, &["spec", "containers"]).iter();
+        let container = containers.find(|container| text(container, &["name"]) == name)?;
+        let is_persistent = |path: &str| {
+            let mounts = list(container, &["volumeMounts"]).iter();
+            let mounts =
+                mounts.filter(|mount| Path::new(path).starts_with(text(mount, &["mountPath"])));
+            let mount = mounts.max_by_key(|mount| text(mount, &["mountPath"]).len());
+            let mut volumes = list(pod, &["spec", "volumes"]).iter();
+            let volume = mount
+                .and_then(|mount| volumes.find(|volume| volume.get("name") == mount.get("name")));
+            !path.contains("..")
+                && volume.is_some_and(|volume| volume.get("persistentVolumeClaim").is_some())
+        };
+        rules
+            .iter()
+            .filter(|(_, rule)| rule.ledger)
+            .find_map(|(flag, rule)| {
+                let path = values(list(container, &["args"]), flag).pop();
+                let is_safe = path.map_or(!rule.required, |path| {
+                    rule.accepts(path, &Value::Null) || is_persistent(path)
+                });
+                (!is_safe).then(|| Self::new(name, flag, rule, path))
+            })
+    }
+
+    /// Returns the steps that move the ledger to the volume. `node` is the example, and `context` is that of its cluster.
+    pub fn steps(&self, node: &Subject, context: &str) -> String {
+        let cause = if self.path.is_some() {
+            &self.flag
+        } else {
+            "the patch of `args`"
+        };
+        let resync = format!(
+            "to move the ledger, remove {cause} from the chain's settings, and apply them; the nodes restart one at a time, and \
+             each downloads the blocks from the others"
+        );
+        let pod = node
+            .workload
+            .as_deref()
+            .and_then(|workload| workload.strip_prefix("statefulset/"));
+        let path = self
+            .path
+            .as_deref()
+            .filter(|path| path.starts_with('/') && self.intended.starts_with('/'));
+        let Some((pod, path)) = pod
+            .zip(path)
+            .filter(|(_, path)| !Path::new(path).starts_with(&self.intended))
+        else {
+            return resync;
+        };
+        let copy = Suggestion::kubectl([
+            "exec",
+            &format!("{pod}-0"),
+            "-c",
+            &self.container,
+            "--",
+            "sh",
+            "-c",
+            COPY,
+            path,
+            &self.intended,
+        ]);
+        format!(
+            "{resync}\nhint: if {} is the only node or was the only voter of the new chain, first stop your applications and copy \
+             its ledger to the volume: {}",
+            node.name,
+            copy.in_context(context).in_namespace(&node.namespace)
+        )
+    }
+}
+
+impl fmt::Display for MisplacedLedger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.path {
+            Some(path) => write!(f, "the argument {}={path}", self.flag),
+            None => write!(f, "the missing argument {}", self.flag),
+        }
+    }
+}

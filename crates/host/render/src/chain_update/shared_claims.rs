@@ -1,0 +1,40 @@
+//! Chooses the pods whose init container checks a shared PVC before its first write.
+//!
+//! The check changes the pod. So a node gets it only when the node is new, or moves to such a PVC, and keeps it from then on.
+
+use chain_model::state::{Head, Revision};
+
+use crate::manifest::input::ChainLayout;
+use crate::manifest::seed;
+
+/// The mark of a subject whose pod has the check.
+const MARK: &str = "chain.dev/checks-claim";
+
+pub(super) fn add_checks(
+    layout: &mut ChainLayout,
+    head: &mut Head,
+    before: Option<&Head>,
+    last: Option<&Revision>,
+) {
+    for (id, settings) in &layout.settings {
+        let Some(claim) = &settings.storage.claim else {
+            continue;
+        };
+        let is_new = before.is_none_or(|before| !before.subjects.contains_key(id))
+            || last.is_none_or(|last| !mentions(&last.spec, claim));
+        if is_new && head.subjects.get(id).is_some_and(|record| record.pod) {
+            head.set_mark(id, MARK, Some(true.into()));
+        }
+        if head.parsed_mark(id, MARK) == Some(true) {
+            let script = seed::CHECKING_SCRIPT.as_bytes().to_vec();
+            layout.configured.insert(seed::script_address(id), script);
+        }
+    }
+}
+
+fn mentions(spec: &serde_json::Value, claim: &str) -> bool {
+    let holders = crate::arguments::objects_with(spec, "claim");
+    holders
+        .iter()
+        .any(|holder| holder.get("claim").is_some_and(|name| name == claim))
+}
