@@ -151,6 +151,7 @@ fn command_for(
     }
     command = command
         .mut_subcommands(crate::cli::force_unlock::with_flag)
+        .mut_subcommands(crate::cli::consent::with_flags)
         .mut_subcommands(crate::cli::accept_plugin::with_flag);
     if program::is_renamed() {
         command = with_renamed_texts(command);

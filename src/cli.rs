@@ -5,6 +5,7 @@ pub mod arguments;
 pub mod change;
 pub mod choice;
 pub mod connect;
+pub(crate) mod consent;
 pub mod files;
 pub(crate) mod force_unlock;
 pub mod format;

@@ -102,6 +102,8 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     engine.acceptance.reviewer = Some(Box::new(move |offer| {
         ui::plugin_review::review(offer, &reviewer)
     }));
+    crate::cli::consent::read(&matches, &mut engine.intent);
+    engine.intent.confirm = Some(ui::question::confirm_steps(&printer));
     engine.hook_timeout = typed_timeout(&matches);
     let context = Context {
         progress: ui::events::to(&printer),

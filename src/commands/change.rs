@@ -1,6 +1,5 @@
 //! Turns files and flags into a request, and applies, previews or writes it. All commands that change a spec use this.
 
-mod removals;
 mod target;
 
 use std::path::PathBuf;
@@ -225,7 +224,6 @@ async fn execute(
             let can_connect = connect::is_provided(request.resolved.all());
             let plan = request.plan(engine, progress).await?;
             crate::ui::plugin_review::confirm_effects(plan.prepared(), printer)?;
-            removals::confirm(&plan, context).await?;
             if let Err(error) = local_folders::remember(&plan.prepared().head.uid, plan.resolved())
             {
                 printer.warning(&format!(

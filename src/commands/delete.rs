@@ -7,13 +7,11 @@ use clap::{Arg, ArgAction, Args};
 
 use super::Context;
 use crate::cli::change::DryRun;
-use crate::ui::{Printer, cluster_suffix, question};
+use crate::ui::{Level, Message, Printer, cluster_suffix, sanitize};
 use chain_cluster::apply::Outcome;
 use chain_engine::Error;
-use chain_engine::delete::{DeleteError, Plan, Request};
+use chain_engine::delete::{DeleteError, Plan, Request, addon_purge};
 use chain_process::suggestion::suggest;
-
-const NO_TERMINAL: &str = "cannot ask for confirmation: standard input is not a terminal\nhint: pass -y to delete without confirmation";
 
 /// Delete a chain
 ///
@@ -88,14 +86,30 @@ impl Delete {
                 "chain/{name} unchanged (already deleted; keys and volumes kept)"
             ))?;
         } else if self.dry_run == DryRun::None {
-            self.confirm(&plan, printer)?;
+            let intent = context.intent(self.yes);
+            intent.guard(plan.step.clone(), &context.progress).await?;
             // A voter may have gone down while the user was answering.
             if checks_quorum && !self.yes {
                 Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
             }
             context.engine.delete(&mut plan, &context.progress).await?;
             printer.line(&self.summary(&plan))?;
+            for kept in &plan.kept_folders {
+                let text = format!(
+                    "the chain's keys and blocks are still on PVC {}, and a new chain with this name cannot start there",
+                    kept.claim
+                );
+                let hint = format!(
+                    "delete those folders on the volume, or run: {}",
+                    kept.removal
+                );
+                printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+            }
         } else {
+            context
+                .engine
+                .intent
+                .preview(&plan.step, &context.progress)?;
             self.preview(&plan, printer).await?;
             return Ok(true);
         }
@@ -124,14 +138,10 @@ impl Delete {
                 .try_for_each(|id| printer.line(&format!("{id} deleted (dry run)")))?;
             return Ok(true);
         }
-        let objects: Vec<String> = objects.iter().map(ToString::to_string).collect();
-        let question = format!(
-            "PERMANENTLY delete {}? Type the add-on's name to confirm:",
-            objects.join(", ")
-        );
-        if !self.yes && question::ask(printer, &question, NO_TERMINAL)? != addon {
-            bail!("nothing was deleted: you must type the add-on's name, `{addon}`");
-        }
+        let intent = context.intent(self.yes);
+        intent
+            .guard(addon_purge(addon, &objects), &context.progress)
+            .await?;
         let request = Request {
             chain: name.clone(),
             purge: true,
@@ -193,55 +203,15 @@ impl Delete {
             .objects
             .iter()
             .filter(|(_, outcome)| *outcome == Outcome::Kept);
-        let kept: Vec<String> = kept.map(|(id, _)| id.to_string()).collect();
+        let folders = plan.kept_folders.iter();
+        let folders = folders.map(|kept| sanitize::one_line(&kept.to_string()).into_owned());
+        let kept: Vec<String> = kept.map(|(id, _)| id.to_string()).chain(folders).collect();
         if !self.purge {
             format!("chain/{name} deleted (keys and volumes kept)")
         } else if kept.is_empty() {
             format!("chain/{name} purged")
         } else {
             format!("chain/{name} purged, except for {}", kept.join(", "))
-        }
-    }
-
-    /// Asks the user to type the chain's name, unless `--yes` is set.
-    fn confirm(&self, plan: &Plan, printer: &Printer) -> anyhow::Result<()> {
-        if self.yes {
-            return Ok(());
-        }
-        let (connection, head) = (&plan.home, &plan.head);
-        let what = if self.purge {
-            "and PERMANENTLY delete its keys and volumes"
-        } else {
-            "and keep its keys and volumes"
-        };
-        let nodes = head
-            .subjects
-            .values()
-            .filter(|it| it.pod && !it.retired && !it.is_addon())
-            .count();
-        printer.note(&format!("context:   {}", connection.context_name));
-        printer.note(&format!("namespace: {}", connection.namespace));
-        for (name, record) in &head.clusters {
-            printer.note(&format!(
-                "cluster:   {name} (context {}, namespace {})",
-                record.context, record.namespace
-            ));
-        }
-        let answer = question::ask(
-            printer,
-            &format!(
-                "Delete chain {} ({nodes} nodes) {what}? Type its name to confirm:",
-                self.name
-            ),
-            NO_TERMINAL,
-        )?;
-        if answer == self.name {
-            Ok(())
-        } else {
-            bail!(
-                "the chain was not deleted: you must type its name, `{}`",
-                self.name
-            )
         }
     }
 }

@@ -85,6 +85,15 @@ impl Context {
             .is_some_and(|(_, flags)| matches!(flags.try_get_one(id), Ok(Some(true))))
     }
 
+    /// Returns the engine's intent with a command's own `--yes`. It asks at the terminal, unless the caller has set another prompt.
+    fn intent(&self, yes: bool) -> chain_engine::Intent {
+        let mut intent = self.engine.intent.clone();
+        intent.yes |= yes;
+        let prompt = || crate::ui::question::confirm_steps(&self.printer);
+        intent.confirm.get_or_insert_with(prompt);
+        intent
+    }
+
     /// Warns about each add-on that the command omits because its build is not accepted.
     fn warn_of_unavailable(&self, chain: &ChainContext, effect: &str) {
         for warning in chain.unavailable_addons(effect) {

@@ -1,6 +1,5 @@
 //! `kubectl chain repair`: brings back nodes that lost their data or whose data no longer matches the network.
 
-use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,14 +11,15 @@ use clap::Args;
 
 use super::Context;
 use crate::ui::terminal::Stdio;
-use crate::ui::{Printer, question, sanitize};
+use crate::ui::{Printer, sanitize};
 
 /// Repair a node that lost its data or its Kubernetes node
 ///
 /// The command recreates a missing PVC and then runs the steps that the
 /// consensus requires. For example, the node rejoins its channels or gets a new
 /// Raft ID. The command prints its plan first, and asks for confirmation if any
-/// data cannot be recovered.
+/// data is deleted or cannot be recovered. It refuses to delete the last copy
+/// of a ledger.
 ///
 /// The command also replaces a pod whose Kubernetes node is down, and stops a
 /// node while a pending volume expansion finishes.
@@ -34,6 +34,8 @@ use crate::ui::{Printer, question, sanitize};
 
   # Repair two nodes, one at a time, without confirmation
   kubectl chain repair node2 node3 --chain test-chain -y")]
+#[command(arg = crate::cli::consent::allow_data_loss(
+    "Continue even if no other node has the ledger, which is then lost"))]
 pub struct Repair {
     /// Nodes to repair, optionally after the chain name
     #[arg(value_name = "NODE", required = true)]
@@ -44,7 +46,7 @@ pub struct Repair {
     /// Print the plan and change nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// Accept the data loss that the plan lists
+    /// Accept the deletions and losses that the plan lists
     #[arg(short, long)]
     pub yes: bool,
     /// Confirm that the Kubernetes node that is not ready is powered off. If it
@@ -72,6 +74,7 @@ impl Repair {
     /// Repairs the nodes one after the other, and then checks the network.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         context.engine.catalog.add_files(&self.plugins)?;
+        context.engine.intent = context.intent(self.yes);
         let connection = Connection::open(&context.engine.connect).await?;
         let name = self.chain.as_deref();
         let chain = context
@@ -114,16 +117,8 @@ impl Operator for User<'_> {
                 self.printer.line(&format!("{node}: {label}: {entry}"))?;
             }
         }
-        if plan.losses.is_empty() || self.command.yes || self.command.dry_run {
-            return Ok(true);
-        }
-        let question = format!("Repair {node} and accept this loss? [y/N]");
-        if !std::io::stdin().is_terminal() {
-            self.printer.note(&question);
-            return Ok(false);
-        }
-        let answer = question::ask(self.printer, &question, "")?;
-        Ok(["y", "yes"].contains(&answer.to_lowercase().as_str()))
+        // The guard asks about the losses.
+        Ok(true)
     }
 
     fn confirms_power_off(&self, _host: &str) -> bool {

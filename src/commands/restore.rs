@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chain_engine::restore::Request;
 use chain_process::suggestion::suggest;
-use clap::{Arg, ArgAction, Args};
+use clap::Args;
 
 use super::Context;
 use crate::cli::signal;
@@ -31,8 +31,8 @@ use crate::cli::unlock::UnlockArgs;
 
   # Restore to another cluster, using a private key from age-keygen
   kubectl chain restore test-chain.age -i key.txt --context west -n blocks")]
-#[command(arg = Arg::new("allow-data-loss").long("allow-data-loss").action(ArgAction::SetTrue)
-    .help("Start the voters even if other parties have newer blocks, which are then lost"))]
+#[command(arg = crate::cli::consent::allow_data_loss(
+    "Start the voters even if other parties have newer blocks, which are then lost"))]
 pub struct Restore {
     /// The backup file, or `s3://BUCKET/KEY`
     #[arg(value_name = "FILE")]
@@ -83,10 +83,7 @@ impl Restore {
             timeout: self.timeout,
             accept_plugins: self.accept_plugin,
         };
-        let mut plan = context.engine.plan_restore(request).await?;
-        if context.has_flag("allow-data-loss") {
-            plan.allow_data_loss();
-        }
+        let plan = context.engine.plan_restore(request).await?;
         let interrupt = signal::listen(
             printer,
             "deleting temporary objects before exiting",

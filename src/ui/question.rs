@@ -1,10 +1,12 @@
 //! Prompts the user at the terminal.
 
 use std::io::{BufRead as _, IsTerminal as _};
+use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
+use chain_engine::intent::{Answer, Confirm};
 
-use crate::ui::Printer;
+use crate::ui::{Printer, sanitize};
 
 /// Whether a person can see a question and answer it.
 pub fn is_interactive(printer: &Printer) -> bool {
@@ -26,4 +28,25 @@ pub fn ask(printer: &Printer, question: &str, without_terminal: &str) -> anyhow:
         .read_line(&mut answer)
         .context("cannot read the answer")?;
     Ok(answer.trim().to_owned())
+}
+
+/// Returns the prompt for the steps of the guard.
+pub(crate) fn confirm_steps(printer: &Printer) -> Confirm {
+    let printer = printer.clone();
+    Arc::new(move |step| {
+        // An optional question must not block a command whose messages go to a file.
+        if !std::io::stdin().is_terminal() || (step.is_optional() && !printer.err_is_terminal()) {
+            return Ok(Answer::Unavailable);
+        }
+        let answer = ask(&printer, &sanitize::text(&step.question), "")?;
+        let is_confirmed = match &step.name {
+            Some(name) => answer == *name,
+            None => ["y", "yes"].contains(&answer.to_lowercase().as_str()),
+        };
+        Ok(if is_confirmed {
+            Answer::Yes
+        } else {
+            Answer::No
+        })
+    })
 }

@@ -150,3 +150,41 @@ async fn of_a_large_chain_what_changes_is_named_and_the_rest_counted() {
     assert_eq!(done.matches("unchanged").count(), 1, "{done}");
     planned.assert_ends_with(&format!("{rest} (server dry run)\n"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_purge_names_the_folders_that_stay_on_a_shared_pvc() {
+    let user = crate::support::operator::Operator::new(plane(), "folders").await;
+    let spec =
+        r#"{"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}"#;
+    user.write_file(
+        "pvc.yaml",
+        &format!(
+            "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {{name: nfs}}\nspec: {spec}"
+        ),
+    );
+    user.kubectl(
+        &["create", "-f"],
+        user.home.path().join("pvc.yaml").to_str().unwrap(),
+    );
+    user.run("create n --nodes 2 --storage-claim nfs --expose-type ClusterIP");
+    user.run("apply n --nodes 1 --allow-quorum-loss");
+    user.run("delete n -y");
+    let (code, stdout, stderr) = user.output("delete n --purge -y");
+    assert_eq!(code, Some(0), "{stderr}");
+    stdout.assert_ends_with(
+        "chain/n purged, except for cita-cloud/n/node0, the folder of node1 on PVC nfs\n",
+    );
+
+    let (_, removal) = stderr.trim_end().split_once("or run: ").unwrap();
+    let removal = removal.replace(
+        "--rm --attach",
+        "--dry-run=server -o jsonpath={.spec.volumes}",
+    );
+    let mut shell = assert_cmd::Command::new("sh");
+    let pod = shell
+        .args(["-c", &removal])
+        .env("KUBECONFIG", &plane().kubeconfig)
+        .assert()
+        .success();
+    String::from_utf8_lossy(&pod.get_output().stdout).assert_contains(r#""claimName":"nfs""#);
+}

@@ -1,18 +1,21 @@
 //! Finds the pods that cannot run because a Kubernetes node has failed.
 
+mod advice;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_model::finding::{Code, Finding};
+use chain_model::finding::Finding;
 use chain_model::object::{list, text};
 use chain_model::state::labels::NODE;
 use chain_process::suggestion::{Suggestion, suggest};
 use futures::future::try_join_all;
 use serde_json::Value;
 
+pub use self::advice::Advice;
 use crate::labels::{label, meta};
 use crate::live::is_terminating;
 use crate::scheduling::{self, condition, permitted};
-use crate::{ClusterError, Connection, reasons};
+use crate::{ClusterError, Connection};
 
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
@@ -156,72 +159,9 @@ pub async fn find<'a>(
     Ok(try_join_all(outages).await?.into_iter().flatten().collect())
 }
 
-/// Returns one error for each failed Kubernetes node, and one for the pods that wait for their volumes. All errors have the same
-/// command, because one node may need the others to catch up.
+/// Returns the [findings](Advice::findings) if nothing else is known about the outages.
 pub fn findings(outages: &[&Outage], chain: &str, home: &str) -> Vec<Finding> {
-    let mut by_host: BTreeMap<_, Vec<&Outage>> = BTreeMap::new();
-    for outage in outages {
-        by_host
-            .entry((host_of(&outage.pod), outage.host))
-            .or_default()
-            .push(outage);
-    }
-    let silent: Vec<&str> = by_host
-        .keys()
-        .filter(|(_, state)| *state == Some(HostState::Silent))
-        .map(|(host, _)| *host)
-        .collect();
-    let loses_data = outages
-        .iter()
-        .any(|outage| !outage.unreachable_claims.is_empty());
-    let repair = repair_command(outages, chain, home);
-    let mut hint = String::new();
-    if !silent.is_empty() {
-        hint = format!(
-            "a Kubernetes node that is only cut off still runs its pods, so first make sure that {} is powered off; ",
-            reasons::list(&silent)
-        );
-    }
-    hint += if loses_data {
-        "if the volumes will not return, rebuild the nodes on empty volumes"
-    } else {
-        "to replace the pods, run"
-    };
-    let findings = by_host.into_iter().map(|((host, state), outages)| {
-        let nodes = reasons::list(
-            &outages
-                .iter()
-                .map(|outage| label(&outage.pod, NODE))
-                .collect::<Vec<_>>(),
-        );
-        let (code, mut message) = match state {
-            None => (
-                Code::VolumeUnreachable,
-                format!("{nodes} cannot be scheduled"),
-            ),
-            Some(HostState::Fenced) => (
-                Code::KubernetesNodeDown,
-                format!("Kubernetes node {host}, which ran {nodes}, is deleted or out of service"),
-            ),
-            Some(_) => (
-                Code::KubernetesNodeDown,
-                format!("Kubernetes node {host}, which runs {nodes}, is not ready"),
-            ),
-        };
-        let claims: Vec<&str> = outages
-            .iter()
-            .flat_map(|outage| &outage.unreachable_claims)
-            .map(String::as_str)
-            .collect();
-        if !claims.is_empty() {
-            message = format!(
-                "{message}; no working Kubernetes node can mount PVC {}",
-                reasons::list(&claims)
-            );
-        }
-        code.error(message, format!("{hint}: {repair}"))
-    });
-    findings.collect()
+    Advice::default().findings(outages, chain, home)
 }
 
 /// Returns the command that repairs these outages, with the confirmations that it needs.

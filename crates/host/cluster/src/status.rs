@@ -127,7 +127,22 @@ impl ChainStatus {
             }
         }
         let (names, outages): (Vec<_>, Vec<_>) = affected.into_iter().unzip();
-        let findings = crate::outage::findings(&outages, &self.name, &self.namespace);
+        if outages.is_empty() {
+            return;
+        }
+        let mut advice = crate::outage::Advice::default();
+        for place in places {
+            advice.merge(&place.advice);
+            advice.has_other_copy |= place.all("", "Pod").any(|pod| {
+                let mut nodes = self
+                    .nodes
+                    .iter()
+                    .filter(|node| node.is_ready && !node.is_addon);
+                crate::scheduling::claims(pod).next().is_some()
+                    && nodes.any(|node| node.pod.as_deref() == Some(meta(pod, "name")))
+            });
+        }
+        let findings = advice.findings(&outages, &self.name, &self.namespace);
         for node in self
             .nodes
             .iter_mut()

@@ -19,6 +19,7 @@ mod health_checks;
 mod hosts;
 mod images;
 mod initial_state;
+mod lost_ledgers;
 mod lost_record;
 mod lost_volumes;
 mod multi_cluster;

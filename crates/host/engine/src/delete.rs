@@ -1,12 +1,16 @@
 //! Deletes a chain. Its keys, volumes and state stay unless they are purged.
 
 mod addon;
+mod losses;
 mod parties;
 mod targets;
 
 use std::time::Duration;
 
+pub use self::addon::addon_purge;
+pub use self::losses::KeptFolders;
 use self::targets::Targets;
+use crate::guard::Step;
 use crate::stored::chain_context::connect_clusters;
 use crate::transaction::{self, edit_head, exclusive};
 use crate::{Engine, Progress, Result};
@@ -40,6 +44,10 @@ pub struct Plan {
     pub from_git: bool,
     /// Whether each object would be deleted or kept, without the chain's records.
     pub objects: Vec<(ObjectId, Outcome)>,
+    /// What the deletion destroys. To ask the user, pass it to [`Intent::guard`](crate::Intent::guard).
+    pub step: Step,
+    /// The folders that a purge leaves on PVCs of the user.
+    pub kept_folders: Vec<KeptFolders>,
     /// `None` if the chain is deleted already.
     targets: Option<Targets>,
 }
@@ -133,13 +141,17 @@ impl Engine {
             found.check(&head, &objects, from_git)?;
             targets = Some(found);
         }
-        Ok(Plan {
+        let mut plan = Plan {
             home,
             head,
             from_git,
             objects,
+            step: Step::one_way("the deletion", Vec::new()),
+            kept_folders: Vec::new(),
             targets,
-        })
+        };
+        Box::pin(self.find_losses(&mut plan)).await;
+        Ok(plan)
     }
 }
 
@@ -193,8 +205,9 @@ impl Plan {
 }
 
 impl Engine {
-    /// Locks and deletes the chain of a plan. Updates the plan's `from_git`.
+    /// Locks and deletes the chain of a plan, without asking. Updates the plan's `from_git`.
     pub async fn delete(&self, plan: &mut Plan, progress: &Progress) -> Result<()> {
+        self.intent.preview(&plan.step, progress)?;
         let Some(targets) = &mut plan.targets else {
             return Ok(());
         };

@@ -13,6 +13,7 @@ mod stopped_nodes;
 use std::collections::BTreeSet;
 
 use crate::change::{self, Options};
+use crate::guard::off_volume;
 use crate::status::{ChainStatus, NodeStatus, Probe, Selection, StatusEvent, can_be_probed};
 use crate::stored::{ChainContext, home_connection};
 use crate::transaction::{WhenBusy, exclusive};
@@ -242,6 +243,10 @@ async fn resilience(
     let nodes = crate::stored::live_nodes::read(chain, &|_| true).await?;
     let mut findings = crate::placement::check(chain, status, &nodes, probe).await?;
     findings.extend(crate::status::volumes::pending_expansion(chain, &nodes).filter(|_| !probe));
+    let exposed = nodes.iter().filter_map(|node| {
+        off_volume::Exposed::of(node.subject, &node.pod, &chain.head, &chain.services)
+    });
+    findings.extend(off_volume::finding(&exposed.collect::<Vec<_>>()));
     let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
     for (cluster, connection) in chain.clusters.all() {
         let here = nodes.iter().filter(|node| node.subject.cluster == cluster);

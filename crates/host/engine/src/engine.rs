@@ -24,6 +24,8 @@ pub struct Engine {
     pub when_busy: WhenBusy,
     /// Which of the plugin builds that chains store may run.
     pub acceptance: crate::acceptance::Acceptance,
+    /// What the caller allows beyond its requests, and how to ask the user.
+    pub intent: crate::Intent,
     /// Whether the engine runs a schedule, with only the permissions of the schedule's Role.
     pub(crate) is_scheduled: bool,
     runtime: OnceLock<Runtime>,
@@ -40,6 +42,7 @@ impl Engine {
             hook_timeout: None,
             when_busy: WhenBusy::Fail,
             acceptance: crate::acceptance::Acceptance::default(),
+            intent: crate::Intent::default(),
             is_scheduled: false,
             runtime: OnceLock::new(),
             change_id: OnceLock::new(),

@@ -101,6 +101,8 @@ pub enum Error {
     Unfinished(#[from] crate::UnfinishedError),
     #[error(transparent)]
     ForkRisk(#[from] crate::restore::ForkRisk),
+    #[error(transparent)]
+    Guard(#[from] crate::guard::Refusal),
 }
 
 /// Returns the text of an error and of its causes, separated by colons. Skips a cause that its wrapper only repeats.

@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use self::node_steps::Configuration;
 use self::node_steps::NodeSteps;
 use crate::backup::{BackupError, volumes};
+use crate::guard::Step;
 use crate::operate::cluster_executor::{Amend as _, Amendment};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::operate::test_transaction;
@@ -59,6 +60,7 @@ pub type OperatorError = Box<dyn std::error::Error + Send + Sync>;
 /// The person or program that supervises a repair.
 pub trait Operator {
     /// Decides whether the repair of `node` continues. A plan may grow during the repair; `plan` has only its new entries.
+    /// The [guard](crate::guard) refuses the loss of a last copy, whatever this returns.
     fn approve(&self, node: &str, plan: &Plan) -> Result<bool, OperatorError>;
 
     /// Receives the report of a plugin. Its files are meant for other parties.
@@ -159,6 +161,7 @@ async fn repair_each(
         node,
         chain: chain.clone(),
         reviewed: Plan::default(),
+        unconfirmed: Vec::new(),
         configuration: Configuration::default(),
     };
     let mut repairs: Vec<_> = selected_nodes(chain, request.nodes)?
@@ -168,7 +171,14 @@ async fn repair_each(
     for repair in &repairs {
         crate::journal::conflicts::check_repair(chain, &repair.node.id)?;
     }
-    let expanding = Box::pin(infrastructure::recover(chain, request, &mut repairs)).await?;
+    let expanding = Box::pin(infrastructure::recover(
+        engine,
+        chain,
+        request,
+        &mut repairs,
+        progress,
+    ))
+    .await?;
     let expansion = |node: &Subject| expanding.iter().find(|live| live.subject.id == node.id);
     repairs.sort_by_key(|repair| expansion(repair.node).is_some());
     for mut repair in repairs {
@@ -209,6 +219,23 @@ fn selected_nodes<'a>(chain: &'a ChainContext, words: &[String]) -> Result<Vec<&
         node.ok_or_else(|| RepairError::NotANode(word.clone(), status.clone()).into())
     };
     words.iter().map(find).collect()
+}
+
+/// Passes a step to the guard. A dry run only reports it.
+async fn guard(
+    engine: &Engine,
+    request: &Request<'_>,
+    step: Step,
+    progress: &Progress,
+) -> Result<()> {
+    if request.dry_run {
+        step.report(progress);
+        return Ok(());
+    }
+    let mut intent = engine.intent.clone();
+    // A program without a prompt has confirmed through `Operator::approve`.
+    intent.yes |= intent.confirm.is_none();
+    Box::pin(intent.guard(step, progress)).await
 }
 
 /// Whether the hook can repair a node while other nodes still lack their volumes.
@@ -253,6 +280,8 @@ struct NodeRepair<'a> {
     chain: ChainContext,
     /// The entries that the operator has seen.
     reviewed: Plan,
+    /// The losses in `reviewed` that have not passed the guard.
+    unconfirmed: Vec<String>,
     configuration: Configuration,
 }
 
@@ -266,12 +295,14 @@ impl NodeRepair<'_> {
         if !missing.is_empty() {
             // The operator sees the losses before the node starts on an empty volume.
             self.review(&missing).await?;
+            self.confirm_losses().await?;
             if request.dry_run {
                 return Ok(());
             }
             self.create_volumes().await?;
         }
         let needed = self.review(&BTreeSet::new()).await?;
+        self.confirm_losses().await?;
         if request.dry_run {
             return Ok(());
         }
@@ -362,7 +393,24 @@ impl NodeRepair<'_> {
             let (node, command) = (self.node.name.clone(), self.command_line());
             return Err(RepairError::NotApproved { node, command }.into());
         }
+        self.unconfirmed.extend(whole.losses);
         Ok(())
+    }
+
+    /// Returns the losses that plugins have reported since the last call, as effects of a step.
+    fn take_losses(&mut self) -> Vec<String> {
+        let losses = self.unconfirmed.drain(..);
+        losses.map(|loss| format!("loses {loss}")).collect()
+    }
+
+    async fn confirm_losses(&mut self) -> Result<()> {
+        let losses = self.take_losses();
+        if losses.is_empty() {
+            return Ok(());
+        }
+        let mut step = Step::deletion(format!("the repair of {}", self.node.name), losses);
+        step.command = Some(self.command_line());
+        guard(self.engine, self.request, step, self.progress).await
     }
 
     fn command_line(&self) -> String {

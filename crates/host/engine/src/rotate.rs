@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use crate::backup::volumes;
 use crate::change::{Options, apply_amendment_with, with_descendants};
+use crate::guard::Step;
 use crate::journal::edit_journal;
 use crate::operate::cluster_executor::{Amend, Amendment};
 use crate::operate::network_hooks::NetworkHooks;
@@ -108,6 +109,12 @@ impl Engine {
             let mut rotation =
                 Box::pin(plan::make(&chain, &subject, request.key, progress)).await?;
             notify(Update::Planned(&rotation))?;
+            if rotation.done == 0 {
+                let action = format!("the rotation of key `{}` of {}", rotation.key, subject.name);
+                let effect = "retires the old key; your existing backups lack the new key";
+                let step = Step::one_way(action, vec![effect.to_owned()]);
+                self.intent.guard(step, progress).await?;
+            }
             if request.dry_run {
                 return Ok(());
             }

@@ -75,6 +75,7 @@ pub enum Code {
     RulesDiffer,
     PartyNodeDown,
     WaitingForParty,
+    Irreversible,
     /// `plugin/` and the plugin's own code.
     #[serde(untagged)]
     Plugin(String),

@@ -357,9 +357,8 @@ impl MisplacedLedger {
             &self.intended,
         ]);
         format!(
-            "{resync}\nhint: if {} is the only node or was the only voter of the new chain, first stop your applications and copy \
-             its ledger to the volume: {}",
-            node.name,
+            "{resync}\nhint: if the chain has only one node, or began with only one voter, first stop your applications and copy \
+             that node's ledger to its volume: {}",
             copy.in_context(context).in_namespace(&node.namespace)
         )
     }

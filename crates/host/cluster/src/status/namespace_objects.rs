@@ -69,6 +69,8 @@ pub struct NamespaceObjects {
     pub(super) events: Vec<Value>,
     /// Only read if a workload is not ready.
     pub(super) outages: Vec<Outage>,
+    /// Where the volumes of the outages are.
+    pub(super) advice: outage::Advice,
 }
 
 /// Whether an object exists.
@@ -99,6 +101,7 @@ impl NamespaceObjects {
             objects,
             events: Vec::new(),
             outages: Vec::new(),
+            advice: outage::Advice::default(),
         })
     }
 
@@ -131,6 +134,10 @@ impl NamespaceObjects {
                 let (events, outages) =
                     futures::future::join(list_events(connection, namespace), outages).await;
                 (place.events, place.outages) = (events, outages.unwrap_or_default());
+                for outage in &place.outages {
+                    // Without the zone, the hint is only less precise.
+                    let _ = Box::pin(place.advice.locate(connection, outage)).await;
+                }
             }
             Ok(place)
         };

@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::{ChangeEvent, Plan};
 use crate::ErrorContext as _;
+use crate::guard::{Consent, Step};
 use crate::operate::hooks::due;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
@@ -35,18 +36,34 @@ impl Plan {
         }
     }
 
-    /// Reports what the plugins would change on the ledger. Fails if a plugin refuses the change.
-    pub(super) async fn check_ledger(&self, progress: &Progress) -> Result<()> {
-        for report in self.call_before_apply(true, progress).await? {
+    /// Reports what the plugins would change on the ledger, and returns that as a step for the guard. Fails if a plugin refuses.
+    pub(super) async fn check_ledger(&self, progress: &Progress) -> Result<Option<Step>> {
+        let reports = self.call_before_apply(true, progress).await?;
+        for report in &reports {
             progress.emit(ChangeEvent::OptionsChanging(&report.text));
         }
-        Ok(())
+        let removals = self.removals(&reports);
+        // Commands such as `scale` name the removal themselves, so they do not ask.
+        let command = &self.request.command.name;
+        let asks = command == "apply" || command.starts_with("rollback");
+        Ok((!removals.is_empty()).then(|| Step {
+            consent: if asks {
+                Consent::Optional
+            } else {
+                Consent::Implied
+            },
+            ..Step::one_way("this update of the ledger", removals)
+        }))
     }
 
     /// Describes what the plan takes off the ledger: the steps of the hook `before-apply`, and the subjects that have a hook
     /// `before-remove`. Fails if a plugin refuses the change.
     pub async fn ledger_removals(&self) -> Result<Vec<String>> {
         let reports = Box::pin(self.call_before_apply(true, &Progress::default())).await?;
+        Ok(self.removals(&reports))
+    }
+
+    fn removals(&self, reports: &[Report]) -> Vec<String> {
         let steps = reports
             .iter()
             .flat_map(|report| report.text.lines())
@@ -55,9 +72,9 @@ impl Plan {
             let record = self.prepared.head.subjects.get(&subject.id);
             record.is_some_and(|record| record.due.contains("before-remove"))
         });
-        Ok(steps
+        steps
             .chain(removed.map(|subject| format!("remove {} from the network", subject.name)))
-            .collect())
+            .collect()
     }
 
     /// Lets the plugins change the ledger. Returns whether they stored state, which the rendered objects then lack.

@@ -16,6 +16,7 @@ use chain_render::manifest::Finished;
 const LIST_VALID_FOR: Duration = Duration::from_secs(2);
 
 /// The objects and namespaces of a chain in one cluster.
+#[derive(Clone)]
 pub(super) struct Part {
     /// The name in the spec. It is empty for the primary cluster.
     pub cluster: String,

@@ -83,9 +83,13 @@ impl Hooks for ApplyReporter<'_> {
         let Rollout { plan, progress, .. } = self.rollout;
         if let Some(node) = subject_of(&plan.prepared.outcome.subjects, member) {
             let nodes = BTreeSet::from([node.id.clone()]);
-            let turn =
-                Box::pin(plan.wait_for_turn(&nodes, plan.request.options.timeout, progress)).await;
-            turn.map_err(|error| match error {
+            let turn = async {
+                Box::pin(plan.wait_for_turn(&nodes, plan.request.options.timeout, progress))
+                    .await?;
+                let lost = Box::pin(plan.lost_by_restart(|id| id == member)).await?;
+                lost.map_or(Ok(()), |step| plan.request.intent.check_copies(&step))
+            };
+            turn.await.map_err(|error| match error {
                 crate::Error::Cluster(error) => error,
                 error => ClusterError::GroupStopped {
                     group: group.to_owned(),

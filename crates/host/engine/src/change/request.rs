@@ -138,6 +138,8 @@ pub struct ResolvedRequest {
     pub(super) permissions: Grants,
     pub(super) consents: Consents,
     pub(super) hook_timeout: Option<Duration>,
+    /// A copy of [`Engine::intent`].
+    pub(super) intent: crate::Intent,
     /// Applies only the kinds that a schedule's Role can write.
     pub(super) is_scheduled: bool,
     /// If the request only stops or starts subjects, their IDs. They are rendered as if they were not paused.
@@ -212,6 +214,7 @@ impl ResolvedRequest {
             entropy,
             runtime,
             hook_timeout: engine.hook_timeout,
+            intent: engine.intent.clone(),
             is_scheduled: engine.is_scheduled,
             scaled: None,
             command: RevisionCommand {

@@ -44,6 +44,10 @@ impl Rollout<'_> {
                 .report_downtime(|id| workloads.contains(id), self.progress),
         )
         .await?;
+        if let Some(step) = Box::pin(self.plan.lost_by_restart(|id| workloads.contains(id))).await?
+        {
+            self.plan.guard(step, self.progress).await?;
+        }
         Box::pin(self.restart_workloads(&workloads)).await
     }
 

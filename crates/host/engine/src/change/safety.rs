@@ -9,6 +9,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 
 use super::{ChangeError, Plan};
+use crate::guard::Step;
 use crate::{Error, Progress, Result};
 use chain_cluster::live::LiveObjects;
 use chain_cluster::object_api::ApiKind;
@@ -23,8 +24,23 @@ impl Plan {
         Box::pin(self.check_exported_ports()).await?;
         Box::pin(self.check_quorum(progress)).await?;
         Box::pin(self.check_planned_restarts(progress)).await?;
-        Box::pin(self.check_ledger(progress)).await?;
-        Box::pin(self.check_changed_options(progress)).await
+        let ledger = Box::pin(self.check_ledger(progress)).await?;
+        Box::pin(self.check_changed_options(progress)).await?;
+        // The guard may ask the user, so it follows all other refusals.
+        let lost = Box::pin(self.lost_ledgers()).await?;
+        for step in lost.into_iter().chain(ledger) {
+            self.guard(step, progress).await?;
+        }
+        Ok(())
+    }
+
+    /// Passes a step of this plan to the guard. A dry run asks nothing.
+    pub(super) async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
+        let intent = &self.request.intent;
+        if self.request.options.dry_run {
+            return intent.preview(&step, progress);
+        }
+        Box::pin(intent.guard(step, progress)).await
     }
 
     /// Returns the errors that GitOps, quorum, the ledger and changed options would cause if the plan were applied.
@@ -34,8 +50,11 @@ impl Plan {
             Box::pin(self.check_exported_ports()).await,
             Box::pin(self.check_quorum(progress)).await,
             Box::pin(self.check_planned_restarts(progress)).await,
-            Box::pin(self.check_ledger(progress)).await,
+            Box::pin(self.check_ledger(progress)).await.map(drop),
             Box::pin(self.check_changed_options(progress)).await,
+            Box::pin(self.lost_ledgers()).await.and_then(|lost| {
+                lost.map_or(Ok(()), |step| self.request.intent.preview(&step, progress))
+            }),
         ];
         results.into_iter().filter_map(Result::err).collect()
     }

@@ -14,9 +14,20 @@ use chain_model::state::{Head, ObjectId, Store, SubjectRecord};
 use serde_json::Value;
 
 use super::{DeleteError, DeleteEvent, Request};
+use crate::guard::Step;
 use crate::stored::chain_context::connect_clusters;
 use crate::transaction::{edit_head, exclusive};
 use crate::{Engine, Progress, Result};
+
+/// Describes the purge of the objects that [`Engine::addon_data`] lists, for [`Intent::guard`](crate::Intent::guard).
+pub fn addon_purge(addon: &str, objects: &[ObjectId]) -> Step {
+    let effects = objects.iter().map(|id| format!("deletes {id}"));
+    Step {
+        question: "PERMANENTLY delete these objects? Type the add-on's name to confirm:".to_owned(),
+        name: Some(addon.to_owned()),
+        ..Step::deletion(format!("the purge of add-on {addon}"), effects.collect())
+    }
+}
 
 impl Engine {
     /// Lists the PVCs and key Secrets of a removed add-on. Fails if the chain still has the add-on.
@@ -38,6 +49,9 @@ impl Engine {
             self.take_lock(&home, chain, "purge add-on", progress)
                 .await?;
             let found = self.find_addon_data(&home, chain, addon).await?;
+            let objects: Vec<_> = found.iter().map(|(_, id, _)| id.clone()).collect();
+            self.intent
+                .preview(&addon_purge(addon, &objects), progress)?;
             let (keys, volumes): (Vec<_>, Vec<_>) = found
                 .into_iter()
                 .partition(|(_, id, _)| id.kind == "Secret");

@@ -12,6 +12,7 @@ use super::network_hooks::NetworkHooks;
 use super::{OperationError, OperationEvent, ServiceOperation};
 use crate::Error;
 use crate::change::{ChangeError, Options};
+use crate::guard::Step;
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
@@ -158,6 +159,17 @@ impl Engine {
             Some(Changes::Spec) => amender.check().await?,
             Some(Changes::Network) => drop(amender.check().await),
             None => {}
+        }
+        if let Some(effect) = operation
+            .args
+            .get("x-chain-irreversible")
+            .and_then(Value::as_str)
+        {
+            let step = Step::one_way(
+                format!("operation {}", operation.name),
+                vec![effect.to_owned()],
+            );
+            self.intent.guard(step, progress).await?;
         }
         let mut executor = network.executor(progress, Some(&amender));
         executor.terminal = request.terminal;

@@ -5,29 +5,34 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chain_cluster::labels::{label, meta};
-use chain_cluster::outage::{HostState, Outage, host_of};
+use chain_cluster::outage::{Advice, HostState, Outage, host_of, repair_command};
 use chain_cluster::request::Preconditions;
 use chain_cluster::scheduling::condition;
 use chain_cluster::volume_pod::wait_stopped;
 use chain_cluster::volume_usage::is_expanding;
+use chain_model::reasons::list;
 use chain_model::state::labels::WORKLOAD;
 use chain_plugin_sdk::repair::Plan;
 use serde_json::Value;
 
-use super::{NodeRepair, Request};
+use super::{NodeRepair, RepairError, Request};
 use crate::backup::volumes;
 use crate::change::{Options, with_descendants};
+use crate::guard::{Holders, Step};
+use crate::operate::OperationError;
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
-use crate::{ErrorContext as _, Result};
+use crate::{Engine, Error, ErrorContext as _, Progress, Result};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
 /// Returns the ready nodes whose volume expansion is pending. They are needed for quorum until the other nodes are repaired.
 pub(super) async fn recover<'a>(
+    engine: &Engine,
     chain: &'a ChainContext,
     request: &Request<'_>,
     repairs: &mut [NodeRepair<'_>],
+    progress: &Progress,
 ) -> Result<Vec<LiveNode<'a>>> {
     let mut nodes = live_nodes::read(chain, &|node| {
         repairs.iter().any(|repair| repair.node.id == node.id)
@@ -35,37 +40,8 @@ pub(super) async fn recover<'a>(
     .await?;
 
     let outages = live_nodes::outages(&nodes).await?;
-    let lacks_consent = |outage: &&Outage| {
-        (outage.host == Some(HostState::Silent)
-            && !request.operator.confirms_power_off(host_of(&outage.pod)))
-            || !outage
-                .unreachable_claims
-                .iter()
-                .all(|claim| request.operator.allows_deletion(claim))
-    };
-    let found: Vec<&Outage> = outages.iter().map(|(_, outage)| outage).collect();
-    if !request.dry_run && found.iter().any(lacks_consent) {
-        live_nodes::refuse_outages(&chain.head.chain, &chain.resolved.namespace, &found)
-            .context("the repair needs a confirmation")?;
-    }
-    for (node, outage) in &outages {
-        if let Some(repair) = repairs
-            .iter_mut()
-            .find(|repair| repair.node.id == node.subject.id)
-        {
-            let mut reviewed = Box::pin(repair.review_replacement(node, outage)).await;
-            if let Err(crate::Error::Repair(super::RepairError::NotApproved { command, .. })) =
-                &mut reviewed
-            {
-                *command = chain_cluster::outage::repair_command(
-                    &found,
-                    &chain.head.chain,
-                    &chain.resolved.namespace,
-                )
-                .to_string();
-            }
-            reviewed?;
-        }
+    if !outages.is_empty() {
+        Box::pin(review(engine, chain, request, repairs, &outages, progress)).await?;
     }
     for (node, outage) in outages.iter().filter(|_| !request.dry_run) {
         replace(node, outage).await?;
@@ -93,6 +69,80 @@ pub(super) async fn recover<'a>(
     await_starts(repairs, &restarted).await;
     nodes.retain(|node| node.is_ready() && node.claims.iter().any(is_expanding));
     Ok(nodes)
+}
+
+/// Fails unless the pods of these outages may be replaced, and their unreachable PVCs deleted.
+async fn review(
+    engine: &Engine,
+    chain: &ChainContext,
+    request: &Request<'_>,
+    repairs: &mut [NodeRepair<'_>],
+    outages: &[(&LiveNode<'_>, Outage)],
+    progress: &Progress,
+) -> Result<()> {
+    let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+    let found: Vec<&Outage> = outages.iter().map(|(_, outage)| outage).collect();
+    let command = repair_command(&found, name, home).to_string();
+    let (mut advice, mut lost, mut claims) = (Advice::default(), BTreeSet::new(), Vec::new());
+    for (node, outage) in outages {
+        advice.locate(node.connection, outage).await?;
+        for claim in lost_claims(node, outage) {
+            lost.insert(node.subject.id.clone());
+            claims.push(format!("deletes PVC {}", meta(claim, "name")));
+        }
+    }
+    let names: Vec<&str> = outages
+        .iter()
+        .map(|(node, _)| node.subject.name.as_str())
+        .collect();
+    let mut step = Step::deletion(format!("the repair of {}", list(&names)), claims);
+    step.command = Some(command.clone());
+    if !lost.is_empty() {
+        step.copies = Holders::observe(chain).await?.without(&lost);
+        step.remedies.push(advice.wait_for_host(&found));
+    }
+    if !step.copies.unseen().is_empty() {
+        step.remedies.push("if another node has the ledger, start that node first; if the volumes are lost for good, restore a backup".to_owned());
+    }
+    let lacks_consent = |outage: &&Outage| {
+        let mut claims = outage.unreachable_claims.iter();
+        (outage.host == Some(HostState::Silent)
+            && !request.operator.confirms_power_off(host_of(&outage.pod)))
+            || !claims.all(|claim| request.operator.allows_deletion(claim))
+    };
+    if !request.dry_run && found.iter().any(lacks_consent) {
+        advice.has_other_copy = step.copies.unseen().is_empty() || engine.intent.allow_data_loss;
+        advice.is_repair = true;
+        let (chain, problems) = (name.clone(), advice.findings(&found, name, home));
+        return Err(OperationError::Unhealthy { chain, problems })
+            .context("the repair needs a confirmation");
+    } else if !request.dry_run {
+        engine.intent.check_copies(&step)?;
+    }
+    for (node, outage) in outages {
+        let Some(repair) = repairs
+            .iter_mut()
+            .find(|repair| repair.node.id == node.subject.id)
+        else {
+            continue;
+        };
+        let mut reviewed = Box::pin(repair.review_replacement(node, outage)).await;
+        if let Err(Error::Repair(RepairError::NotApproved { command: own, .. })) = &mut reviewed {
+            own.clone_from(&command);
+        }
+        reviewed?;
+        step.effects.extend(repair.take_losses());
+    }
+    if step.effects.is_empty() {
+        return Ok(());
+    }
+    super::guard(engine, request, step.clone(), progress).await?;
+    if !request.dry_run && !engine.intent.yes && !lost.is_empty() {
+        // The other copies may have gone while the user read the plan.
+        step.copies = Holders::observe(chain).await?.without(&lost);
+        engine.intent.check_copies(&step)?;
+    }
+    Ok(())
 }
 
 /// Keeps the plugins from mistaking a node that is starting for a broken node. They examine a node that does not start, too.

@@ -13,6 +13,7 @@ use serde_json::json;
 use super::{RepairError, Request};
 use crate::backup::volumes::{self, remove_left_pods};
 use crate::change::{Options, with_descendants};
+use crate::guard::{Consent, Holders, Step};
 use crate::operate::cluster_executor::{Amend, Amendment, NodeStep};
 use crate::stop::changed;
 use crate::stored::ChainContext;
@@ -220,6 +221,32 @@ impl NodeSteps<'_> {
         Ok(())
     }
 
+    /// The host cannot tell which paths hold blocks. So without another copy, the user confirms any discard, and a whole volume
+    /// counts as the last copy.
+    async fn guard_discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
+        let copies = Holders::observe(self.chain)
+            .await?
+            .without(&[self.node.id.clone()].into());
+        let effects = volumes.iter().map(|(volume, paths)| {
+            let paths = if paths.iter().any(|path| path == ".") { "everything".to_owned() } else { paths.join(", ") };
+            format!("moves {paths} on volume {volume} to .discarded, in place of what an earlier repair put there")
+        });
+        let mut step = Step::one_way(
+            format!("the repair of {}", self.node.name),
+            effects.collect(),
+        );
+        if !copies.unseen().is_empty() {
+            step.consent = Consent::Required;
+            step.remedies.push(
+                "if another node has the ledger, start that node first; otherwise take a backup"
+                    .to_owned(),
+            );
+        }
+        step.needs_no_copy = volumes.values().flatten().all(|path| path != ".");
+        step.copies = copies;
+        super::guard(self.engine, self.request, step, self.progress).await
+    }
+
     async fn discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
         let (chain, name) = (self.chain, &self.node.name);
         for path in volumes.values().flatten().filter(|path| *path != ".") {
@@ -246,6 +273,7 @@ impl NodeSteps<'_> {
         let pod = own.pod(&chain.head.uid, &claims, self.request.image);
         let is_running = !chain.stopped()?.contains(&self.node.id);
         volume_pod::check(&own.connection, pod, is_running).await?;
+        Box::pin(self.guard_discard(volumes)).await?;
         self.stop().await?;
         let move_data = async |pod: &ExecRequest| {
             for ((claim, _), paths) in claims.iter().zip(volumes.values()) {

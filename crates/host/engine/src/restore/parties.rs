@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use super::starting::{ALONE, Stages, Starter};
 use crate::Result;
+use crate::guard::Step;
 use crate::network_view::{Liveness, Member, NetworkView, Nodes};
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::status::StatusEvent;
@@ -120,6 +121,18 @@ fn compare(view: &NetworkView, restored: &Heights, followed: &Heights) -> Option
 }
 
 impl Starter<'_> {
+    /// Returns whether the user accepts the loss of the other parties' newer blocks, so that no heights are compared.
+    pub(super) async fn accepts_data_loss(&self) -> Result<bool> {
+        let mut intent = self.engine.intent.clone();
+        intent.allow_data_loss |= self.plan.allows_data_loss;
+        if intent.allow_data_loss {
+            let effect = "replaces all blocks that the network has committed since the backup";
+            let step = Step::deletion("starting the restored voters", vec![effect.to_owned()]);
+            intent.guard(step, self.progress).await?;
+        }
+        Ok(intent.allow_data_loss)
+    }
+
     /// Returns the voters of the backup. The stored voters may be outdated, because other parties vote too.
     async fn saved_quorums(&self) -> Result<Vec<Group>> {
         match self.plan.saved_head.quorums_at_backup() {

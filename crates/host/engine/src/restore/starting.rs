@@ -100,7 +100,7 @@ impl Starter<'_> {
         } else {
             &left_stopped
         };
-        let is_checked = !held.is_empty() && !plan.allows_data_loss;
+        let is_checked = !held.is_empty() && !self.accepts_data_loss().await?;
         if !is_checked || !Box::pin(self.start_shared(&copied, excluded)).await? {
             self.release(&held).await?;
             let quorums = NetworkHooks::new(chain)?.quorums(&[]).await?;

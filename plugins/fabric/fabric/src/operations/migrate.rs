@@ -40,6 +40,7 @@ const LEAST: usize = 4;
 /// Arguments of `consensus-migrate`.
 pub fn args() -> Value {
     json!({
+        "x-chain-irreversible": "changes the consensus of all channels, which Fabric cannot change back",
         "type": "object",
         "additionalProperties": false,
         "properties": {PAUSE: {

@@ -39,6 +39,7 @@ const LISTED: usize = 12;
 /// Arguments of `identity-revoke`.
 pub fn args() -> Value {
     json!({
+        "x-chain-irreversible": "revokes the certificate permanently",
         "type": "object",
         "additionalProperties": false,
         "required": ["name"],

@@ -46,6 +46,7 @@ pub const STEPS: [(Release, Release); 2] = [
 /// Arguments of `upgrade`.
 pub fn args() -> Value {
     json!({
+        "x-chain-irreversible": "moves the nodes to a release from which no command returns",
         "type": "object",
         "additionalProperties": false,
         "required": ["release"],

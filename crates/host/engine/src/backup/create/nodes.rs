@@ -5,6 +5,8 @@ use chain_cluster::snapshots;
 use super::{Request, VolumeMethod};
 use crate::backup::BackupError;
 use crate::backup::volumes::{self, NodeVolumes};
+use crate::guard::Refusal;
+use crate::guard::off_volume::{self, Exposed};
 use crate::stored::ChainContext;
 use crate::{Progress, Result, transaction};
 
@@ -48,7 +50,20 @@ pub(super) async fn find(
     let stopped = chain.stopped()?;
     let mut nodes = Vec::new();
     let is_from_git = transaction::current()?.state().version.is_from_git();
-    for mut own in volumes::find(chain, progress).await? {
+    let found = volumes::find(chain, progress).await?;
+    let exposed = found.iter().filter_map(|own| {
+        let node = chain.nodes().find(|node| node.id == own.id)?;
+        Exposed::of(
+            node,
+            own.workload.pointer("/spec/template")?,
+            &chain.head,
+            &chain.services,
+        )
+    });
+    if let Some(finding) = off_volume::finding(&exposed.collect::<Vec<_>>()) {
+        return Err(Refusal::LedgerNotSaved(Box::new(finding)).into());
+    }
+    for mut own in found {
         let ordered: Vec<String> = snapshot_order
             .iter()
             .filter_map(|name| own.claim(name))

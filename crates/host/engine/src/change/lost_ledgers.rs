@@ -1,0 +1,111 @@
+//! Passes the stop, restart or removal of a node to the guard, if the node's ledger is outside its volume.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use chain_cluster::apply;
+use chain_model::state::ObjectId;
+use chain_render::arguments::MisplacedLedger;
+use chain_render::expand::topology;
+use chain_runtime::contract::Subject;
+
+use super::disruption::workload;
+use super::part::Part;
+use super::{Plan, Updates};
+use crate::Result;
+use crate::guard::off_volume::{self, Exposed};
+use crate::guard::{Holders, Step};
+use crate::stored::ChainContext;
+
+impl Plan {
+    /// Returns the loss that applying the plan causes.
+    pub(super) async fn lost_ledgers(&self) -> Result<Option<Step>> {
+        let exposed = self.exposed_nodes().await?;
+        if exposed.is_empty() {
+            return Ok(None);
+        }
+        // Not every plan has listed the live objects.
+        let mut parts = Vec::new();
+        for part in &self.parts {
+            let live = apply::list(&part.connection, &self.apply_plan(part)).await?;
+            parts.push(Part {
+                listed: Some((live, Instant::now())),
+                ..part.clone()
+            });
+        }
+        let updates = Updates::find(&self.prepared, &parts, &self.groups).unwrap_or_default();
+        Box::pin(self.loss(exposed, |id| updates.restarted.contains(id))).await
+    }
+
+    /// Returns the loss that the restart of some workloads causes.
+    pub(super) async fn lost_by_restart(
+        &self,
+        restarts: impl Fn(&ObjectId) -> bool,
+    ) -> Result<Option<Step>> {
+        let mut exposed = self.exposed_nodes().await?;
+        exposed.retain(|one| workload(&one.node).is_some_and(|id| restarts(&id)));
+        Box::pin(self.loss(exposed, restarts)).await
+    }
+
+    async fn exposed_nodes(&self) -> Result<Vec<Exposed>> {
+        let prepared = &self.prepared;
+        let (head, services) = (&prepared.head, &prepared.outcome.services);
+        // If the workloads are listed, they save the request for the pods.
+        let is_listed = self.parts.iter().all(|part| part.listed.is_some());
+        let is_suspect = |node: &&Subject| {
+            let template = self
+                .live_workload(node)
+                .and_then(|live| live.pointer("/spec/template"));
+            !is_listed || template.is_some_and(|pod| MisplacedLedger::of(services, pod).is_some())
+        };
+        let nodes = self.own_subjects().chain(&prepared.changes.removed);
+        let nodes: Vec<&Subject> = nodes.filter(is_suspect).collect();
+        if prepared.previous.is_empty() || nodes.is_empty() {
+            return Ok(Vec::new());
+        }
+        off_volume::find(&self.chain.clusters, head, services, &nodes).await
+    }
+
+    async fn loss(
+        &self,
+        mut exposed: Vec<Exposed>,
+        restarts: impl Fn(&ObjectId) -> bool,
+    ) -> Result<Option<Step>> {
+        let changes = &self.prepared.changes;
+        let removed = changes.removed.iter().map(|node| node.id.clone());
+        let leaving: BTreeSet<String> = removed.chain(changes.stopping.iter().cloned()).collect();
+        exposed.retain(|one| {
+            leaving.contains(&one.node.id) || workload(&one.node).is_some_and(|id| restarts(&id))
+        });
+        if exposed.is_empty() {
+            return Ok(None);
+        }
+        let mut holders = Holders::up_to_date(&self.as_chain()).await?;
+        holders.nodes.extend(changes.removed.iter().cloned());
+        // A restarted node catches up before the next one restarts, and the rollout checks the copies again.
+        let copies = exposed.iter().map(|one| {
+            let mut lost = leaving.clone();
+            lost.insert(one.node.id.clone());
+            holders.without(&lost)
+        });
+        let worst = copies.max_by_key(|copies| copies.unseen().len());
+        Ok(Some(off_volume::step(&exposed, worst.unwrap_or_default())))
+    }
+
+    /// Returns the chain as the plan would store it.
+    fn as_chain(&self) -> ChainContext {
+        let (prepared, resolved) = (&self.prepared, &self.request.resolved);
+        ChainContext {
+            head: prepared.head.clone(),
+            public: prepared.outcome.public.clone(),
+            resolved: resolved.clone(),
+            services: prepared.outcome.services.clone(),
+            topology: topology(resolved, prepared.outcome.subjects.clone()),
+            clusters: self.chain.clusters.clone(),
+            store: self.chain.store.clone(),
+            runtime: self.request.runtime.clone(),
+            revision: prepared.revision.clone(),
+            from: None,
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! The guard, which every step that cannot be undone passes.
+//!
+//! A command describes a [`Step`] and passes it to [`Intent::guard`] before it acts. The guard reports what will be lost, and
+//! which other copies of a ledger it has seen. Then it proceeds, asks or refuses.
+
+mod copies;
+pub(crate) mod off_volume;
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+
+use chain_model::finding::{Code, Finding};
+
+pub(crate) use self::copies::{Copies, Holders};
+use crate::change::ChangeEvent;
+use crate::intent::{Answer, Intent};
+use crate::repair::OperatorError;
+use crate::{Progress, Result};
+
+/// What a step needs, unless it destroys a last copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Consent {
+    /// Nothing, because the user has requested this change.
+    Implied,
+    /// A user at a terminal is asked. A script continues.
+    Optional,
+    /// A user is asked. Scripts and programs need `--yes`.
+    Required,
+}
+
+/// A step that cannot be undone.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Step {
+    /// The step as a noun phrase, such as `the repair of node0`.
+    pub action: String,
+    /// What it does, such as `deletes PVC demo-node0-data`.
+    pub effects: Vec<String>,
+    /// The question that confirms it.
+    pub question: String,
+    /// The name that the user must type. Without it, the answer is yes or no.
+    pub name: Option<String>,
+    pub(crate) consent: Consent,
+    /// The other copies of each ledger that loses a copy.
+    pub(crate) copies: Copies,
+    /// Whether the step may proceed without another copy: `--purge` has requested that, or the data stays on its volume.
+    pub(crate) needs_no_copy: bool,
+    /// What the user can do instead, without a loss. A refusal lists these first.
+    pub(crate) remedies: Vec<String>,
+    /// The command to repeat with a flag, if it is known.
+    pub(crate) command: Option<String>,
+}
+
+impl Step {
+    /// A change that the user has requested, and that no command can reverse. The guard warns and proceeds.
+    pub fn one_way(action: impl Into<String>, effects: Vec<String>) -> Self {
+        Self {
+            action: action.into(),
+            effects,
+            question: "Continue? [y/N]".to_owned(),
+            name: None,
+            consent: Consent::Implied,
+            copies: Copies::default(),
+            needs_no_copy: false,
+            remedies: Vec::new(),
+            command: None,
+        }
+    }
+
+    /// A step that deletes more than the command's name says. The guard asks, or needs [`Intent::yes`].
+    pub fn deletion(action: impl Into<String>, effects: Vec<String>) -> Self {
+        Self {
+            consent: Consent::Required,
+            ..Self::one_way(action, effects)
+        }
+    }
+
+    /// Adds what the user can do instead of the step, or before it.
+    #[must_use]
+    pub fn with_remedy(mut self, remedy: impl Into<String>) -> Self {
+        self.remedies.push(remedy.into());
+        self
+    }
+
+    /// Returns whether the step proceeds if nobody can be asked.
+    pub fn is_optional(&self) -> bool {
+        self.consent == Consent::Optional
+    }
+
+    /// Reports the step as a warning, unless it has no effects.
+    pub(crate) fn report(&self, progress: &Progress) {
+        if !self.effects.is_empty() {
+            let hint = (!self.remedies.is_empty()).then(|| self.remedies.join("\nhint: "));
+            let finding = Code::Irreversible.warning(self.to_string(), hint);
+            progress.emit(ChangeEvent::PreflightWarning(&finding));
+        }
+    }
+
+    /// Returns the effects and the other copies as indented lines.
+    fn details(&self) -> String {
+        let lines = self.effects.iter().cloned().chain(self.copies.lines());
+        let lines = lines.map(|line| "\n  ".to_owned() + &line.replace('\n', " "));
+        lines.collect()
+    }
+
+    /// Returns the hint that repeats the command with a flag.
+    fn repeat_with(&self, flag: &str) -> String {
+        match &self.command {
+            Some(command) => format!("run: {command} {flag}"),
+            None => format!("pass {flag}"),
+        }
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} cannot be undone:{}", self.action, self.details())
+    }
+}
+
+/// Why the guard has stopped a step.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum Refusal {
+    #[error(
+        "{} would destroy the last known copy of {}:{}{}\nhint: if you accept the permanent loss, add --allow-data-loss",
+        .0.action, .0.copies.unseen().join(", "), .0.details(),
+        .0.remedies.iter().flat_map(|remedy| ["\nhint: ", remedy]).collect::<String>()
+    )]
+    LastCopy(Box<Step>),
+    #[error(
+        "{} needs a confirmation, but standard input is not a terminal\nhint: to confirm, {}",
+        .0.action, .0.repeat_with("-y")
+    )]
+    Unconfirmed(Box<Step>),
+    #[error(
+        "{} was canceled{}",
+        .0.action, .0.name.as_ref().map(|name| format!(": you must type the name `{name}`")).unwrap_or_default()
+    )]
+    Declined(Box<Step>),
+    #[error("the backup would lack the blocks: {}\nhint: {}", .0.message, .0.hint.as_deref().unwrap_or_default())]
+    LedgerNotSaved(Box<Finding>),
+    #[error(transparent)]
+    Prompt(OperatorError),
+}
+
+impl Intent {
+    /// Reports a step, and fails unless the step may proceed. Call this before the step has any effect.
+    pub async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
+        self.preview(&step, progress)?;
+        // The flag for the last copy also confirms a smaller loss, but it does not replace the name of a chain.
+        let is_confirmed = self.yes || (self.allow_data_loss && step.name.is_none());
+        if is_confirmed || step.consent == Consent::Implied {
+            return Ok(());
+        }
+        let answer = match self.confirm.clone() {
+            Some(confirm) => {
+                let step = step.clone();
+                // The lock must be renewed while the user decides.
+                let asking = tokio::task::spawn_blocking(move || confirm(&step));
+                let answer = asking.await.map_err(std::io::Error::from)?;
+                answer.map_err(Refusal::Prompt)?
+            }
+            None => Answer::Unavailable,
+        };
+        match (answer, step.consent) {
+            (Answer::Yes, _) | (Answer::Unavailable, Consent::Optional) => Ok(()),
+            (Answer::Unavailable, _) => Err(Refusal::Unconfirmed(Box::new(step)).into()),
+            (Answer::No, _) => Err(Refusal::Declined(Box::new(step)).into()),
+        }
+    }
+
+    /// Like [`Self::guard`] for a dry run: it asks nothing, and fails only for a last copy.
+    pub fn preview(&self, step: &Step, progress: &Progress) -> Result<()> {
+        self.check_copies(step)?;
+        step.report(progress);
+        Ok(())
+    }
+
+    /// Fails if a step would destroy a last copy without consent. Call this again if time has passed since [`Self::guard`].
+    pub(crate) fn check_copies(&self, step: &Step) -> Result<()> {
+        if !step.copies.unseen().is_empty() && !step.needs_no_copy && !self.allow_data_loss {
+            return Err(Refusal::LastCopy(Box::new(step.clone())).into());
+        }
+        Ok(())
+    }
+}

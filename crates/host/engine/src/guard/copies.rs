@@ -1,0 +1,186 @@
+//! Finds the copies of a ledger that outlast a step. Only a node that answers now is a copy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_model::reasons::list;
+use chain_operate::observe::{is_observed, observe};
+use chain_plugin_sdk::observe::{Answer, Arguments, Node};
+use chain_runtime::addon::addon_of;
+use chain_runtime::contract::Subject;
+
+use crate::Result;
+use crate::network_view::{Liveness, Member};
+use crate::operate::network_hooks::{Heights, NetworkHooks, raise};
+use crate::stored::ChainContext;
+
+/// The only ledger of a chain, in messages.
+const ONLY_LEDGER: &str = "the ledger";
+/// How many blocks may be on their way to a node that is up to date.
+const BLOCKS_IN_TRANSIT: u64 = 2;
+
+/// For each ledger that loses a copy, the other copies that were seen. Both are given as they appear in messages.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Copies(BTreeMap<String, Vec<String>>);
+
+impl Copies {
+    /// Describes a loss for which no other copy was seen.
+    pub fn none() -> Self {
+        Self([(ONLY_LEDGER.to_owned(), Vec::new())].into())
+    }
+
+    /// Returns the ledgers without another copy.
+    pub fn unseen(&self) -> Vec<&str> {
+        let unseen = self.0.iter().filter(|(_, copies)| copies.is_empty());
+        unseen.map(|(ledger, _)| ledger.as_str()).collect()
+    }
+
+    pub(super) fn lines(&self) -> impl Iterator<Item = String> {
+        self.0.iter().map(|(ledger, copies)| {
+            let copies: Vec<&str> = copies.iter().map(String::as_str).collect();
+            match copies.as_slice() {
+                [] => format!("no other copy of {ledger} was seen"),
+                copies => format!("other copies of {ledger}: {}", list(copies)),
+            }
+        })
+    }
+}
+
+/// What the nodes of a network have reported about their ledgers.
+#[derive(Default)]
+pub(crate) struct Holders {
+    /// The own nodes, without add-ons.
+    pub nodes: Vec<Subject>,
+    /// The IDs of the own nodes that are ready, and do not wait for a repair.
+    pub(super) ready: BTreeSet<String>,
+    /// The kinds of nodes that have the hook `observe`.
+    pub(super) observed: BTreeSet<String>,
+    pub(super) answer: Answer,
+    /// The ledgers that are subjects of the chain, such as channels.
+    pub(super) declared: BTreeSet<String>,
+    pub(super) members: Vec<Member>,
+    /// The heights that a copy must have reached.
+    pub(super) newest: Heights,
+}
+
+impl Holders {
+    /// Asks the running nodes for their heights and for those of other parties. A plugin that fails has seen nothing.
+    pub async fn observe(chain: &ChainContext) -> Result<Self> {
+        let network = NetworkHooks::new(chain)?;
+        let is_intact = |id: &String| chain.head.lost_volumes(id).is_empty();
+        let ready = chain.ready_nodes().await?;
+        // A node that has lost its peers is not always ready, but it still has its blocks.
+        let asked = &chain.running()? | &ready;
+        let arguments = Arguments {
+            ready: Some(asked.into_iter().filter(is_intact).collect()),
+            peers: false,
+        };
+        let (scope, executor) = (network.scope(), network.quiet_executor());
+        let (services, runtime) = (&chain.services, &chain.runtime);
+        let answer = Box::pin(observe(services, &scope, &arguments, runtime, &executor)).await;
+        let mut answer = answer.unwrap_or_default();
+        answer.nodes.retain(|id, _| is_intact(id));
+        let ready = Vec::from_iter(ready);
+        let mut members = Vec::new();
+        if network.view(&[]).await.is_ok_and(|view| view.has_details())
+            && let Ok(view) = Box::pin(network.detailed_view(&ready, true)).await
+        {
+            members = view.parties.members;
+        }
+        let nodes = chain.nodes().filter(|node| addon_of(node).is_none());
+        let nodes: Vec<Subject> = nodes.cloned().collect();
+        let kinds = nodes.iter().map(|node| node.kind.clone());
+        let declared = chain.of_kind(&answer.called);
+        let declared = declared.map(|ledger| ledger.name.clone()).collect();
+        Ok(Self {
+            ready: ready.into_iter().filter(is_intact).collect(),
+            observed: kinds.filter(|kind| is_observed(services, kind)).collect(),
+            nodes,
+            answer,
+            declared,
+            members,
+            newest: Heights::new(),
+        })
+    }
+
+    /// Like [`Self::observe`], but a copy must have the newest blocks. Use this if the nodes that lose their data have no fork.
+    pub async fn up_to_date(chain: &ChainContext) -> Result<Self> {
+        // The nodes answer at different times, so the newest heights come from an earlier round.
+        let mut newest = Heights::new();
+        let earlier = NetworkHooks::new(chain)?
+            .heights(Vec::from_iter(chain.ready_nodes().await?))
+            .await;
+        for heights in earlier.unwrap_or_default().values() {
+            raise(&mut newest, heights);
+        }
+        Ok(Self {
+            newest,
+            ..Box::pin(Self::observe(chain)).await?
+        })
+    }
+
+    /// Returns the copies that remain if the nodes with these IDs lose their data.
+    pub fn without(&self, lost: &BTreeSet<String>) -> Copies {
+        let (lost, others): (Vec<_>, Vec<_>) =
+            self.nodes.iter().partition(|node| lost.contains(&node.id));
+        let mut copies = BTreeMap::new();
+        for node in lost {
+            if self.observed.contains(&node.kind) {
+                let ledgers = self.ledgers_of(node).into_iter();
+                copies.extend(ledgers.map(|name| (self.title(name), self.holding(name, &others))));
+                continue;
+            }
+            // Without heights, a ready node of the same kind is the only evidence.
+            let peers = others.iter();
+            let peers =
+                peers.filter(|peer| peer.kind == node.kind && self.ready.contains(&peer.id));
+            let peers = peers.map(|peer| format!("{} (ready)", peer.name));
+            copies.insert(format!("the data of {}", node.name), peers.collect());
+        }
+        Copies(copies)
+    }
+
+    fn reported(&self, node: &Subject) -> Option<&Node> {
+        let answer = self.answer.nodes.get(&node.id);
+        answer.filter(|answer| answer.fault.is_empty())
+    }
+
+    /// A node that does not answer may hold any ledger of the chain.
+    fn ledgers_of(&self, node: &Subject) -> BTreeSet<&str> {
+        if let Some(answer) = self.reported(node).filter(|own| !own.ledgers.is_empty()) {
+            return answer.ledgers.keys().map(String::as_str).collect();
+        }
+        let named = self.answer.nodes.values();
+        let named = named.flat_map(|answer| answer.ledgers.keys());
+        let mut all: BTreeSet<&str> = named.chain(&self.declared).map(String::as_str).collect();
+        if all.is_empty() {
+            all.insert("");
+        }
+        all
+    }
+
+    /// Describes those of `nodes`, and the nodes of other parties, that have blocks of a ledger.
+    fn holding(&self, ledger: &str, nodes: &[&Subject]) -> Vec<String> {
+        let height = |node: &Subject| Some(self.reported(node)?.ledgers.get(ledger)?.height);
+        let own = nodes.iter();
+        let own = own.filter_map(|node| Some((node.name.clone(), height(node)?)));
+        let members = self.members.iter();
+        let members = members
+            .filter(|member| member.state == Liveness::Alive)
+            .filter_map(|member| Some((member.to_string(), *member.heights.get(ledger)?)));
+        let newest = self.newest.get(ledger).copied().unwrap_or_default();
+        // A node that has started on an empty volume has only the genesis block.
+        let least = newest.saturating_sub(BLOCKS_IN_TRANSIT).max(1);
+        own.chain(members)
+            .filter(|(_, height)| *height >= least)
+            .map(|(name, height)| format!("{name} (height {height})"))
+            .collect()
+    }
+
+    fn title(&self, ledger: &str) -> String {
+        match (ledger, self.answer.called.as_str()) {
+            ("", _) => ONLY_LEDGER.to_owned(),
+            (name, "") => format!("ledger {name}"),
+            (name, called) => format!("{called} {name}"),
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Finds the nodes whose arguments keep their ledger in the container. Such a node loses its ledger with its pod.
+
+use chain_cluster::Clusters;
+use chain_cluster::live::{LiveObjects, is_terminating};
+use chain_cluster::object_api::ApiKind;
+use chain_model::finding::{Code, Finding};
+use chain_model::object::{list, text};
+use chain_model::reasons;
+use chain_model::state::Head;
+use chain_render::ResolvedService;
+use chain_render::arguments::{self, MisplacedLedger};
+use chain_runtime::contract::Subject;
+use serde_json::Value;
+
+use super::{Copies, Step};
+use crate::Result;
+use crate::backup::volumes::workload_id;
+
+/// A node whose ledger is outside its volumes.
+pub(crate) struct Exposed {
+    pub node: Subject,
+    /// Where the ledger is.
+    place: String,
+    /// How to move the ledger.
+    steps: String,
+}
+
+impl Exposed {
+    /// Checks a pod, or the pod template of a workload.
+    pub fn of(
+        node: &Subject,
+        pod: &Value,
+        head: &Head,
+        services: &[ResolvedService],
+    ) -> Option<Self> {
+        let ledger = MisplacedLedger::of(services, pod)?;
+        // A container that has ended has already lost its files.
+        let mut statuses = list(pod, &["status", "containerStatuses"]).iter();
+        let has_ended = statuses.any(|status| {
+            text(status, &["name"]) == ledger.container
+                && status.pointer("/state/waiting").is_some()
+        });
+        let context = head.clusters.get(&node.cluster);
+        (!has_ended && !is_terminating(pod)).then(|| Self {
+            node: node.clone(),
+            place: ledger.to_string(),
+            steps: ledger.steps(node, context.map_or("", |cluster| &cluster.context)),
+        })
+    }
+}
+
+/// Checks the pods of `nodes`. Sends no request unless a plugin declares an argument for its ledger.
+pub(crate) async fn find(
+    clusters: &Clusters,
+    head: &Head,
+    services: &[ResolvedService],
+    nodes: &[&Subject],
+) -> Result<Vec<Exposed>> {
+    let mut exposed = Vec::new();
+    for (cluster, connection) in clusters
+        .all()
+        .filter(|_| arguments::can_move_ledger(services))
+    {
+        let here = || nodes.iter().filter(|node| node.cluster == cluster);
+        let wanted = here()
+            .filter_map(|node| Some((ApiKind::known("", "Pod")?, node.namespace.clone())))
+            .collect();
+        let pods = LiveObjects::list(connection, cluster, &head.chain, &wanted).await;
+        let pods = pods.map_err(|error| error.of_cluster(cluster))?;
+        exposed.extend(here().filter_map(|node| {
+            Exposed::of(node, pods.pod_of(&workload_id(node)?)?, head, services)
+        }));
+    }
+    Ok(exposed)
+}
+
+/// Returns a warning about these nodes, with the steps that move their ledgers.
+pub(crate) fn finding(exposed: &[Exposed]) -> Option<Finding> {
+    let first = exposed.first()?;
+    let names: Vec<&str> = exposed.iter().map(|one| one.node.name.as_str()).collect();
+    let message = format!(
+        "the ledger of {} is outside its volume, because of {}",
+        reasons::list(&names),
+        first.place
+    );
+    Some(Code::VolumeLost.warning(message, first.steps.clone()))
+}
+
+/// Describes the deletion of the pods of these nodes.
+pub(crate) fn step(exposed: &[Exposed], copies: Copies) -> Step {
+    let finding = finding(exposed);
+    let effect = finding
+        .iter()
+        .map(|finding| format!("deletes ledgers with their pods: {}", finding.message));
+    let mut step = Step::deletion("stopping these nodes", effect.collect());
+    step.remedies
+        .extend(finding.and_then(|finding| finding.hint));
+    Step { copies, ..step }
+}

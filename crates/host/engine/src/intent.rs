@@ -1,0 +1,39 @@
+//! What the caller of an [`Engine`](crate::Engine) allows, beyond the fields of a request.
+
+use std::sync::Arc;
+
+use crate::guard::Step;
+use crate::repair::OperatorError;
+
+/// The companion of all requests. The request types cannot get new fields without breaking their users, so each new consent or
+/// setting of a command belongs here.
+///
+/// ```ignore
+/// let mut engine = Engine::new(connect, catalog);
+/// engine.intent.yes = true;
+/// ```
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct Intent {
+    /// Confirms each step that the [guard](crate::guard) would ask about. This does not allow the loss of a last copy.
+    pub yes: bool,
+    /// Allows a step to destroy the last known copy of a ledger.
+    pub allow_data_loss: bool,
+    /// Asks the user about a step. It may block.
+    pub confirm: Option<Confirm>,
+}
+
+/// Asks [`Step::question`]. The step has already been reported as a warning.
+pub type Confirm = Arc<dyn Fn(&Step) -> Result<Answer, OperatorError> + Send + Sync>;
+
+/// The result of a [`Confirm`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Answer {
+    /// The user has confirmed the step.
+    Yes,
+    /// The user has declined the step.
+    No,
+    /// Nobody can be asked, as in a script.
+    Unavailable,
+}

@@ -1,0 +1,66 @@
+//! `--yes` and `--allow-data-loss`, with which a script answers the guard.
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+const YES: &str = "yes";
+const ALLOW_DATA_LOSS: &str = "allow-data-loss";
+/// Distinguishes the added flags from a plugin's flag or option of the same name.
+const PREFIX: &str = "host.";
+
+/// The commands that stop or replace pods.
+const COMMANDS: [&str; 12] = [
+    "apply",
+    "delete",
+    "image",
+    "join",
+    "repair",
+    "restart",
+    "rollback",
+    "rotate",
+    "run",
+    "scale",
+    "stop",
+    "take-over",
+];
+
+/// Adds the flags that a command lacks. They are hidden, because these commands need them only for a node whose ledger is outside
+/// its volume. The refusal then names the flag.
+pub(crate) fn with_flags(mut command: Command) -> Command {
+    if command.get_name() == "set" {
+        return command.mut_subcommands(with_flags);
+    } else if !COMMANDS.contains(&command.get_name()) {
+        return command;
+    }
+    for (long, short) in [(YES, Some('y')), (ALLOW_DATA_LOSS, None)] {
+        if command
+            .get_arguments()
+            .all(|arg| arg.get_long() != Some(long))
+        {
+            let flag = Arg::new(format!("{PREFIX}{long}")).long(long).short(short);
+            command = command.arg(flag.action(ArgAction::SetTrue).hide(true));
+        }
+    }
+    command
+}
+
+/// Copies the flags of a parsed command line into the engine's intent.
+pub(crate) fn read(matches: &ArgMatches, intent: &mut chain_engine::Intent) {
+    for matches in std::iter::successors(Some(matches), |parent| Some(parent.subcommand()?.1)) {
+        let is_set = |long| {
+            matches!(
+                matches.try_get_one(&format!("{PREFIX}{long}")),
+                Ok(Some(true))
+            )
+        };
+        intent.yes |= is_set(YES);
+        intent.allow_data_loss |= is_set(ALLOW_DATA_LOSS);
+    }
+}
+
+/// Returns `--allow-data-loss` for a command that lists the flag in its help.
+pub(crate) fn allow_data_loss(help: &'static str) -> Arg {
+    let flag = Arg::new(format!("{PREFIX}{ALLOW_DATA_LOSS}"));
+    flag.long(ALLOW_DATA_LOSS)
+        .action(ArgAction::SetTrue)
+        .help(help)
+}
