@@ -344,6 +344,16 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
     assert_eq!(code, Some(1));
     shown.assert_contains("1/1 nodes ready");
     shown.assert_contains("points to a different cluster");
+    // The reachable node is probed. Its simulated pod does not respond.
+    for line in ["status apart --probe", "doctor apart"] {
+        let (code, shown, _) = home.output(line);
+        assert_eq!(code, Some(1), "{line}");
+        shown.assert_contains("points to a different cluster");
+        shown.assert_contains("a: ");
+    }
+    let (code, shown, _) = west.output("status apart --probe");
+    assert_eq!(code, Some(1));
+    shown.assert_contains("the nodes were not probed");
     let (code, _, said) = home.output("logs a --chain apart --tail=1");
     assert!(
         code == Some(0) && said.contains("points to a different cluster"),

@@ -7,6 +7,7 @@ mod guard;
 mod node_log;
 mod observer;
 mod page;
+mod probes;
 mod server;
 mod turns;
 

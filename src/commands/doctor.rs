@@ -10,6 +10,7 @@ use crate::ui::{Printer, program, sanitize};
 use chain_cluster::Connection;
 use chain_engine::doctor::{Diagnosis, Request};
 use chain_engine::finding::{Finding, Severity};
+use chain_engine::status::Commits;
 use chain_render::manifest::yaml;
 
 /// Diagnose problems with a chain
@@ -100,17 +101,17 @@ pub(super) async fn print_findings(context: &mut Context, chain: &str) -> anyhow
 }
 
 fn print(
-    diagnosis: &Diagnosis,
+    (diagnosis, commits): &(Diagnosis, Commits),
     output: Option<DoctorOutput>,
     printer: &Printer,
 ) -> anyhow::Result<bool> {
     match output {
         Some(DoctorOutput::Json) => {
-            let document = document(diagnosis);
+            let document = document(diagnosis, commits);
             printer.line(&serde_json::to_string_pretty(&document)?)?;
         }
         Some(DoctorOutput::Yaml) => {
-            printer.data(yaml::value(&document(diagnosis))?.as_bytes())?;
+            printer.data(yaml::value(&document(diagnosis, commits))?.as_bytes())?;
         }
         None => printer.data(crate::ui::wrap::lines(&text(diagnosis), printer).as_bytes())?,
     }
@@ -122,14 +123,13 @@ async fn examine(
     request: &Request,
     profile: Option<&str>,
     context: &mut Context,
-) -> anyhow::Result<Diagnosis> {
+) -> anyhow::Result<(Diagnosis, Commits)> {
     let connection = Connection::open(&context.engine.connect).await?;
-    Ok(Box::pin(context.engine.doctor_with_profile(
-        &connection,
-        request,
-        profile,
-        &context.progress,
-    ))
+    Ok(Box::pin(
+        context
+            .engine
+            .diagnose(&connection, request, profile, &context.progress),
+    )
     .await?)
 }
 
@@ -172,7 +172,7 @@ fn text(diagnosis: &Diagnosis) -> String {
     out
 }
 
-fn document(diagnosis: &Diagnosis) -> Value {
+fn document(diagnosis: &Diagnosis, commits: &Commits) -> Value {
     let findings = diagnosis
         .findings
         .iter()
@@ -181,6 +181,7 @@ fn document(diagnosis: &Diagnosis) -> Value {
         "kind": "ChainDiagnosis",
         "chain": diagnosis.chain,
         "namespace": diagnosis.namespace,
+        "commits": commits,
         "findings": findings.collect::<Vec<_>>(),
     })
 }
@@ -213,6 +214,9 @@ mod tests {
                 "action": {"type": "apply", "forceConflicts": false},
             },
         ]);
-        assert_eq!(document(&diagnosis)["findings"], expected);
+        assert_eq!(
+            document(&diagnosis, &Commits::default())["findings"],
+            expected
+        );
     }
 }

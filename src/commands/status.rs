@@ -17,8 +17,7 @@ use chain_cluster::connect::{ConnectFlags, Connection};
 use chain_cluster::status::{ChainColumns, ChainStatus, Fault};
 use chain_engine::Engine;
 use chain_engine::finding::Code;
-use chain_engine::network_view::PartiesByChain;
-use chain_engine::status::{SeenChains, Selection, can_be_probed};
+use chain_engine::status::{SeenChains, Selection, Surveys, can_be_probed};
 use chain_engine::stored::ChainContext;
 
 use chain_process::suggestion::{Scope, complete};
@@ -27,9 +26,9 @@ use chain_runtime::SharedPlugin;
 /// Show the status of chains and their nodes
 ///
 /// Compares the stored state of each chain with the cluster. Exits with 1 if a
-/// node is not ready, an object is missing, a change was interrupted, or too many
-/// voters are stopped or are down at other parties. With --probe, it also exits
-/// with 1 if a node does not respond or the network cannot commit transactions.
+/// node is not ready, an object is missing, a change was interrupted, a certificate
+/// has expired, or too few voters take part. With --probe, it also exits with 1
+/// if a node does not respond or the network cannot commit transactions.
 ///
 /// The status also shows how many voters may fail, and whether the chain survives
 /// the loss of a Kubernetes node or zone. It lists the nodes of other parties, and
@@ -79,8 +78,8 @@ pub async fn run(command: Status, context: &mut Context) -> anyhow::Result<bool>
     if command.watch {
         return watch::run(&command, context, &connection).await;
     }
-    let (chains, extra, parties) = look(&command, context, &connection).await?;
-    command.print_with_parties(&context.printer, &chains, &extra, &parties)
+    let (chains, extra, surveys) = look(&command, context, &connection).await?;
+    command.print_with_surveys(&context.printer, &chains, &extra, &surveys)
 }
 
 /// Prints the status of one chain, as `status CHAIN -o FORMAT` does.
@@ -112,20 +111,18 @@ async fn look(
     command: &Status,
     context: &mut Context,
     connection: &Connection,
-) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns, PartiesByChain)> {
+) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns, Surveys)> {
     let selection = command.selection();
     if !command.probe {
-        let (mut seen, parties, mut programs) = Box::pin(context.engine.status_with_parties(
-            connection,
-            &selection,
-            &context.progress,
-        ))
-        .await?;
+        let surveying = context
+            .engine
+            .survey(connection, &selection, &context.progress);
+        let (mut seen, surveys) = Box::pin(surveying).await?;
         for chain in &mut seen.chains {
-            let program = programs.remove(&(chain.namespace.clone(), chain.name.clone()));
-            command.show_program(chain, program.flatten());
+            let survey = ui::survey::of(&surveys, chain);
+            command.show_program(chain, survey.and_then(|survey| survey.program.clone()));
         }
-        return Ok((seen.chains, ChainColumns::new(), parties));
+        return Ok((seen.chains, ChainColumns::new(), surveys));
     }
     let reading = context
         .engine
@@ -133,26 +130,34 @@ async fn look(
     let SeenChains {
         mut chains, heads, ..
     } = reading.await?;
-    let (mut extra, mut parties) = (ChainColumns::new(), PartiesByChain::new());
+    let (mut extra, mut surveys) = (ChainColumns::new(), Surveys::new());
+    for chain in &mut chains {
+        if heads.iter().all(|(_, head)| head.chain != chain.name) {
+            let message =
+                "the nodes were not probed, because the chain's state cannot be read from here"
+                    .to_owned();
+            let hint = "run the command with --context and -n for the chain's primary cluster and namespace".to_owned();
+            chain.faults.push(Code::CheckFailed.error(message, hint));
+        }
+    }
     for (home, head) in heads {
         let chain = chains.iter_mut().find(|it| it.name == head.chain);
         let Some(chain) = chain.filter(|_| can_be_probed(&head)) else {
             continue;
         };
         Scope::select_chain(&head.chain, &home.namespace);
-        let stored = ChainContext::of(&mut context.engine, &home, head, &context.progress).await?;
+        let loading =
+            ChainContext::reachable(&mut context.engine, &home, head, chain, &context.progress);
+        let stored = Box::pin(loading).await?;
         let (mut probe, survey) = Box::pin(context.engine.probe_and_survey(
             &stored,
             chain,
             &context.progress,
         ))
         .await?;
-        chain.fault_tolerance = survey.tolerance;
-        command.show_program(chain, chain_engine::status::program(&stored.resolved));
-        parties.insert(
-            (chain.namespace.clone(), chain.name.clone()),
-            survey.parties,
-        );
+        chain.fault_tolerance.clone_from(&survey.tolerance);
+        command.show_program(chain, survey.program.clone());
+        surveys.insert((chain.namespace.clone(), chain.name.clone()), survey);
         // The status itself lists the waits.
         probe
             .warnings
@@ -170,7 +175,7 @@ async fn look(
             extra.insert(chain.name.clone(), probe.columns);
         }
     }
-    Ok((chains, extra, parties))
+    Ok((chains, extra, surveys))
 }
 
 impl Status {
@@ -211,31 +216,31 @@ impl Status {
         chains: &[ChainStatus],
         extra: &ChainColumns,
     ) -> anyhow::Result<bool> {
-        self.print_with_parties(printer, chains, extra, &PartiesByChain::new())
+        self.print_with_surveys(printer, chains, extra, &Surveys::new())
     }
 
-    fn print_with_parties(
+    fn print_with_surveys(
         &self,
         printer: &Printer,
         chains: &[ChainStatus],
         extra: &ChainColumns,
-        parties: &PartiesByChain,
+        surveys: &Surveys,
     ) -> anyhow::Result<bool> {
         match &self.output {
             Some(Format::Yaml) => {
-                let text = serde_saphyr::to_string(&self.document(chains, extra, parties))
+                let text = serde_saphyr::to_string(&self.document(chains, extra, surveys))
                     .context("cannot write the status as YAML")?;
                 printer.data(text.as_bytes())?;
             }
             Some(format) if format.is_document() => {
-                format.print(&self.document(chains, extra, parties), printer)?;
+                format.print(&self.document(chains, extra, surveys), printer)?;
             }
             wide => {
                 let (headers, now) = (!self.no_headers, chain_cluster::clock::now());
-                let text = ui::status::render_with_parties(
+                let text = ui::status::render_with_surveys(
                     chains,
                     extra,
-                    parties,
+                    (surveys, self.probe),
                     wide.is_some(),
                     headers,
                     now,
@@ -253,16 +258,16 @@ impl Status {
         &self,
         chains: &[ChainStatus],
         extra: &ChainColumns,
-        parties: &PartiesByChain,
+        surveys: &Surveys,
     ) -> serde_json::Value {
         let mut documents: Vec<serde_json::Value> = chains
             .iter()
             .map(|chain| {
                 let mut value = serde_json::json!(chain);
-                if let Some((fields, others)) =
-                    value.as_object_mut().zip(ui::parties::of(parties, chain))
+                if let Some((fields, survey)) =
+                    value.as_object_mut().zip(ui::survey::of(surveys, chain))
                 {
-                    fields.insert("otherParties".to_owned(), serde_json::json!(others));
+                    fields.extend(ui::survey::fields(survey, self.probe));
                 }
                 let nodes = value
                     .get_mut("nodes")

@@ -28,6 +28,7 @@ pub mod question;
 pub mod sanitize;
 pub mod schema_text;
 pub mod status;
+pub(crate) mod survey;
 pub mod table;
 pub mod terminal;
 pub(crate) mod wrap;

@@ -2,20 +2,13 @@
 
 use std::fmt::Write as _;
 
-use chain_engine::network_view::{Liveness, OtherParties, PartiesByChain};
-use chain_engine::status::ChainStatus;
+use chain_engine::network_view::{Liveness, OtherParties};
 
 use super::table::Table;
 use super::{program, sanitize};
 
-/// Returns the other parties of a chain, if it has any.
-pub(crate) fn of<'a>(parties: &'a PartiesByChain, chain: &ChainStatus) -> Option<&'a OtherParties> {
-    let found = parties.get(&(chain.namespace.clone(), chain.name.clone()));
-    found.filter(|others| **others != OtherParties::default())
-}
-
 /// Returns whether the state of a voter is unknown.
-pub(super) fn has_unknown_voter(parties: &OtherParties) -> bool {
+fn has_unknown_voter(parties: &OtherParties) -> bool {
     parties
         .members
         .iter()
@@ -29,6 +22,7 @@ pub(super) fn render(parties: &OtherParties) -> String {
         let state = match member.state {
             Liveness::Alive => "alive",
             Liveness::Down => "down",
+            Liveness::CatchingUp => "catching up",
             _ => "unknown",
         };
         let heights = member

@@ -7,10 +7,10 @@ use jiff::Timestamp;
 
 use super::age::age;
 use super::table::Table;
-use super::{parties, program, sanitize};
-use chain_cluster::status::FaultTolerance;
-use chain_engine::network_view::PartiesByChain;
-use chain_engine::status::{ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus};
+use super::{parties, program, sanitize, survey};
+use chain_engine::status::{
+    ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus, Surveys,
+};
 use chain_model::reasons::{Reason, group_by_reason};
 
 /// Renders chains, a blank line between two. `extra` columns (a plugin's probe) stand behind those of the table;
@@ -22,21 +22,22 @@ pub fn render(
     headers: bool,
     now: Timestamp,
 ) -> String {
-    render_with_parties(chains, extra, &PartiesByChain::new(), wide, headers, now)
+    render_with_surveys(chains, extra, (&Surveys::new(), false), wide, headers, now)
 }
 
-/// Like [`render`], with the other parties of each chain.
-pub(crate) fn render_with_parties(
+/// Like [`render`], with the survey of each chain, and whether it includes a probe.
+pub(crate) fn render_with_surveys(
     chains: &[ChainStatus],
     extra: &ChainColumns,
-    others: &PartiesByChain,
+    (surveys, is_probed): (&Surveys, bool),
     wide: bool,
     headers: bool,
     now: Timestamp,
 ) -> String {
     let (mut out, none) = (String::new(), ExtraColumns::new());
     for chain in chains {
-        let others = parties::of(others, chain);
+        let found = survey::of(surveys, chain);
+        let others = found.and_then(survey::other_parties);
         let extra = extra.get(&chain.name).unwrap_or(&none);
         if !out.is_empty() {
             out.push('\n');
@@ -44,15 +45,9 @@ pub(crate) fn render_with_parties(
         out.push_str(&chain_line(chain));
         out.push('\n');
         out.push_str(&nodes(&chain.nodes, extra, now).render(wide, headers));
-        out.extend(
-            chain
-                .fault_tolerance
-                .as_ref()
-                .filter(|_| headers)
-                .map(|tolerance| {
-                    tolerance_lines(tolerance, others.is_some_and(parties::has_unknown_voter))
-                }),
-        );
+        if headers {
+            out.push_str(&survey::lines(chain, found, is_probed));
+        }
         for line in fault_lines(chain) {
             let _ = writeln!(out, "{}", program::localized(&sanitize::one_line(&line)));
         }
@@ -66,43 +61,6 @@ pub(crate) fn render_with_parties(
         }
     }
     out
-}
-
-fn tolerance_lines(tolerance: &FaultTolerance, has_unknown_voter: bool) -> String {
-    if let Some(need) = tolerance.unavailable.first() {
-        return format!(
-            "fault tolerance: none\n  too few nodes are ready for {}\n",
-            sanitize::one_line(need)
-        );
-    }
-    let mut lines = format!(
-        "fault tolerance: {}{} voter{}\n",
-        if has_unknown_voter && tolerance.voters > 0 {
-            "at most "
-        } else {
-            ""
-        },
-        tolerance.voters,
-        if tolerance.voters == 1 { "" } else { "s" }
-    );
-    for (noun, domains) in [
-        ("Kubernetes node", Some(&tolerance.kubernetes_node)),
-        ("zone", tolerance.zone.as_ref()),
-    ] {
-        let _ = match domains {
-            Some(domains) if domains.survives && has_unknown_voter => Ok(()),
-            Some(domains) if domains.survives => {
-                writeln!(lines, "  survives the loss of any {noun}")
-            }
-            Some(domains) => writeln!(
-                lines,
-                "  halts without {noun} {}",
-                sanitize::one_line(&domains.critical.join(" or "))
-            ),
-            None => Ok(()),
-        };
-    }
-    lines
 }
 
 fn schedules(chain: &ChainStatus, now: Timestamp) -> Table {

@@ -198,7 +198,7 @@ async fn commands_read_a_synced_chain_and_refuse_to_change_it() {
         }
         let ready = ["rollout", "status", "--timeout=1m", "statefulset"];
         chain.kubectl(&ready);
-        let report = tool.run("doctor demo");
+        let report = tool.run("doctor demo --no-probe");
         report.assert_lacks("statefulset.apps/");
         for line in [
             "stop node0",

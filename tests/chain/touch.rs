@@ -124,7 +124,7 @@ async fn what_is_wrong_is_found_and_repaired() {
     let admin = plane().namespace("doctor").await;
     let tool = Tool::new(&admin.namespace);
     tool.run("create ill --nodes 2 --expose-type ClusterIP --wait");
-    let healthy = tool.run("doctor");
+    let healthy = tool.run("doctor --no-probe");
     healthy.assert_lacks("error: ");
 
     let kind = ApiKind::known("", "Service").unwrap();
@@ -142,7 +142,7 @@ async fn what_is_wrong_is_found_and_repaired() {
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["findings"][0]["severity"], "error");
 
-    let repaired = tool.run("doctor ill --fix");
+    let repaired = tool.run("doctor ill --fix --no-probe");
     repaired.assert_contains("service/ill-1 created");
     assert!(of_chain(&admin, "", "Service").await.contains_key("ill-1"));
 }

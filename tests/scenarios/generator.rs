@@ -20,6 +20,8 @@ const CREATED: fn(&Chain) -> bool =
     |chain| matches!(chain.origin, super::chains::Origin::Created(_));
 const FABRIC: fn(&Chain) -> bool = Chain::is_fabric;
 const QBFT: fn(&Chain) -> bool = |chain| chain.stack == Stack::Qbft;
+/// The simulated Fabric nodes always reach each other.
+const BREAKS: fn(&Chain) -> bool = |chain| !chain.is_fabric();
 /// The simulated CITA-Cloud nodes cannot change their validators.
 const VOTES: fn(&Chain) -> bool = |chain| chain.stack != Stack::Cita;
 
@@ -39,6 +41,9 @@ const STEPS: &[Choice] = &[
     (2, ALL, "kill {2-14} scale {size}; heal; scale {size}"),
     (4, VOTES, "kill {6-40} rotate {voter}; {command}"),
     (4, ALL, "stall {node}"),
+    (3, BREAKS, "isolate {voter}; {command}"),
+    (2, BREAKS, "hold-back {voter}; {command}"),
+    (2, ALL, "compare-views"),
     (4, ALL, "lose-volume {node}"),
     (2, ALL, "lose-volume {node}; kill {point} repair {same-node}"),
     (3, CREATED, "drain {node}"),

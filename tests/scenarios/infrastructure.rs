@@ -213,6 +213,9 @@ fn doctor_leads_from_a_full_volume_to_an_expanded_one() {
             is_reported
         );
     }
+    fill(93);
+    world.dashboard(|page| page["faults"].to_string().contains("node1 is 93% full"));
+    fill(100);
     world.follow("volume-full");
     fill(50);
     world

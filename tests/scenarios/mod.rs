@@ -15,6 +15,7 @@ mod regressions;
 mod servers;
 mod snapshot;
 mod unfinished;
+mod verdict;
 mod world;
 
 use std::os::unix::fs::PermissionsExt as _;

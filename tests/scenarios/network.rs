@@ -40,6 +40,10 @@ pub struct Network {
     /// Whether such nodes have formed a quorum, and so could replace blocks that another party has.
     pub has_forked: bool,
     pub ledger: Ledger,
+    /// The nodes that run without peers, until their pods are replaced.
+    pub isolated: BTreeSet<String>,
+    /// The nodes that run far behind the others, until their pods are replaced.
+    pub held_back: BTreeSet<String>,
     voters: Voters,
     raft: Cluster,
 }
@@ -58,6 +62,8 @@ impl Network {
             behind: BTreeSet::new(),
             has_forked: false,
             ledger: Ledger::default(),
+            isolated: BTreeSet::new(),
+            held_back: BTreeSet::new(),
             voters: Voters::default(),
             raft: Cluster::default(),
         }
@@ -98,7 +104,9 @@ impl Network {
                 .get(party_of(node))
                 .is_some_and(|bundles| bundles.contains(&self.node_keys[peer]))
         };
-        party_of(one) == party_of(other) || (accepts(one, other) && accepts(other, one))
+        let is_known =
+            party_of(one) == party_of(other) || (accepts(one, other) && accepts(other, one));
+        is_known && !self.isolated.contains(one) && !self.isolated.contains(other)
     }
 
     fn peers(&self, node: &str) -> Vec<&String> {
@@ -123,23 +131,25 @@ impl Network {
                 self.running.contains(node)
                     && self.voters.members.contains(identity)
                     && !self.ledger.isolated.contains(node)
+                    && !self.isolated.contains(node)
+                    && !self.held_back.contains(node)
             })
             .collect()
     }
 
-    /// Whether blocks can be produced without the node `absent`.
-    pub fn has_quorum_without(&self, absent: &str) -> bool {
+    fn needed(&self) -> usize {
         let voters = self.voters.members.len();
-        let needed = if self.chain.is_bft() {
-            (2 * voters).div_ceil(3)
+        if self.chain.is_bft() {
+            (2 * voters).div_ceil(3).max(1)
         } else {
             voters / 2 + 1
-        };
-        self.running_voters()
-            .iter()
-            .filter(|(node, _)| node != absent)
-            .count()
-            >= needed.max(1)
+        }
+    }
+
+    /// Whether blocks can be produced without the node `absent`.
+    pub fn has_quorum_without(&self, absent: &str) -> bool {
+        let voters = self.running_voters();
+        voters.iter().filter(|(node, _)| node != absent).count() >= self.needed()
     }
 
     /// Whether a key that no node has can vote.
@@ -156,6 +166,11 @@ impl Network {
 
     /// Produces a block and applies votes, if the network has a quorum.
     pub fn advance(&mut self) {
+        self.isolated.retain(|node| self.running.contains(node));
+        for node in &self.held_back - &self.running {
+            self.held_back.remove(&node);
+            self.ledger.stuck.remove(&node);
+        }
         if self.chain.is_shared() && self.chain.stack == Stack::Qbft {
             self.exchange_blocks();
         }
@@ -200,6 +215,25 @@ impl Network {
         }
     }
 
+    /// Leaves a running node at its block, while the others gain two million.
+    pub fn hold_back(&mut self, node: &str) {
+        self.held_back.insert(node.to_owned());
+        self.ledger
+            .stuck
+            .insert(node.to_owned(), self.ledger.height);
+        self.ledger.height += 2_000_000;
+    }
+
+    /// The running nodes that take no part.
+    pub fn broken(&self) -> BTreeSet<String> {
+        &self.isolated | &self.held_back
+    }
+
+    /// How many more voters may fail.
+    pub fn spare_voters(&self) -> usize {
+        self.running_voters().len().saturating_sub(self.needed())
+    }
+
     pub fn lose_volume(&mut self, node: &str) {
         if self.chain.stack == Stack::Raft {
             self.lost_logs.insert(node.to_owned(), self.raft.highest);
@@ -222,7 +256,7 @@ impl Network {
     pub fn answer(&mut self, node: &str, path: &str, body: &[u8]) -> Option<Vec<u8>> {
         self.running.get(node)?;
         if self.chain.stack == Stack::Cita {
-            let message = self.grpc(name_in(path), &body[5..])?;
+            let message = self.grpc(node, name_in(path), &body[5..])?;
             let length = u32::try_from(message.len()).unwrap().to_be_bytes();
             return Some([&[0][..], &length, &message].concat());
         }
@@ -241,10 +275,11 @@ impl Network {
     }
 
     fn json_rpc(&mut self, node: &str, method: &str, params: &Value) -> Result<Value, String> {
-        let down = self
-            .identities
-            .iter()
-            .filter(|(node, _)| !self.running.contains(*node));
+        let down = self.identities.iter().filter(|(other, _)| {
+            let is_cut =
+                *other != node && (self.isolated.contains(*other) || self.isolated.contains(node));
+            is_cut || !self.running.contains(*other)
+        });
         self.raft.inactive = down.map(|(_, key)| key.clone()).collect();
         if let Some(answer) = self.raft.answer(&self.identities[node], method, params) {
             return answer;
@@ -267,9 +302,16 @@ impl Network {
         answer.ok_or_else(|| format!("the method {method} does not exist"))
     }
 
-    fn grpc(&self, method: &str, request: &[u8]) -> Option<Vec<u8>> {
+    fn grpc(&self, node: &str, method: &str, request: &[u8]) -> Option<Vec<u8>> {
         let address = |digits: &String| hex::decode(digits).unwrap();
-        let (block_number, peer_count) = (self.ledger.height, self.running.len() as u64);
+        let block_number = self
+            .ledger
+            .stuck
+            .get(node)
+            .copied()
+            .unwrap_or(self.ledger.height);
+        // The count includes the node itself.
+        let peer_count = self.peers(node).len() as u64 + 1;
         Some(match method {
             "GetBlockNumber" => BlockNumber { block_number }.encode_to_vec(),
             "SendRawTransaction" => Hash::default().encode_to_vec(),

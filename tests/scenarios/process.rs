@@ -133,7 +133,7 @@ impl Process {
         }
         Self {
             // `run` has no `--timeout`, and would wait for a broken node for minutes.
-            limit: if is_doomed && !["doctor", "repair"].contains(&command.verb()) {
+            limit: if is_doomed && !["doctor", "repair", "status"].contains(&command.verb()) {
                 Duration::from_secs(20)
             } else {
                 TIMEOUT

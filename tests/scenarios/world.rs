@@ -3,6 +3,7 @@
 mod faults;
 pub mod hosts;
 pub mod parties;
+mod views;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -169,12 +170,14 @@ impl World {
                 self.is_teammate = false;
                 return outcomes;
             }
+            "compare-views" => Vec::new(),
             "try" => vec![self.run(rest)],
             "kill" => vec![self.signal(point, line, Signal::KILL)],
             "hangup" => vec![self.signal(point, line, Signal::HUP)],
             "hold" => self.overlap(point, line)?,
             "stall" => vec![self.stalled_restart(rest)],
             "migrate" => self.migrate(rest),
+            "isolate" | "hold-back" => self.break_node(rest, kind == "isolate"),
             "drain" => self.drain(rest),
             "power-off" => self.lose_host(point, line)?,
             "lose-volume" => self.lose_volume(rest),
@@ -192,6 +195,9 @@ impl World {
         self.check(&outcomes)?;
         if !self.defects().is_empty() {
             self.diagnose()?;
+        }
+        if ["isolate", "hold-back", "compare-views"].contains(&kind) {
+            self.compare_views()?;
         }
         Ok(outcomes)
     }
@@ -228,7 +234,14 @@ impl World {
                 .iter()
                 .map(|node| format!("{node} lacks its data")),
         );
-        if !nodes.network.lock().unwrap().has_quorum() {
+        let network = nodes.network.lock().unwrap();
+        defects.extend(
+            network
+                .broken()
+                .iter()
+                .map(|node| format!("{node} takes no part")),
+        );
+        if !network.has_quorum() {
             defects.push("the network has no quorum".to_owned());
         }
         defects
@@ -257,6 +270,7 @@ impl World {
         !self.now.pods.values().all(is_ready)
             || self.now.revision["spec"].to_string().contains(BAD_IMAGE)
             || !self.lost.is_empty()
+            || !self.network().lock().unwrap().broken().is_empty()
     }
 
     fn count(&mut self, event: &str) {

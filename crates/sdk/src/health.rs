@@ -1,7 +1,8 @@
-//! Arguments of the hook `health`, which checks whether the network as a whole can commit transactions.
+//! Arguments and result of the hook `health`, which checks whether the network as a whole can commit transactions.
 //!
 //! `status --probe` and `doctor` call the hook once. `--wait` calls it until it reports no error. Each note of severity `error`
-//! in the report fails the command, so the note must name the affected nodes and give a command as its hint.
+//! in the report fails the command, so the note must name the affected nodes and give a command as its hint. Set the
+//! `path` of an error about one node to the node's ID.
 //!
 //! A node that does not answer is not an error here: the hook `status` reports it. If no node answers, report a warning.
 
@@ -25,5 +26,29 @@ impl Arguments {
     pub fn is_running(&self, node: &str) -> bool {
         let running = self.running.as_ref();
         running.is_none_or(|ids| ids.iter().any(|id| id == node))
+    }
+}
+
+/// The part of the report's table that the host reads. The table may have other keys too.
+///
+/// ```
+/// let table = chain_plugin_sdk::health::Answer::new(["no block was produced in 20 s".to_owned()]);
+/// assert_eq!(serde_json::json!(table).to_string(), r#"{"outages":["no block was produced in 20 s"]}"#);
+/// ```
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Answer {
+    /// The messages of the errors that keep the chain from committing. Without this key, any error makes that unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outages: Option<Vec<String>>,
+}
+
+impl Answer {
+    /// Creates the answer of a hook that has checked whether the chain commits.
+    pub fn new(outages: impl IntoIterator<Item = String>) -> Self {
+        Self {
+            outages: Some(outages.into_iter().collect()),
+        }
     }
 }

@@ -16,16 +16,18 @@ use super::board::{Board, Snapshot};
 use super::endpoints::{self, ShownEndpoint};
 use super::events::{Events, ShownEvent};
 use super::node_log::Homes;
+use super::probes::Probes;
 use super::turns::{PAUSE, Turns, pause_for};
 use crate::commands::Context;
 use chain_cluster::Connection;
 use chain_cluster::changes::{Change, watch_changes};
 use chain_cluster::status::{ChainStatus, FaultTolerance, ScheduleStatus};
 use chain_engine::finding::Code;
-use chain_engine::network_graph::{NetworkGraph, Observations, SeenTransaction};
+use chain_engine::network_graph::{Health, NetworkGraph, Observations, SeenTransaction};
 use chain_engine::network_view::Member;
 use chain_engine::operate::observed_chain::ObservedChain;
-use chain_engine::status::{SeenChains, Selection, Survey};
+use chain_engine::status::{Commits, SeenChains, Selection, Survey};
+use chain_engine::stored::ChainContext;
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::suggest;
 
@@ -41,7 +43,7 @@ const SHARE: u32 = 25;
 /// Time until nodes are asked again that could not be asked.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
-/// The time between two surveys of a network with other parties.
+/// The time between two surveys of a network with few nodes.
 const SURVEY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Observes the chains of a namespace.
@@ -76,6 +78,9 @@ struct Observed {
     endpoints: Option<Result<Vec<ShownEndpoint>, String>>,
     turns: Turns,
     survey: Survey,
+    probes: Probes,
+    /// Whether a cluster was unreachable when `nodes` was read.
+    is_partial: bool,
     /// None if the status is newer than the survey.
     surveyed_at: Option<Instant>,
     /// Why they cannot be asked, and when to try again.
@@ -101,6 +106,7 @@ struct ShownChain {
     node_count: usize,
     /// The nodes of other parties.
     members: Vec<Member>,
+    commits: Commits,
     tolerance: Option<FaultTolerance>,
     schedules: Vec<ScheduleStatus>,
     events: Vec<ShownEvent>,
@@ -138,7 +144,12 @@ impl<'a> Observer<'a> {
     }
 
     /// Goes on for ever.
-    pub async fn run(mut self) {
+    pub async fn run(self) {
+        // The probes are local tasks.
+        tokio::task::LocalSet::new().run_until(self.observe()).await;
+    }
+
+    async fn observe(mut self) {
         let mut changes = watch_changes(&self.connection);
         loop {
             self.board.viewer().await;
@@ -223,7 +234,9 @@ impl<'a> Observer<'a> {
         let Some(status) = &self.status else { return };
         for (home, head) in &status.heads {
             let chain = status.chains.iter().find(|it| it.name == head.chain);
-            let Some(chain) = chain.filter(|it| it.ready > 0 && head.phase == Phase::Formed) else {
+            let Some(chain) = chain.filter(|it| {
+                it.nodes.iter().any(|node| node.pod.is_some()) && head.phase == Phase::Formed
+            }) else {
                 continue;
             };
             let observed = self.chains.entry(head.chain.clone()).or_default();
@@ -245,11 +258,16 @@ impl<'a> Observer<'a> {
             let endpoints = known.and_then(|known| known.endpoints.clone()?.ok());
             let transactions =
                 known.and_then(|known| Some(known.nodes.as_ref()?.transactions().to_vec()));
+            let mut survey = known.map(|known| known.survey.clone()).unwrap_or_default();
             // Without a ready node, the last answer is outdated.
-            let survey = known
-                .filter(|_| chain.ready > 0)
-                .map(|known| known.survey.clone())
-                .unwrap_or_default();
+            if chain
+                .nodes
+                .iter()
+                .all(|node| node.is_addon || !node.is_ready)
+                && chain.unreached.is_empty()
+            {
+                survey = survey.without_ready_nodes();
+            }
             let command = suggest!("connect", chain.name).in_namespace(&chain.namespace);
             let node_count = chain.nodes.iter().filter(|node| !node.is_addon).count();
             let mut graph = graph(chain, head.map(|(_, head)| head), observed);
@@ -260,6 +278,16 @@ impl<'a> Observer<'a> {
                     .into_iter()
                     .filter(|finding| finding.code != Code::CheckFailed),
             );
+            for node in graph
+                .nodes
+                .iter_mut()
+                .filter(|node| node.health == Health::Ready)
+            {
+                if let Some(description) = survey.broken.get(&node.id) {
+                    (node.health, node.why) = (Health::Silent, Some(description.clone()));
+                    graph.ready -= 1;
+                }
+            }
             graph.fill_ring_with(node_count);
             chains.push(ShownChain {
                 endpoints: endpoints.unwrap_or_default(),
@@ -268,6 +296,7 @@ impl<'a> Observer<'a> {
                 graph,
                 node_count,
                 members: survey.parties.members,
+                commits: survey.commits,
                 tolerance: survey.tolerance,
                 schedules: chain.schedules.clone(),
                 events: self.events.of(chain, &names),
@@ -348,11 +377,18 @@ impl Observed {
             return;
         }
         let is_current = |it: &ObservedChain| it.is_current(head);
-        if !self.nodes.as_ref().is_some_and(is_current) {
-            let opening =
-                ObservedChain::open(&mut context.engine, home, head.clone(), &context.progress);
-            match Box::pin(opening).await {
+        let is_partial = !chain.unreached.is_empty();
+        if !self.nodes.as_ref().is_some_and(is_current) || self.is_partial != is_partial {
+            let opening = ChainContext::reachable(
+                &mut context.engine,
+                home,
+                head.clone(),
+                chain,
+                &context.progress,
+            );
+            match Box::pin(opening).await.map(ObservedChain::of) {
                 Ok(nodes) => {
+                    self.is_partial = is_partial;
                     self.endpoints = Some(endpoints::read(&nodes).await);
                     self.nodes = Some(nodes.after(self.nodes.take()).with_transactions());
                 }
@@ -360,12 +396,11 @@ impl Observed {
             }
         }
         let Some(nodes) = &mut self.nodes else { return };
-        let is_shared = !self.survey.parties.members.is_empty();
-        if self
-            .surveyed_at
-            .is_none_or(|time| is_shared && time.elapsed() >= SURVEY_PAUSE)
-        {
-            self.survey = Box::pin(nodes.survey(chain)).await.unwrap_or_default();
+        let has_news = self.probes.advance(nodes, chain);
+        let pause = pause_for(chain.nodes.len(), SURVEY_PAUSE);
+        if has_news || self.surveyed_at.is_none_or(|time| time.elapsed() >= pause) {
+            let surveying = nodes.survey_after(chain, self.probes.last());
+            self.survey = Box::pin(surveying).await.unwrap_or_default();
             self.surveyed_at = Some(Instant::now());
         }
         let (asked, connections) = self.turns.next(&nodes.askable(chain), Instant::now());

@@ -10,7 +10,7 @@ use crate::ui::{Printer, age};
 use chain_cluster::error::one_line;
 use chain_cluster::status::{ChainColumns, ChainStatus};
 use chain_cluster::{Connection, silence};
-use chain_engine::network_view::PartiesByChain;
+use chain_engine::status::Surveys;
 
 /// Pause between two refreshes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -21,7 +21,7 @@ const STALE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Moves to the first place of the terminal and clears it.
 const CLEAR: &[u8] = b"\x1b[H\x1b[2J";
 
-type Table = (Vec<ChainStatus>, ChainColumns, PartiesByChain);
+type Table = (Vec<ChainStatus>, ChainColumns, Surveys);
 
 /// The table that was printed last.
 struct Shown {
@@ -55,7 +55,7 @@ pub(super) async fn run(
                     .table
                     .2
                     .values()
-                    .any(|parties| !parties.members.is_empty());
+                    .any(|survey| survey.has_evidence || !survey.parties.members.is_empty());
             let is_overdue = !asks_nodes && started.elapsed() >= silence::REPORT_AFTER;
             if is_overdue || silence::is_silent(&connection.server) {
                 let reason = failure.as_deref().unwrap_or("waiting for the API server");
@@ -102,7 +102,7 @@ impl Shown {
         if printer.out_is_terminal() {
             printer.data(CLEAR)?;
         }
-        command.print_with_parties(printer, &self.table.0, &self.table.1, &self.table.2)?;
+        command.print_with_surveys(printer, &self.table.0, &self.table.1, &self.table.2)?;
         Ok(())
     }
 

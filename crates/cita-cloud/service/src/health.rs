@@ -1,7 +1,7 @@
 //! The hook `health` of the stack: checks that the chain can commit transactions and that every node follows it.
 
-use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join, join_all};
-use chain_plugin_sdk::health::{Arguments, PERMANENT};
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
+use chain_plugin_sdk::health::{Answer, Arguments, PERMANENT};
 use chain_plugin_sdk::quorum::{Liveness, Member};
 use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Report, Request, Severity, Topology, error, warning,
@@ -17,6 +17,9 @@ use crate::{ChainInfo, RELEASE, forks, network, progress};
 
 /// A node that lags by more blocks is not ready, even if it advances: clients derive a transaction's expiry from its height.
 const FAR_BEHIND: u64 = 20;
+
+/// The codes of the errors that keep the chain from committing.
+const OUTAGES: [&str; 2] = ["no-quorum", "halted"];
 
 const ASK_OTHERS: &str = "ask the other parties to start their nodes; if the nodes are running, exchange new bundles, and check the firewalls";
 
@@ -66,6 +69,8 @@ pub fn running_nodes(chain: &ChainInfo, request: &Request) -> Result<Vec<String>
 #[must_use]
 pub fn report(healthy: &str, notes: Vec<Diagnostic>) -> Report {
     let errors = notes.iter().filter(|note| note.severity == Severity::Error);
+    let outages = errors.clone().filter(|note| OUTAGES.contains(&&*note.code));
+    let table = Answer::new(outages.map(|note| note.message.clone()));
     let errors = errors.count();
     Report {
         text: if notes.is_empty() {
@@ -73,7 +78,7 @@ pub fn report(healthy: &str, notes: Vec<Diagnostic>) -> Report {
         } else {
             format!("errors: {errors}, warnings: {}", notes.len() - errors)
         },
-        table: "{}".to_owned(),
+        table: serde_json::json!(table).to_string(),
         files: Vec::new(),
         notes,
     }
@@ -117,7 +122,7 @@ impl Check<'_> {
             progress::stuck_nodes(self.runner, &heights, newest),
         )
         .await;
-        let isolated = self.isolated_nodes().await;
+        let isolated = network::isolated(self.runner, self.chain, self.heights).await;
         notes.extend(isolated.iter().map(|node| self.isolated(node)));
         heights.retain(|node, height| newest - *height > FAR_BEHIND && !stuck.contains_key(node));
         notes.extend(
@@ -201,7 +206,7 @@ impl Check<'_> {
             } else {
                 "stop"
             };
-            error(PERMANENT, "", message).hint(self.chain.command(&format!("{verb} {name}")))
+            error(PERMANENT, node, message).hint(self.chain.command(&format!("{verb} {name}")))
         };
         let notes = forked.iter().map(note).collect();
         (forked, notes)
@@ -243,24 +248,12 @@ impl Check<'_> {
             .collect()
     }
 
-    /// The ids of the nodes that have no peer although another node runs.
-    async fn isolated_nodes(&self) -> Vec<String> {
-        if self.heights.len() < 2 {
-            return Vec::new();
-        }
-        let itself = usize::from(self.chain.is_current());
-        let requests = self.heights.keys().map(|node| async move {
-            (query::peer_count(self.runner, node).await? <= itself).then(|| node.clone())
-        });
-        join_all(requests).await.into_iter().flatten().collect()
-    }
-
     fn isolated(&self, node: &str) -> Diagnostic {
         let name = self.chain.name(node);
         let message = format!(
             "{name} has no peers; check that network policies allow port 40000, then restart the node"
         );
-        error("no-peers", "", message).hint(self.chain.command(&format!("restart {name}")))
+        error("no-peers", node, message).hint(self.chain.command(&format!("restart {name}")))
     }
 
     fn stuck(&self, node: &str, height: u64, newest: u64) -> Diagnostic {
@@ -273,7 +266,7 @@ impl Check<'_> {
         } else {
             state
         };
-        error("stuck", "", message).hint(self.chain.command(&format!("restart {name}")))
+        error("stuck", node, message).hint(self.chain.command(&format!("restart {name}")))
     }
 
     fn behind(&self, node: &str, height: u64, newest: u64) -> Diagnostic {
@@ -281,7 +274,7 @@ impl Check<'_> {
             "{} is catching up (block {height} of {newest})",
             self.chain.name(node)
         );
-        error("behind", "", message).hint(self.chain.command("wait"))
+        error("behind", node, message).hint(self.chain.command("wait"))
     }
 
     fn halted(&self, newest: u64) -> Diagnostic {

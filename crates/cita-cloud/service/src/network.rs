@@ -1,4 +1,4 @@
-//! One view of the whole network: which nodes of other parties are alive. Quorum checks, health checks and changes of the
+//! One view of the whole network: which nodes take part. Quorum checks, health checks and changes of the
 //! validators use it.
 //!
 //! Only the releases before 6.7 support several parties. Their controllers and network services report just a peer count, so the
@@ -9,11 +9,14 @@ mod syncthing;
 use chain_plugin_sdk::async_operation::{StepRunner, join, join_all};
 use chain_plugin_sdk::quorum::{Liveness, Member, Quorum};
 use chain_plugin_sdk::{Report, Subject};
+use plugin_pods::members::{NO_RESPONSE, ask_all, behind};
 use plugin_pods::operation::report;
 use serde_json::json;
 
 use self::syncthing::Syncthing;
-use crate::{ChainInfo, STACK_ROLE, query};
+use crate::progress::MAX_LAG;
+use crate::query::{self, Heights};
+use crate::{ChainInfo, STACK_ROLE, forks};
 
 /// The name of the port of Syncthing's REST API.
 pub const SYNC_API_PORT: &str = "sync-api";
@@ -23,6 +26,73 @@ pub const OBSERVERS: [&str; 3] = [STACK_ROLE, "consensus", "kms"];
 
 /// How many nodes are asked for their connections.
 const MAX_ASKED_NODES: usize = 3;
+
+/// Returns the IDs of the nodes that have no peer although another node runs.
+pub(crate) async fn isolated(
+    runner: &StepRunner,
+    chain: &ChainInfo,
+    heights: &Heights,
+) -> Vec<String> {
+    if heights.len() < 2 {
+        return Vec::new();
+    }
+    let itself = usize::from(chain.is_current());
+    let requests = heights.keys().map(|node| async move {
+        (query::peer_count(runner, node).await? <= itself).then(|| node.clone())
+    });
+    join_all(requests).await.into_iter().flatten().collect()
+}
+
+/// Returns the state of this party's nodes in `ids`. `validators` are the IDs of the voters.
+pub(crate) async fn observe_own(
+    runner: &StepRunner,
+    chain: &ChainInfo,
+    ids: &[String],
+    validators: &[String],
+) -> Vec<Member> {
+    let ask = |id| async move {
+        query::heights(runner, std::iter::once(id))
+            .await
+            .pop_first()
+    };
+    let mut heights: Heights = ask_all(ids, ask).await.into_iter().collect();
+    let (isolated, branches) = join(
+        isolated(runner, chain, &heights),
+        forks::branches(runner, chain, &heights, &[]),
+    )
+    .await;
+    let votes = |nodes: &[String]| nodes.iter().filter(|id| validators.contains(id)).count();
+    let main = branches.iter().rev();
+    let main = main.max_by_key(|branch| votes(&branch.nodes));
+    let forked = branches.iter().flat_map(|branch| &branch.nodes);
+    let forked: Vec<&String> = forked
+        .filter(|id| main.is_some_and(|main| !main.nodes.contains(id)))
+        .collect();
+    heights.retain(|id, _| !forked.contains(&id));
+    let newest = query::highest(&heights).map_or(0, |(_, height)| height);
+    let lags = |height: u64| newest.saturating_sub(height) > MAX_LAG;
+    // A node that has merely answered first has these blocks by now.
+    let suspects = heights.iter().filter(|(_, height)| lags(**height));
+    let later = query::heights(runner, suspects.map(|(id, _)| id)).await;
+    heights.extend(later);
+    let member = |id: &String| {
+        let height = heights.get(id).copied();
+        let (state, reason) = match height {
+            _ if forked.contains(&id) => (Liveness::Down, "forked".to_owned()),
+            None => (Liveness::Unknown, NO_RESPONSE.to_owned()),
+            _ if isolated.contains(id) && validators != std::slice::from_ref(id) => {
+                (Liveness::Down, "no peers".to_owned())
+            }
+            Some(height) if lags(height) => (Liveness::CatchingUp, behind(height, newest)),
+            Some(_) => (Liveness::Alive, String::new()),
+        };
+        let mut member = Member::new(id, state).because(reason);
+        let height = height.map(|height| (String::new(), height));
+        member.heights.extend(height);
+        member
+    };
+    ids.iter().map(member).collect()
+}
 
 /// Returns every node of another party. Sends no request without other parties, or if no local node is `running`.
 pub(crate) async fn observe(
@@ -89,7 +159,7 @@ pub(crate) async fn observe(
     others.iter().map(member).collect()
 }
 
-/// Returns the report of the hook `quorum`, with the nodes of other parties.
+/// Returns the report of the hook `quorum`, with the state of all nodes.
 pub async fn quorum_report(
     runner: &StepRunner,
     chain: &ChainInfo,
@@ -112,6 +182,7 @@ pub async fn quorum_report(
         member.reason = "in no bundle that you have joined".to_owned();
         member
     }));
+    members.extend(observe_own(runner, chain, ready, &quorum.voters).await);
     let table = if members.is_empty() {
         json!({"quorums": [quorum]})
     } else {

@@ -46,6 +46,23 @@ impl Clusters {
         Ok(Self { home, others })
     }
 
+    /// Like [`Self::open`] and [`Self::identify`], but omits each cluster for which they fail.
+    pub async fn reachable(
+        flags: &ConnectFlags,
+        home: Connection,
+        records: &BTreeMap<String, ClusterRecord>,
+    ) -> Self {
+        let attempts = records.iter().map(|(name, record)| async {
+            let mut one = BTreeMap::from([(name.clone(), record.clone())]);
+            let clusters = Self::open(flags, home.clone(), &one).await.ok()?;
+            clusters.identify(&mut one).await.ok()?;
+            Some(clusters.others)
+        });
+        let reached = futures::future::join_all(attempts).await;
+        let others = reached.into_iter().flatten().flatten().collect();
+        Self { home, others }
+    }
+
     /// Reads the namespace of each of the others and writes its UID into the records. A namespace that may not be read
     /// is accepted as it is. For one that does not exist yet, call this again once it has been created.
     ///

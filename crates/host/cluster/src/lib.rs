@@ -17,6 +17,8 @@ pub mod clusters;
 pub mod compare;
 pub mod connect;
 pub mod copy;
+#[doc(hidden)]
+pub mod crash_logs;
 pub mod delete;
 pub mod difference;
 pub mod error;

@@ -367,6 +367,10 @@ async fn next_member<H: Hooks>(
     // A member that never passed its health gate may keep the others from passing theirs, so it is updated first, too.
     let first = |id: &ObjectId| down.contains_key(id) || applier.hooks.is_gate_pending(id);
     let has_room = |id: &ObjectId| blocking_limit(limits, id, down).is_none();
+    let is_broken = |id: &ObjectId| applier.hooks.is_broken(id) && has_room(id);
+    if let Some(at) = todo.iter().position(is_broken) {
+        return Ok(Some(at));
+    }
     let update_last = match todo.as_slice() {
         [] | [_] => BTreeSet::new(),
         all if all.iter().any(first) || !all.iter().any(has_room) => BTreeSet::new(),

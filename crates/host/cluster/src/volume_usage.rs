@@ -10,14 +10,13 @@ use tokio::time::timeout;
 use crate::Connection;
 use crate::exec::{ExecRequest, exec};
 use crate::labels::meta;
-use crate::logs::{LogOptions, LogTarget, collect_newest};
 use crate::outage::host_of;
 use crate::quota::quantity;
 
 /// The limit of each request.
-const TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// What programs log when a disk is full, in lowercase.
-const OUT_OF_SPACE: [&str; 3] = [
+pub(crate) const OUT_OF_SPACE: [&str; 3] = [
     "no space left on device",
     "disk quota exceeded",
     "low disk space",
@@ -142,41 +141,8 @@ pub async fn from_kubelet(
 
 /// Returns whether a container that is not ready has reported a full disk just before it exited.
 pub async fn ran_out_of_space(connection: &Connection, pod: &Value) -> bool {
-    for status in ["initContainerStatuses", "containerStatuses"]
-        .iter()
-        .flat_map(|field| list(pod, &["status", field]))
-    {
-        let has_exited = ["/state/terminated", "/lastState/terminated"]
-            .iter()
-            .any(|state| status.pointer(state).is_some());
-        if !has_exited || status.get("ready") == Some(&Value::Bool(true)) {
-            continue;
-        }
-        let target = LogTarget {
-            namespace: meta(pod, "namespace").to_owned(),
-            pod: meta(pod, "name").to_owned(),
-            container: text(status, &["name"]).to_owned(),
-            label: String::new(),
-        };
-        // A stack trace may follow the message.
-        let options = LogOptions {
-            tail: Some(200),
-            previous: status.pointer("/state/running").is_some(),
-            ..LogOptions::default()
-        };
-        if let Ok(Ok(log)) = timeout(
-            TIMEOUT,
-            collect_newest(&connection.client, target, &options, 1 << 16),
-        )
-        .await
-        {
-            let log = String::from_utf8_lossy(&log.bytes).to_lowercase();
-            if OUT_OF_SPACE.iter().any(|message| log.contains(message)) {
-                return true;
-            }
-        }
-    }
-    false
+    let logs = crate::crash_logs::CrashLogs::read(connection, pod).await;
+    logs.ran_out_of_space()
 }
 
 #[cfg(test)]

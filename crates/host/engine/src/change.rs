@@ -58,7 +58,7 @@ pub use self::images::UnpulledImage;
 pub use self::plan::Plan;
 use self::plan::Status;
 pub use self::preview::{Comparison, Preview};
-pub(crate) use self::quorum::parties::party_rank;
+pub(crate) use self::quorum::restarts::party_rank;
 pub use self::quorum::{RemovedVoter, ready_nodes};
 pub(crate) use self::replicas::with_descendants;
 pub(crate) use self::request::PrepareOptions;

@@ -1,7 +1,6 @@
 //! Diagnoses a chain, and applies the remedies that risk nothing.
 
 mod causes;
-mod certificates;
 mod clocks;
 mod features;
 mod identities;
@@ -14,7 +13,10 @@ use std::collections::BTreeSet;
 
 use crate::change::{self, Options};
 use crate::guard::off_volume;
-use crate::status::{ChainStatus, NodeStatus, Probe, Selection, StatusEvent, can_be_probed};
+use crate::status::{
+    ChainStatus, Commits, NodeStatus, Probe, Selection, StatusEvent, Survey, can_be_probed,
+    certificates,
+};
 use crate::stored::{ChainContext, home_connection};
 use crate::transaction::{WhenBusy, exclusive};
 use crate::{Engine, Error, Progress, Result, hint_of, with_causes};
@@ -69,46 +71,56 @@ impl Engine {
         profile: Option<&str>,
         progress: &Progress,
     ) -> Result<Diagnosis> {
+        Ok(
+            Box::pin(self.diagnose(connection, request, profile, progress))
+                .await?
+                .0,
+        )
+    }
+
+    /// Like [`Engine::doctor_with_profile`], and also returns whether the chain can commit.
+    pub async fn diagnose(
+        &mut self,
+        connection: &Connection,
+        request: &Request,
+        profile: Option<&str>,
+        progress: &Progress,
+    ) -> Result<(Diagnosis, Commits)> {
         let found = home_connection::find(connection, request.chain.as_deref(), progress).await?;
         let (home, chain) = (found.connection, found.head.chain);
         if request.fix && !exclusive(self.fix(&home, &chain, progress)).await? {
             progress.emit(StatusEvent::NothingToFix);
         }
         let (status, head) = self.status_of(&home, &chain, progress).await?;
-        let mut findings = of_status(&status);
-        findings.extend(schedules::of_status(&status));
+        let mut findings: Vec<Finding> = schedules::of_status(&status).collect();
         findings.extend(identities::check(&home, &head, std::slice::from_ref(&status)).await?);
+        let (mut stored, mut survey) = (None, Survey::default());
         if can_be_probed(&head) {
-            match ChainContext::of(self, &home, head, progress).await {
-                Ok(stored) => {
-                    if request.probe {
-                        findings.extend(of_probe(self.probe(&stored, &status, progress).await?));
-                    }
-                    let resilience = Box::pin(resilience(&stored, &status, request.probe)).await;
-                    findings.extend(resilience.unwrap_or_else(|error| vec![of_error(&error)]));
-                    findings.extend(certificates::check(&stored));
-                    findings.extend(images::check(&stored));
-                    findings.extend(rules::differences(&stored.resolved, &stored.public.parties));
-                    let outdated = Box::pin(crate::export::record::check(&stored)).await;
-                    findings.extend(outdated.unwrap_or_else(|error| Some(of_error(&error))));
-                    findings.extend(features::check(&stored));
-                    if let Some(name) = profile {
-                        let checked = profile::check(&stored, name);
-                        findings.extend(checked.unwrap_or_else(|error| vec![of_error(&error)]));
-                    }
-                    findings.extend(
-                        schedules::missing_objects(&home, &stored.resolved.spec.schedules).await,
-                    );
-                    findings.extend(clocks::check(&stored, std::slice::from_ref(&status)).await);
-                    let compared = Box::pin(self.compare(&stored, progress)).await;
-                    findings.extend(compared.unwrap_or_else(|error| vec![of_error(&error)]));
-                    if let Err(error) = stopped_nodes::advise(&stored, &status, &mut findings).await
-                    {
-                        findings.push(of_error(&error));
-                    }
-                }
+            match ChainContext::reachable(self, &home, head, &status, progress).await {
+                Ok(chain) => stored = Some(chain),
                 Err(error) => findings.push(of_error(&error)),
             }
+        }
+        if let Some(stored) = &stored {
+            if request.probe {
+                let probe;
+                (probe, survey) =
+                    Box::pin(self.probe_and_survey(stored, &status, progress)).await?;
+                findings.extend(of_probe(probe, &status));
+            } else {
+                findings.extend(certificates::check(stored));
+            }
+            // The remaining checks need every cluster.
+            if status.unreached.is_empty() {
+                let checking = self.check_objects(stored, &status, request, profile, progress);
+                findings.extend(Box::pin(checking).await);
+            }
+        }
+        findings.splice(..0, of_status(&status, &survey.explained));
+        if let Some(stored) = &stored
+            && let Err(error) = stopped_nodes::advise(stored, &status, &mut findings).await
+        {
+            findings.push(of_error(&error));
         }
         // Objects differ from the revision while a command changes them.
         if findings
@@ -126,11 +138,41 @@ impl Engine {
         }
         let mut seen = BTreeSet::new();
         findings.retain(|finding| seen.insert(finding.message.clone()));
-        Ok(Diagnosis {
+        let diagnosis = Diagnosis {
             chain,
             namespace: home.namespace,
             findings,
-        })
+        };
+        Ok((diagnosis, survey.commits))
+    }
+
+    /// Runs the checks of a chain's settings and objects.
+    async fn check_objects(
+        &self,
+        stored: &ChainContext,
+        status: &ChainStatus,
+        request: &Request,
+        profile: Option<&str>,
+        progress: &Progress,
+    ) -> Vec<Finding> {
+        let or_error =
+            |found: Result<Vec<Finding>>| found.unwrap_or_else(|error| vec![of_error(&error)]);
+        let mut findings = or_error(Box::pin(resilience(stored, status, request.probe)).await);
+        findings.extend(images::check(stored));
+        findings.extend(rules::differences(&stored.resolved, &stored.public.parties));
+        let outdated = Box::pin(crate::export::record::check(stored)).await;
+        findings.extend(outdated.unwrap_or_else(|error| Some(of_error(&error))));
+        findings.extend(features::check(stored));
+        if let Some(name) = profile {
+            findings.extend(or_error(profile::check(stored, name)));
+        }
+        if let Ok(home) = stored.clusters.of("") {
+            findings
+                .extend(schedules::missing_objects(home, &stored.resolved.spec.schedules).await);
+        }
+        findings.extend(clocks::check(stored, std::slice::from_ref(status)).await);
+        findings.extend(or_error(Box::pin(self.compare(stored, progress)).await));
+        findings
     }
 
     async fn status_of(
@@ -257,15 +299,15 @@ async fn resilience(
     Ok(findings)
 }
 
-/// If no request reaches any node, the nodes' state is unknown, and only their pods can be judged.
-fn of_probe(mut probe: Probe) -> Vec<Finding> {
-    if probe.is_unreachable {
-        let reason = probe.node_faults.first().map_or("", |fault| &fault.message);
-        let message = format!("cannot check the network because no node is reachable: {reason}");
-        probe
-            .warnings
-            .push(Code::CheckFailed.warning(message, None));
-        probe.node_faults.clear();
+/// If no request reaches any node, the nodes' state is unknown. A probe that did not run never passes.
+fn of_probe(mut probe: Probe, status: &ChainStatus) -> Vec<Finding> {
+    if let Some(fault) = probe.node_faults.first().filter(|_| probe.is_unreachable) {
+        let message = format!("cannot check the network because no node is reachable: {fault}");
+        let doctor = suggest!("doctor", status.name, "--no-probe").in_namespace(&status.namespace);
+        let hint = format!(
+            "check the logs of the nodes, and your permission to create pods/portforward; to check only the Kubernetes objects, run: {doctor}"
+        );
+        probe.node_faults = vec![Code::CheckFailed.error(message, hint)];
     }
     [probe.network_faults, probe.node_faults, probe.warnings].concat()
 }
@@ -278,8 +320,9 @@ fn of_error(error: &Error) -> Finding {
     }
 }
 
-/// Returns what `status` shows: missing objects and keys, interrupted commands, and nodes that are not ready.
-fn of_status(chain: &ChainStatus) -> Vec<Finding> {
+/// Returns what `status` shows: missing objects and keys, interrupted commands, and nodes that are not ready, unless a
+/// probe has `explained` why.
+fn of_status(chain: &ChainStatus, explained: &BTreeSet<String>) -> Vec<Finding> {
     let mut findings = chain.faults.clone();
     findings.extend(
         chain
@@ -295,6 +338,7 @@ fn of_status(chain: &ChainStatus) -> Vec<Finding> {
         .nodes
         .iter()
         .filter(|node| node.is_unavailable() && (node.is_reachable() || node.pod.is_none()))
+        .filter(|node| !explained.contains(&node.name))
         .collect();
     let reason = |node: &&NodeStatus| {
         let own = [
@@ -397,7 +441,7 @@ mod tests {
         let hint =
             "see `kubectl chain logs a --chain c --tail 20` and `kubectl chain events --chain c`";
         assert_eq!(
-            of_status(&chain),
+            of_status(&chain, &BTreeSet::new()),
             [
                 Code::NodeNotReady.error("a, b: ImagePullBackOff".to_owned(), hint.to_owned()),
                 Code::NodeNotReady.error("d: no volume".to_owned(), "repair d".to_owned())

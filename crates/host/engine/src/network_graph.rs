@@ -68,7 +68,7 @@ pub enum Health {
     Ready,
     /// Its pod is starting.
     Starting,
-    /// Its pod is ready, but the node does not respond.
+    /// Its pod is ready, but the node does not respond or takes no part.
     Silent,
     /// The node should run, but does not.
     Failed,

@@ -1,4 +1,5 @@
-//! The whole network as this party's nodes see it: who votes, which nodes of other parties run, and their heights.
+//! The whole network as this party's nodes see it: who votes, which nodes take part, and their heights. Every command and view
+//! passes this observation to [`chain_verdict`].
 
 mod findings;
 #[cfg(test)]
@@ -9,16 +10,17 @@ use std::fmt;
 
 use chain_model::reasons::list;
 use chain_operate::chain_hook::HookAnswer;
-use chain_plugin_sdk::quorum::Group;
+use chain_plugin_sdk::quorum::{Group, Requirement};
 pub use chain_plugin_sdk::quorum::{Liveness, Wait};
-use chain_render::quorum::{Needs, Table, amount, requirement};
+use chain_render::quorum::{Needs, Table};
 use chain_runtime::contract::{Diagnostic, Subject};
+use chain_verdict::{Change, Shortage, Verdict, View, judge};
 use serde::Serialize;
 
 /// Subject IDs.
 pub(crate) type Nodes = BTreeSet<String>;
 
-/// A node of another party.
+/// A node, usually of another party.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Member {
@@ -30,11 +32,11 @@ pub struct Member {
     pub party: String,
     /// Whether the node votes.
     pub votes: bool,
-    /// Whether the node runs.
+    /// Whether the node takes part.
     pub state: Liveness,
     /// The known heights, by ledger.
     pub heights: BTreeMap<String, u64>,
-    /// Why the node is down or unknown.
+    /// Why the node does not take part.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
     /// False if the plugin lists the node only as a voter. Such a plugin cannot report that a node is alive.
@@ -53,22 +55,17 @@ impl fmt::Display for Member {
 }
 
 impl Member {
-    /// Describes a member that is not alive.
-    pub(crate) fn absence(&self) -> String {
-        let state = if self.state == Liveness::Down {
-            "is down"
-        } else {
-            "cannot be observed"
+    /// Describes a member that does not take part, as `subject` followed by its state.
+    pub(crate) fn absence(&self, subject: impl fmt::Display) -> String {
+        let state = match self.state {
+            Liveness::Alive | Liveness::Down => "is down",
+            Liveness::CatchingUp => "is catching up",
+            _ => "cannot be observed",
         };
         match self.reason.as_str() {
-            "" => format!("{self} {state}"),
-            reason => format!("{self} {state} ({reason})"),
+            "" => format!("{subject} {state}"),
+            reason => format!("{subject} {state} ({reason})"),
         }
-    }
-
-    /// Returns whether the plugin has failed to observe the node.
-    pub(crate) fn is_unobserved(&self) -> bool {
-        self.is_reported && self.state == Liveness::Unknown
     }
 }
 
@@ -85,34 +82,15 @@ pub struct OtherParties {
 /// The other parties of several chains, by namespace and name of the chain.
 pub type PartiesByChain = BTreeMap<(String, String), OtherParties>;
 
-/// Which voters of other parties count as running.
-#[derive(Clone, Copy)]
-enum Counted {
-    All,
-    NotDown,
-    Alive,
-}
-
-/// How the voters of other parties affect a temporary stop of own nodes. Later variants are more serious.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Risk {
-    /// The other parties make no difference.
-    None,
-    /// The stop is safe unless other parties stop voters at the same time.
-    Concurrent,
-    /// The quorum depends on other parties, but none of their voters can be observed.
-    Unobserved,
-    /// The network has no quorum during the stop, even if all other voters run. The text shows the count.
-    Indispensable(String),
-    /// The stop halts the network because their voters are absent. The text names these voters.
-    Halt(String),
-}
-
 /// The merged answers of all `quorum` hooks.
 #[derive(Debug, Default)]
 pub(crate) struct NetworkView {
-    /// The members that are down are `away` in each quorum.
+    /// The members of other parties that are down are `away` in each quorum.
     pub needs: Needs,
+    /// This party's nodes by ID. A node on which no plugin reports is alive if its pod is ready.
+    pub own: BTreeMap<String, Member>,
+    /// Whether the plugins have asked nodes and none has answered, so that only the pods are known.
+    pub is_blind: bool,
     pub parties: OtherParties,
     /// Whether the network has other parties.
     pub is_shared: bool,
@@ -148,18 +126,24 @@ impl NetworkView {
                 members.insert(reported.id, member);
             }
         }
+        let quorums = view.needs.quorums.iter();
+        let voters: Nodes = quorums.flat_map(|quorum| quorum.voters.clone()).collect();
         for subject in subjects {
             let id = &subject.id;
             view.is_shared |= subject.foreign;
             if !subject.foreign {
-                members.remove(id);
-            } else if members.contains_key(id)
-                || view
-                    .needs
-                    .quorums
-                    .iter()
-                    .any(|quorum| quorum.voters.contains(id))
-            {
+                let reported = members.remove(id);
+                let is_voter = voters.contains(id);
+                if subject.workload.is_some() || is_voter {
+                    let mut member = reported.unwrap_or_else(|| Member {
+                        id: id.clone(),
+                        state: Liveness::Alive,
+                        ..Member::default()
+                    });
+                    (member.name, member.votes) = (subject.name.clone(), is_voter);
+                    view.own.insert(id.clone(), member);
+                }
+            } else if members.contains_key(id) || voters.contains(id) {
                 let member = members.entry(id.clone()).or_default();
                 (member.id, member.name) = (id.clone(), subject.name.clone());
                 // The ID of a foreign subject is `KIND/PARTY/NAME`.
@@ -183,7 +167,39 @@ impl NetworkView {
         }
         view.is_shared |= !members.is_empty();
         view.parties.members = members.into_values().collect();
+        view.fall_back_to_pods();
         view
+    }
+
+    /// If no node has answered, the cause is usually on the way to the nodes, such as a missing permission.
+    fn fall_back_to_pods(&mut self) {
+        let reported = self.own.values_mut().filter(|member| member.is_reported);
+        let reported: Vec<&mut Member> = reported.collect();
+        let is_silent =
+            |member: &&mut Member| member.state == Liveness::Unknown && member.heights.is_empty();
+        self.is_blind = !reported.is_empty() && reported.iter().all(is_silent);
+        for member in reported.into_iter().filter(|_| self.is_blind) {
+            (member.state, member.is_reported) = (Liveness::Alive, false);
+            member.reason.clear();
+        }
+    }
+
+    /// Marks this party's nodes as down unless `is_up` selects their IDs. A pod can prove only that a node is down.
+    #[must_use]
+    pub fn with_pods(mut self, is_up: impl Fn(&str) -> bool) -> Self {
+        for member in self.own.values_mut().filter(|member| !is_up(&member.id)) {
+            (member.state, member.is_reported) = (Liveness::Down, false);
+            member.reason.clear();
+        }
+        self
+    }
+
+    /// Stops counting on one of this party's nodes, which another check has found broken or could not reach.
+    pub fn doubt(&mut self, id: &str) {
+        let member = self.own.get_mut(id);
+        if let Some(member) = member.filter(|member| member.state == Liveness::Alive) {
+            (member.state, member.is_reported) = (Liveness::Unknown, true);
+        }
     }
 
     /// Returns whether the plugins describe other parties. Older plugins do not.
@@ -197,113 +213,100 @@ impl NetworkView {
         self.is_shared || !self.parties.waits.is_empty()
     }
 
-    /// Returns the members that vote in a quorum.
-    pub fn voters<'a>(&'a self, quorum: &'a Group) -> impl Iterator<Item = &'a Member> {
-        self.parties
-            .members
-            .iter()
-            .filter(|member| quorum.voters.contains(&member.id))
+    fn other(&self, id: &str) -> Option<&Member> {
+        self.parties.members.iter().find(|member| member.id == id)
     }
 
-    /// Returns the voters of other parties that do not count toward a quorum.
-    pub fn absent<'a>(&'a self, quorum: &'a Group) -> Vec<&'a Member> {
-        self.voters(quorum)
-            .filter(|member| member.state == Liveness::Down || member.is_unobserved())
-            .collect()
+    /// Returns the state of a member. An older plugin reports only the voters of other parties that are down.
+    pub fn state(&self, id: &str) -> Option<Liveness> {
+        let member = self.own.get(id).or_else(|| self.other(id))?;
+        (member.is_reported || member.state != Liveness::Unknown).then_some(member.state)
     }
 
-    /// Returns the weight that runs while the own nodes in `down` do not.
-    fn running(&self, quorum: &Group, down: &Nodes, counted: Counted) -> u128 {
-        quorum.weight(quorum.voters.iter().filter(|id| {
-            let member = self.parties.members.iter().find(|member| member.id == **id);
-            match (member, counted) {
-                (Some(_), Counted::All) => true,
-                (Some(member), Counted::Alive) if member.is_unobserved() => false,
-                _ => !down.contains(*id) && !quorum.away.contains(*id),
-            }
-        }))
-    }
-
-    fn holds(&self, quorum: &Group, down: &Nodes, counted: Counted) -> bool {
-        self.running(quorum, down, counted) >= quorum.threshold()
-    }
-
-    /// Returns whether a quorum may hold now, and loses a running voter if the nodes in `after` are down.
-    fn is_weakened(&self, quorum: &Group, down: &Nodes, after: &Nodes) -> bool {
-        self.holds(quorum, down, Counted::NotDown)
-            && self.running(quorum, after, Counted::All) < self.running(quorum, down, Counted::All)
-    }
-
-    /// Judges a temporary stop of the own nodes in `stopping`, while those in `down` are already down.
-    pub fn risk(&self, down: &Nodes, stopping: &Nodes) -> Risk {
-        let after = down | stopping;
-        let risks = self.needs.quorums.iter().map(|quorum| {
-            let others: Nodes = self
-                .voters(quorum)
-                .map(|member| member.id.clone())
-                .collect();
-            let is_weakened = self.is_weakened(quorum, down, &after);
-            let remaining = quorum.voters.iter().filter(|id| !stopping.contains(*id));
-            if is_weakened && quorum.weight(remaining) < quorum.threshold() {
-                Risk::Indispensable(self.shortage(quorum, &after))
-            } else if !is_weakened
-                || !self.holds(quorum, &after, Counted::All)
-                || self.holds(quorum, &(&after | &others), Counted::Alive)
-            {
-                Risk::None
-            } else if self
-                .voters(quorum)
-                .all(|member| member.state == Liveness::Unknown)
-            {
-                Risk::Unobserved
-            } else if self.holds(quorum, &after, Counted::Alive) {
-                Risk::Concurrent
-            } else {
-                Risk::Halt(self.shortage(quorum, &after))
-            }
-        });
-        risks.max().unwrap_or(Risk::None)
-    }
-
-    /// Explains why the other parties cannot commit without the `own` nodes. Nodes that are already `down` matter only if they
-    /// never return.
-    pub fn halt_without(&self, own: &Nodes, down: &Nodes, is_permanent: bool) -> Option<String> {
-        self.needs.quorums.iter().find_map(|quorum| {
-            if self.is_weakened(quorum, down, own) && !self.holds(quorum, own, Counted::Alive) {
-                return Some(self.shortage(quorum, own));
-            }
-            let has_vote = quorum.voters.iter().any(|id| own.contains(id));
-            (is_permanent && has_vote && !self.holds(quorum, own, Counted::All)).then(|| {
-                let left = amount(quorum, self.running(quorum, own, Counted::All));
-                format!(
-                    "{} must run, and the other parties have only {left}",
-                    requirement(quorum, &quorum.voters)
-                )
-            })
+    /// Passes the observation to a function of [`chain_verdict`].
+    pub fn read<T>(&self, read: impl FnOnce(&View<'_, '_>) -> T) -> T {
+        read(&View {
+            quorums: &self.needs.quorums,
+            requirements: &self.needs.requirements,
+            state: &|id| self.state(id),
         })
     }
 
-    /// `3 of 4 validators must run, and this leaves 2; gamma-node0 of party gamma is down`.
-    fn shortage(&self, quorum: &Group, down: &Nodes) -> String {
-        let left = amount(quorum, self.running(quorum, down, Counted::Alive));
-        format!(
-            "{} must run, and this leaves {left}{}",
-            requirement(quorum, &quorum.voters),
-            absences(&self.absent(quorum))
-        )
+    /// Decides whether the chain commits after a change.
+    pub fn judge(&self, change: &Change) -> Verdict<'_> {
+        self.judge_among(&self.needs.quorums, &self.needs.requirements, change)
     }
-}
 
-/// Returns a clause that describes these members, after a semicolon. Without members, the result is empty.
-pub(crate) fn absences(members: &[&Member]) -> String {
-    if members.is_empty() {
-        return String::new();
+    /// Like [`Self::judge`], for one consensus group.
+    pub fn judge_group<'a>(&self, quorum: &'a Group, change: &Change) -> Verdict<'a> {
+        self.judge_among(std::slice::from_ref(quorum), &[], change)
     }
-    let texts: Vec<String> = members.iter().map(|member| member.absence()).collect();
-    format!(
-        "; {}",
-        list(&texts.iter().map(String::as_str).collect::<Vec<_>>())
-    )
+
+    fn judge_among<'a>(
+        &self,
+        quorums: &'a [Group],
+        requirements: &'a [Requirement],
+        change: &Change,
+    ) -> Verdict<'a> {
+        let view = View {
+            quorums,
+            requirements,
+            state: &|id| self.state(id),
+        };
+        judge(&view, change)
+    }
+
+    /// Returns the IDs of the voters of other parties.
+    pub fn other_voters(&self) -> Nodes {
+        let voters = self.parties.members.iter().filter(|member| member.votes);
+        voters.map(|member| member.id.clone()).collect()
+    }
+
+    /// Returns the IDs of the other parties' voters if not one of them can be observed. Some parties never can, and must still
+    /// be able to restart their nodes.
+    pub fn unobservable(&self) -> Nodes {
+        let mut voters = self.parties.members.iter().filter(|member| member.votes);
+        if voters.all(|member| member.state == Liveness::Unknown) {
+            self.other_voters()
+        } else {
+            Nodes::new()
+        }
+    }
+
+    /// Returns whether this party's node has a ready pod, but takes no part in some consensus group.
+    pub fn is_broken(&self, id: &str) -> bool {
+        self.own.get(id).is_some_and(|member| match member.state {
+            Liveness::Alive => {
+                (self.needs.quorums.iter()).any(|quorum| quorum.away.contains(&member.id))
+            }
+            _ => member.is_reported,
+        })
+    }
+
+    /// Returns the IDs of all nodes that [are broken](Self::is_broken).
+    pub fn broken(&self) -> Nodes {
+        let ids = self.own.keys().filter(|id| self.is_broken(id));
+        ids.cloned().collect()
+    }
+
+    /// Describes those of `ids` whose absence no pod shows, after a semicolon. Without such members, the result is empty.
+    pub fn absences(&self, ids: &[String]) -> String {
+        let describe = |id: &String| match self.own.get(id) {
+            Some(member) => self.is_broken(id).then(|| member.absence(&member.name)),
+            None => self.other(id).map(|member| member.absence(member)),
+        };
+        let texts: Vec<String> = ids.iter().filter_map(describe).collect();
+        if texts.is_empty() {
+            return String::new();
+        }
+        let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
+        format!("; {}", list(&texts))
+    }
+
+    /// `3 of 4 validators must run, and this leaves 2; gamma-node0 of party gamma is down`.
+    pub fn describe(&self, shortage: &Shortage<'_>) -> String {
+        format!("{shortage}{}", self.absences(&shortage.absent))
+    }
 }
 
 /// The advice for a change that absent voters of other parties prevent.

@@ -9,124 +9,30 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_cluster::labels::{label, meta};
+use chain_cluster::scheduling;
 use chain_cluster::status::{ChainStatus, FaultTolerance};
-use chain_cluster::{Connection, scheduling};
 use chain_model::finding::{Finding, Severity};
-use chain_model::state::Head;
 use chain_model::state::labels::ZONE;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use chain_render::quorum::Needs;
+use chain_verdict::{Change, Outcome};
 use futures::future::try_join_all;
-use futures::{StreamExt as _, stream};
 
 pub(crate) use self::first::FirstPlacement;
-use self::layout::{Freedom, Host, Layout, Member};
+pub(crate) use self::layout::Layout;
+use self::layout::{Freedom, Host, Member};
 use crate::change::{ChangeError, Options, Request};
-use crate::network_view::{Liveness, NetworkView, PartiesByChain};
+use crate::network_view::{Liveness, NetworkView};
 use crate::operate::OperationEvent;
 use crate::operate::network_hooks::NetworkHooks;
+use crate::status::Selection;
 use crate::status::network::stopped_quorum_faults;
-use crate::status::survey::{add_party_faults, live_view, party_findings};
-use crate::status::{SeenChains, Selection};
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
 use crate::transaction::exclusive;
 use crate::{Engine, Progress, Result};
 
 impl Engine {
-    /// Like [`Engine::status`], with the fault tolerance that follows from the stored voters. Nodes are asked only about other
-    /// parties. A user who lacks the plugins of a chain still gets the rest of its status.
-    pub async fn status_with_tolerance(
-        &self,
-        connection: &Connection,
-        selection: &Selection,
-        progress: &Progress,
-    ) -> Result<SeenChains> {
-        Ok(self
-            .status_with_parties(connection, selection, progress)
-            .await?
-            .0)
-    }
-
-    /// Like [`Engine::status_with_tolerance`], with the other parties and the program of each chain.
-    pub async fn status_with_parties(
-        &self,
-        connection: &Connection,
-        selection: &Selection,
-        progress: &Progress,
-    ) -> Result<(SeenChains, PartiesByChain, crate::status::Programs)> {
-        // The plugins of a single chain run while the API server lists its objects.
-        let early = async {
-            let mut heads = chain_cluster::heads(connection, Some(&connection.namespace))
-                .await
-                .ok()?;
-            heads.retain(|(_, head)| {
-                selection
-                    .chain
-                    .as_ref()
-                    .is_none_or(|name| *name == head.chain)
-            });
-            let [(_, head)] = <[_; 1]>::try_from(heads).ok()?;
-            Box::pin(self.stored_view(connection, head)).await
-        };
-        let (mut early, seen) = tokio::join!(early, self.status(connection, selection, progress));
-        let mut seen = seen?;
-        let mut chains = std::mem::take(&mut seen.chains);
-        let reached = chains
-            .iter_mut()
-            .filter(|status| status.unreached.is_empty());
-        let completions = reached.filter_map(|status| {
-            let (home, head) = seen.head_of(status)?;
-            let early = early.take_if(|(chain, ..)| chain.head == *head);
-            Some(async move {
-                let found = match early {
-                    None if status.ready > 0 || !head.journal().rotations.is_empty() => {
-                        Box::pin(self.stored_view(home, head.clone())).await
-                    }
-                    found => found,
-                };
-                let (chain, hosts, mut view) = found?;
-                // No Kubernetes object shows whether other parties vote, run or have acted.
-                if view.involves_parties()
-                    && let Ok(live) = Box::pin(live_view(&chain, status, &view, true)).await
-                {
-                    view = live;
-                }
-                if status.ready > 0 {
-                    let mut faults = stopped_quorum_faults(&chain, &view).await;
-                    add_party_faults(&mut faults, &party_findings(&view, status));
-                    status.faults.extend(faults);
-                    status.fault_tolerance = hosts.with_members(&chain, status).tolerance_in(&view);
-                }
-                let key = (status.namespace.clone(), status.name.clone());
-                Some((
-                    (key.clone(), view.parties),
-                    (key, crate::status::program(&chain.resolved)),
-                ))
-            })
-        });
-        let details: Vec<_> = stream::iter(completions)
-            .buffer_unordered(8)
-            .collect()
-            .await;
-        let (parties, programs) = details.into_iter().flatten().unzip();
-        Ok((SeenChains { chains, ..seen }, parties, programs))
-    }
-
-    async fn stored_view(
-        &self,
-        home: &Connection,
-        head: Head,
-    ) -> Option<(ChainContext, Layout, NetworkView)> {
-        let reading = async {
-            let chain = ChainContext::quietly(self, home, head).await?;
-            let hooks = NetworkHooks::new(&chain)?;
-            let (hosts, view) = tokio::join!(Layout::of_hosts(&chain, true), hooks.view(&[]));
-            Result::<_>::Ok((chain, hosts?, view?))
-        };
-        reading.await.inspect_err(|error| tracing::info!(target: chain_process::log_target::STEP, "cannot determine the fault tolerance: {error}")).ok()
-    }
-
     /// Restarts each pod that shares a zone or a Kubernetes node with its group although a better place exists, one at a time.
     /// The scheduler chooses the new place. Returns the IDs of the restarted nodes, and the remaining warnings.
     pub async fn rebalance(
@@ -188,18 +94,6 @@ impl Engine {
     }
 }
 
-/// Returns the failures that a chain survives according to a view.
-pub(crate) async fn tolerance(
-    chain: &ChainContext,
-    status: &ChainStatus,
-    view: &NetworkView,
-) -> Result<Option<FaultTolerance>> {
-    Ok(Layout::of_hosts(chain, true)
-        .await?
-        .with_members(chain, status)
-        .tolerance_in(view))
-}
-
 /// Returns the warnings about lost fault tolerance.
 pub(crate) async fn check(
     chain: &ChainContext,
@@ -224,6 +118,8 @@ pub(crate) async fn check(
             .message
             .push_str("; other parties may have changed the voters");
     }
+    // Such nodes have their own findings.
+    layout.down.extend(view.broken());
     let needs = view.needs;
     let mut stopped = chain.stopped()?;
     // A paused node has its own finding.
@@ -248,7 +144,7 @@ fn host_name(cluster: &str, name: &str) -> String {
 
 impl Layout {
     /// Reads the Kubernetes nodes. With `labels_only`, the result cannot predict moves.
-    async fn of_hosts(chain: &ChainContext, labels_only: bool) -> Result<Self> {
+    pub(crate) async fn of_hosts(chain: &ChainContext, labels_only: bool) -> Result<Self> {
         let mut layout = Self::default();
         for (cluster, connection) in chain.clusters.all() {
             let hosts = scheduling::hosts(connection, labels_only).await?;
@@ -271,7 +167,7 @@ impl Layout {
         Ok(layout)
     }
 
-    fn with_members(mut self, chain: &ChainContext, status: &ChainStatus) -> Self {
+    pub(crate) fn with_members(mut self, chain: &ChainContext, status: &ChainStatus) -> Self {
         let working = status
             .nodes
             .iter()
@@ -308,14 +204,19 @@ impl Layout {
         self
     }
 
-    fn tolerance_in(mut self, view: &NetworkView) -> Option<FaultTolerance> {
-        let down = view
-            .parties
-            .members
-            .iter()
-            .filter(|member| member.state == Liveness::Down);
-        self.down.extend(down.map(|member| member.id.clone()));
-        self.tolerance(&view.needs)
+    /// Returns the failures that the chain survives. Only the members that take part count.
+    pub(crate) fn tolerance_in(mut self, view: &NetworkView) -> Option<FaultTolerance> {
+        let ids = view
+            .own
+            .keys()
+            .chain(view.parties.members.iter().map(|member| &member.id));
+        let absent = ids.filter(|id| view.state(id).is_some_and(|state| state != Liveness::Alive));
+        self.down.extend(absent.cloned());
+        let mut tolerance = self.tolerance(&view.needs)?;
+        let shortages = view.judge(&Change::default()).shortages.into_iter();
+        let halted = shortages.filter(|shortage| shortage.outcome == Outcome::Halts);
+        tolerance.unavailable = halted.map(|shortage| shortage.need.name()).collect();
+        Some(tolerance)
     }
 
     async fn view(&self, chain: &ChainContext, probe: bool) -> Result<NetworkView> {

@@ -1,8 +1,10 @@
 //! Reads the status of chains from their objects, and from their nodes.
 
+pub(crate) mod certificates;
 mod everywhere;
 pub(crate) mod network;
-mod probe;
+mod overview;
+pub(crate) mod probe;
 mod selection;
 pub(crate) mod survey;
 pub(crate) mod volumes;
@@ -15,9 +17,10 @@ use chain_cluster::{ClusterError, Connection};
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::suggest;
 
-pub use self::probe::Probe;
+pub use self::overview::Surveys;
+pub use self::probe::{Examination, Probe};
 pub use self::selection::{SeenChains, Selection, has_labels};
-pub use self::survey::Survey;
+pub use self::survey::{CommitState, Commits, Survey};
 pub use chain_cluster::status::*;
 
 /// Something that happened while a status was read or awaited.

@@ -76,6 +76,7 @@ pub enum Code {
     PartyNodeDown,
     WaitingForParty,
     Irreversible,
+    VoterAbsent,
     /// `plugin/` and the plugin's own code.
     #[serde(untagged)]
     Plugin(String),

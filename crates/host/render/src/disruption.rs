@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::descriptor::Rollout;
-use chain_plugin_sdk::quorum::Group;
+use chain_plugin_sdk::quorum::{Group, Liveness};
+use chain_verdict::{View, count_within, margin};
 
 use crate::manifest::input::{Budget, DisruptionGroup, Limit};
 use chain_runtime::contract::Subject;
@@ -72,11 +73,18 @@ impl Margin {
         has_node: impl Fn(&str) -> bool,
         stopped: &BTreeSet<String>,
     ) -> Option<Self> {
-        let exists = |id: &&String| has_node(id) || !quorum.away.contains(*id);
-        let existing = quorum.weight(quorum.voters.iter().filter(exists));
-        let off = quorum.weight(quorum.voters.iter().filter(|id| stopped.contains(*id)));
-        let spare = existing.checked_sub(quorum.threshold())?;
-        let room = spare.checked_sub(off)?;
+        // A budget cannot follow a node that runs without taking part, so every own node counts.
+        let mut quorum = quorum.clone();
+        quorum.away.retain(|id| !has_node(id));
+        let without = |down: &BTreeSet<String>| {
+            let view = View {
+                quorums: &[],
+                requirements: &[],
+                state: &|id| down.contains(id).then_some(Liveness::Down),
+            };
+            margin(&view, &quorum)
+        };
+        let (spare, room) = (without(&BTreeSet::new())?, without(stopped)?);
         (spare > 0).then_some(Self { spare, room })
     }
 
@@ -86,17 +94,8 @@ impl Margin {
     }
 
     /// Returns how many voters with these weights may be down at once, whichever they are.
-    pub fn count(self, mut weights: Vec<u128>) -> usize {
-        weights.sort_unstable_by_key(|weight| std::cmp::Reverse(*weight));
-        let mut room = self.room;
-        for (count, weight) in weights.iter().enumerate() {
-            let Some(left) = room.checked_sub(*weight) else {
-                return count;
-            };
-            room = left;
-        }
-        // All of them fit. The rest counts too, so that this quorum does not limit the voters of another quorum.
-        usize::try_from(room).map_or(usize::MAX, |rest| rest.saturating_add(weights.len()))
+    pub fn count(self, weights: Vec<u128>) -> usize {
+        count_within(self.room, weights)
     }
 }
 

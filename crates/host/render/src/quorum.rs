@@ -1,8 +1,8 @@
 //! Which nodes vote, and how many of them must run for the chain to make progress: the hook `quorum` of plugins, which asks the
 //! running nodes or reads the records.
 //!
-//! Running nodes know best, since voters change while a chain runs. The host knows no consensus algorithm: it counts the nodes
-//! that run, and compares that with the numbers of the plugins.
+//! Running nodes know best, since voters change while a chain runs. The host knows no consensus algorithm: it passes the
+//! numbers of the plugins to [`chain_verdict`].
 
 mod changes;
 mod recorded;
@@ -34,23 +34,12 @@ pub use tolerance::{Need, Needs};
 
 /// Describes how many of `voters` must run: `3 of 4 validators`, or `validators with weight 9 of 13`.
 pub fn requirement<T: AsRef<str>>(quorum: &Group, voters: &[T]) -> String {
-    let called = Some(quorum.called.as_str()).filter(|called| !called.is_empty());
-    let (called, total) = (called.unwrap_or("voters"), quorum.weight(voters));
-    let needed = quorum.needed.of(total);
-    if quorum.is_weighted() {
-        format!("{called} with weight {needed} of {total}")
-    } else {
-        format!("{needed} of {total} {called}")
-    }
+    chain_verdict::requirement(quorum, voters)
 }
 
 /// Describes a number of votes: `3`, or `weight 9`.
 pub fn amount(quorum: &Group, weight: u128) -> String {
-    if quorum.is_weighted() {
-        format!("weight {weight}")
-    } else {
-        weight.to_string()
-    }
+    chain_verdict::amount(quorum, weight)
 }
 
 /// The answers of all plugins.

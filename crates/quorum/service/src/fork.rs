@@ -84,6 +84,21 @@ pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState])
     None
 }
 
+/// Finds all forks, and removes the nodes of their minorities from `states`.
+pub async fn exclude(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    states: &mut Vec<NodeState>,
+) -> Vec<Fork> {
+    let mut forks = Vec::new();
+    // Other nodes may have forked at a later block.
+    while let Some(fork) = find(runner, probe, states).await {
+        states.retain(|state| !fork.minority.contains(&state.id));
+        forks.push(fork);
+    }
+    forks
+}
+
 /// The fork that has the node `id` in its minority, or that separates the node from another party.
 pub async fn of_node(
     runner: &StepRunner,

@@ -4,16 +4,19 @@
 //! ends as soon as a node stops, even on a halted chain. A signature proves that a validator takes part, even without a direct
 //! connection.
 
+mod own_nodes;
 mod peers;
 mod signatures;
 
 use std::collections::BTreeSet;
 
 use chain_plugin_sdk::async_operation::{StepRunner, join};
-use chain_plugin_sdk::quorum::Liveness;
+use chain_plugin_sdk::quorum::{Group, Liveness, Rule};
 use chain_plugin_sdk::{Diagnostic, error};
+use chain_verdict::{Change, Outcome, Shortage, View, judge};
 use quorum_formats::address::Address;
 
+pub use self::own_nodes::NO_PEERS;
 use self::peers::Peers;
 use self::signatures::Signatures;
 use crate::fork::{Rejection, rejection};
@@ -35,11 +38,11 @@ pub struct Member {
     pub is_own: bool,
     /// Whether the member counts toward the quorum.
     pub votes: bool,
-    /// Whether the member takes part. An own node is alive if it answered.
+    /// Whether the member takes part. An own node that has not answered is down.
     pub state: Liveness,
-    /// Why another operator's member is not alive.
-    pub reason: &'static str,
-    /// The newest block that another operator's member is known to have.
+    /// Why the member is not alive.
+    pub reason: String,
+    /// The newest block that the member is known to have.
     pub height: Option<u64>,
     /// Whether that block differs from this party's block at the same height.
     pub has_forked: bool,
@@ -52,24 +55,23 @@ pub struct NetworkView {
     pub members: Vec<Member>,
     /// The number of voters that a block needs.
     pub needed: usize,
+    rule: Rule,
     peers: Peers,
 }
 
 impl NetworkView {
     /// Observes the network through the nodes that have answered. `states` are ordered as [`ChainProbe::states`] returns them.
-    /// Sends no request if all members belong to this party.
+    /// Sends no request if all members belong to this party and have the same blocks.
     pub async fn observe(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState]) -> Self {
+        let mut view = Self::observe_others(runner, probe, states).await;
+        own_nodes::classify(runner, probe, states, &mut view).await;
+        view
+    }
+
+    async fn observe_others(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState]) -> Self {
         let top = states.iter().find(|state| state.lists_voters());
         let voters = top.map(|top| voter_ids(probe, top)).unwrap_or_default();
         let mut view = Self::unobserved(probe, &voters);
-        for member in view.members.iter_mut().filter(|member| member.is_own) {
-            let answered = states.iter().any(|state| state.id == member.id);
-            member.state = if answered {
-                Liveness::Alive
-            } else {
-                Liveness::Down
-            };
-        }
         let Some(top) = top.filter(|_| probe.joins_network || view.others().next().is_some())
         else {
             return view;
@@ -88,11 +90,12 @@ impl NetworkView {
             let peer = peers.get(&member.id);
             member.has_forked = peer.is_some_and(|peer| peer.has_forked);
             member.height = peer.and_then(|peer| peer.height);
-            (member.state, member.reason) = if probe.is_raft() {
+            let (state, reason) = if probe.is_raft() {
                 raft_liveness(probe, states, &member.id)
             } else {
                 liveness(probe, member, &peers, &signatures)
             };
+            (member.state, member.reason) = (state, reason.to_owned());
             // A GoQuorum node without a vote announces no blocks, so its height is from the time when it connected.
             if !(member.votes || member.has_forked)
                 && signatures.is_current
@@ -118,7 +121,7 @@ impl NetworkView {
                 .iter_mut()
                 .filter(|member| member.height > Some(top.height))
             {
-                (member.state, member.reason) = (Liveness::Down, FORKED);
+                (member.state, member.reason) = (Liveness::Down, FORKED.to_owned());
             }
         }
         view
@@ -132,7 +135,7 @@ impl NetworkView {
             id: id.clone(),
             is_own: probe.nodes.subject(id).is_ok_and(|node| !node.foreign),
             votes: voting.contains(id),
-            reason: "none of your nodes responds",
+            reason: "none of your nodes responds".to_owned(),
             ..Member::default()
         };
         Self {
@@ -142,6 +145,7 @@ impl NetworkView {
                 .map(member)
                 .collect(),
             needed: probe.consensus.needed(voters.len()),
+            rule: probe.consensus.rule(),
             peers: Peers::default(),
         }
     }
@@ -162,17 +166,53 @@ impl NetworkView {
             .filter(|member| member.state == Liveness::Down)
     }
 
-    /// Whether so many voters are down that no block can be produced. With unknown voters, only a new block can tell.
+    /// Whether so many voters are down that no block can be produced, even after the others have caught up. With unknown voters,
+    /// only a new block can tell.
     pub fn has_lost_quorum(&self) -> bool {
-        self.voters().count() - self.absent().count() < self.needed
+        let waiting = self.voters();
+        let waiting = waiting.filter(|member| member.state == Liveness::CatchingUp);
+        let change = Change {
+            returning: waiting.map(|member| member.id.clone()).collect(),
+            ..Change::default()
+        };
+        self.read(|view| judge(view, &change).outcome() == Outcome::Halts)
     }
 
-    /// Whether a member is alive. The ID may also be the address of a peer that is not a member yet.
-    pub fn is_alive(&self, id: &str) -> bool {
-        match self.members.iter().find(|member| member.id == id) {
-            Some(member) => member.state == Liveness::Alive,
-            None => self.is_connected(id),
+    /// Describes the reason to refuse a change, if there is one.
+    pub fn refusal<T>(&self, change: &Change, describe: impl Fn(Shortage<'_>) -> T) -> Option<T> {
+        self.read(|view| judge(view, change).refusal().map(describe))
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&View<'_, '_>) -> T) -> T {
+        let quorum = Group {
+            voters: self.voters().map(|member| member.id.clone()).collect(),
+            needed: self.rule,
+            ..Group::default()
+        };
+        read(&View {
+            quorums: &[quorum],
+            requirements: &[],
+            state: &|id| Some(self.state(id)),
+        })
+    }
+
+    /// Returns the member with this ID.
+    pub fn member(&self, id: &str) -> Option<&Member> {
+        self.members.iter().find(|member| member.id == id)
+    }
+
+    /// The ID may also be the address of a peer that is not a member yet.
+    fn state(&self, id: &str) -> Liveness {
+        match self.member(id) {
+            Some(member) => member.state,
+            None if self.is_connected(id) => Liveness::Alive,
+            None => Liveness::Unknown,
         }
+    }
+
+    /// Whether a member, or a peer with this address, is alive.
+    pub fn is_alive(&self, id: &str) -> bool {
+        self.state(id) == Liveness::Alive
     }
 
     /// Whether another operator's node is a direct peer.

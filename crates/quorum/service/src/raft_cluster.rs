@@ -1,6 +1,7 @@
 //! The members of Raft as a node lists them: the answer of `raft_cluster`.
 
-use chain_plugin_sdk::quorum::Needed;
+use chain_plugin_sdk::quorum::{Group, Liveness};
+use chain_verdict::{Change, Outcome, View, judge};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -39,8 +40,26 @@ pub fn has_quorum<'a>(members: impl IntoIterator<Item = &'a Member>) -> bool {
         .into_iter()
         .filter(|member| member.votes())
         .collect();
-    let active = voters.iter().filter(|member| member.is_active());
-    active.count() >= Needed::Majority.of(voters.len())
+    let id = |member: &&Member| member.number.to_string();
+    let inactive = voters.iter().filter(|member| !member.is_active());
+    let quorum = Group {
+        voters: voters.iter().map(id).collect(),
+        away: inactive.map(id).collect(),
+        ..Group::default()
+    };
+    let view = View {
+        quorums: &[quorum],
+        requirements: &[],
+        state: &|_| Some(Liveness::Alive),
+    };
+    judge(&view, &Change::default()).outcome() == Outcome::Safe
+}
+
+/// Returns the members as the best-connected node lists them.
+pub fn best_view<'a>(views: impl Iterator<Item = &'a [Member]>) -> &'a [Member] {
+    let connected = |members: &[Member]| members.iter().filter(|member| member.is_active()).count();
+    let best = views.max_by_key(|view| (has_leader(view), connected(view)));
+    best.unwrap_or_default()
 }
 
 /// Whether the answering node is connected to a leader, or is the leader.

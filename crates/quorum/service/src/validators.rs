@@ -3,20 +3,19 @@
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::quorum::{Group, Groups, Liveness, Member, ViewArguments, Wait};
-use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
+use plugin_pods::members::{NO_RESPONSE, ask_all};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::facts::{ConsensusFacts, known};
 use crate::fault::at as fault_at;
-use crate::network::{NetworkView, member_id};
+use crate::fork::{self, Fork};
+use crate::network::{self, NetworkView, member_id};
 use crate::operation::report;
 use crate::probe::{ChainProbe, NodeState};
 use crate::voting::{StoredChain, methods};
 use crate::{CHAIN, CONSENSUS};
-
-/// How many nodes are asked before the stored voters are used.
-const MAX_ASKED_NODES: usize = 3;
 
 /// The table of the hook's report.
 #[derive(Serialize)]
@@ -102,56 +101,26 @@ pub async fn answer(
     recorded: Group,
     waits: impl FnOnce(Option<&NodeState>) -> Vec<Wait>,
 ) -> Report {
-    let asked = ready.get(..MAX_ASKED_NODES).unwrap_or(ready);
-    let mut states = Vec::new();
-    // One node can list the voters, but it may lack a connection to another party.
-    for ids in asked.chunks(if probe.is_shared() {
-        MAX_ASKED_NODES
-    } else {
-        1
-    }) {
-        states = probe.states(runner, ids.iter().map(String::as_str)).await;
-        states.retain(NodeState::lists_voters);
-        if !states.is_empty() {
-            break;
-        }
+    let mut states = ask_all(ready, |id| probe.state(runner, id)).await;
+    states.sort_by_key(|state| std::cmp::Reverse(state.height));
+    let forks = fork::exclude(runner, probe, &mut states).await;
+    if !states.iter().any(NodeState::lists_voters) {
+        states.clear();
     }
     let view = if states.is_empty() {
         NetworkView::unobserved(probe, &recorded.voters)
     } else {
         NetworkView::observe(runner, probe, &states).await
     };
-    let notes = (states.is_empty() && !asked.is_empty()).then(|| {
-        let message = format!(
-            "cannot get the {} from {}",
-            recorded.called,
-            probe.nodes.names(asked)
-        );
-        warning("quorum", "", message)
-    });
     // A voter without a node was removed without a vote, unless it is seen or belongs to the network that the chain joins.
     let (orphans, others): (Vec<_>, Vec<_>) = view.others().partition(|member| {
         !probe.joins_network
             && member.state != Liveness::Alive
             && probe.nodes.subject(&member.id).is_err()
     });
-    // A Raft member can have a ready pod without being connected.
-    let inactive = states
-        .iter()
-        .take(1)
-        .flat_map(|top| &top.raft_members)
-        .filter(|member| member.votes() && !member.is_active());
-    let inactive = inactive
-        .filter_map(|member| probe.node_of(&member.node_id))
-        .filter(|node| !node.foreign);
     let group = Group {
         voters: view.voters().map(|member| member.id.clone()).collect(),
-        away: orphans
-            .iter()
-            .map(|member| &member.id)
-            .chain(inactive.map(|node| &node.id))
-            .cloned()
-            .collect(),
+        away: orphans.iter().map(|member| member.id.clone()).collect(),
         needed: probe.consensus.rule(),
         ..recorded
     };
@@ -162,22 +131,37 @@ pub async fn answer(
         group.called,
         group.voters.join(", ")
     );
-    let members = others.into_iter().map(|other| {
-        let mut member = Member::new(other.id.clone(), other.state);
-        member
-            .heights
-            .extend(other.height.map(|height| (String::new(), height)));
-        member.reason = other.reason.to_owned();
-        member
-    });
-    let mut members: Vec<Member> = members.collect();
+    let mut members: Vec<Member> = others.into_iter().map(reported).collect();
     if members.is_empty() && probe.joins_network && states.is_empty() {
         members.push(Member::new("bootnodes", Liveness::Unknown));
     }
+    let own = ready.iter().filter_map(|id| view.member(id));
+    members.extend(own.map(|member| own_member(member, &forks)));
     let table = Table {
         quorums: [group],
         members,
-        waits: waits(states.first()),
+        waits: waits(states.iter().find(|state| state.lists_voters())),
     };
-    report(text, &json!(table), Vec::from_iter(notes))
+    report(text, &json!(table), Vec::new())
+}
+
+fn reported(observed: &network::Member) -> Member {
+    let mut member = Member::new(&observed.id, observed.state).because(&observed.reason);
+    let height = observed.height.map(|height| (String::new(), height));
+    member.heights.extend(height);
+    member
+}
+
+/// The pod is ready, so a node that has not answered may still vote.
+fn own_member(observed: &network::Member, forks: &[Fork]) -> Member {
+    let id = &observed.id;
+    match forks.iter().find(|fork| fork.minority.contains(id)) {
+        Some(fork) => {
+            Member::new(id, Liveness::Down).because(format!("forked at block {}", fork.height))
+        }
+        None if observed.reason == NO_RESPONSE => {
+            Member::new(id, Liveness::Unknown).because(NO_RESPONSE)
+        }
+        None => reported(observed),
+    }
 }

@@ -6,14 +6,15 @@
 //! validators is stored for the disruption budget.
 //!
 //! No vote is cast after which too few validators would run: neither to remove one while others are down, nor to add one
-//! that is down itself.
+//! that is down or catching up.
 
 mod ballots;
 mod waits;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
-use chain_plugin_sdk::quorum::Wait;
+use chain_plugin_sdk::quorum::{Liveness, Wait};
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Report, Request, Topology, warning};
+use chain_verdict::Change;
 use quorum_formats::address::Address;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -54,7 +55,7 @@ pub(crate) struct Vote {
     allow_quorum_loss: bool,
     /// Rounds in which too few validators would have run.
     quorum_failures: u8,
-    /// Until when the vote waits for another party's new validator to connect.
+    /// Until when the vote waits for the new validator to connect and to catch up.
     connect_by_ms: u64,
     /// When the votes that other parties had cast before this run are in blocks.
     counted_by_ms: Option<u64>,
@@ -150,7 +151,6 @@ impl Vote {
         };
         let mut retry =
             timeout::retry(&runner, POLL_INTERVAL_MS, self.deadline_ms).report_changes();
-        let target = self.target_id();
         while !retry.is_expired() {
             let mut states = self.probe.states(&runner, self.probe.own_ids()).await;
             states.retain(NodeState::lists_voters);
@@ -162,16 +162,7 @@ impl Vote {
                 return self.finish(&client, &decided.validators).await;
             }
             let view = NetworkView::observe(&runner, &self.probe, &states).await;
-            // A validator that is not connected costs a round change in each of its turns.
-            if self.join
-                && party_of(&target).is_some()
-                && !(view.is_alive(&target) || self.allow_quorum_loss)
-                && runner.now_ms() < self.connect_by_ms
-            {
-                let says = format!(
-                    "waiting for {} to connect",
-                    self.probe.nodes.describe(&target)
-                );
+            if let Some(says) = self.awaited_target(&view, runner.now_ms())? {
                 retry.pause(CHAIN, &says).await;
                 continue;
             }
@@ -185,6 +176,42 @@ impl Vote {
                 .await;
         }
         Err(self.timed_out())
+    }
+
+    /// Describes what the new validator must do before the vote. A validator that does not take part costs a round change in each
+    /// of its turns. Fails if the validator is still catching up when the time is over.
+    fn awaited_target(
+        &self,
+        view: &NetworkView,
+        now_ms: u64,
+    ) -> Result<Option<String>, Diagnostics> {
+        let (target, nodes) = (self.target_id(), &self.probe.nodes);
+        let Some(member) = view.member(&target).filter(|member| {
+            self.join && !self.allow_quorum_loss && member.state != Liveness::Alive
+        }) else {
+            return Ok(None);
+        };
+        let (name, can_wait) = (nodes.describe(&target), now_ms < self.connect_by_ms);
+        if member.state != Liveness::CatchingUp {
+            let may_connect =
+                party_of(&target).is_some() || (member.is_own && member.height.is_some());
+            return Ok((can_wait && may_connect).then(|| format!("waiting for {name} to connect")));
+        }
+        if can_wait {
+            return Ok(Some(format!(
+                "waiting for {name} to catch up ({})",
+                member.reason
+            )));
+        }
+        let message = format!(
+            "{name} cannot vote yet, because it is catching up ({})",
+            member.reason
+        );
+        let hint = format!(
+            "run the same command again when {name} has the newest block; to see its height, run: {} --probe",
+            nodes.chain_command("status")
+        );
+        Err(refuse_with("behind", "", message, hint))
     }
 
     /// Casts the missing votes. Returns a report if other parties must vote too.
@@ -331,33 +358,25 @@ impl Vote {
 
     /// Returns an error message if the chain may have a quorum now, and too few validators would be known to run after the vote.
     fn quorum_loss(&self, view: &NetworkView) -> Option<String> {
-        let target = self.target_id();
-        let staying = view
-            .voters()
-            .map(|member| &member.id)
-            .filter(|id| **id != target);
-        let after: Vec<&String> = staying.chain(self.join.then_some(&target)).collect();
-        let down = after.iter().filter(|id| !view.is_alive(id));
-        let down: Vec<String> = down.map(|id| self.probe.nodes.describe(id)).collect();
-        let (count, needed) = (after.len(), self.probe.consensus.needed(after.len()));
-        // Adding a running validator, or removing an absent one, never breaks a quorum.
-        let is_harmless = if self.join {
-            view.is_alive(&target)
+        let mut change = Change::default();
+        let changed = if self.join {
+            &mut change.joining
         } else {
-            view.absent().any(|member| member.id == target)
+            &mut change.leaving
         };
-        if self.allow_quorum_loss
-            || is_harmless
-            || view.has_lost_quorum()
-            || count - down.len() >= needed
-        {
-            return None;
-        }
-        Some(format!(
-            "the change would break quorum: {needed} of {count} validators must run, with {} down: {}",
-            down.len(),
-            down.join(", ")
-        ))
+        changed.insert(self.target_id());
+        let refusal = view.refusal(&change, |shortage| {
+            let absent = shortage.absent.iter();
+            let down: Vec<String> = absent.map(|id| self.probe.nodes.describe(id)).collect();
+            let count = shortage.members.len();
+            format!(
+                "the change would break quorum: {} of {count} validators must run, with {} down: {}",
+                self.probe.consensus.needed(count),
+                down.len(),
+                down.join(", ")
+            )
+        });
+        refusal.filter(|_| !self.allow_quorum_loss)
     }
 
     fn timed_out(&self) -> Diagnostics {

@@ -11,13 +11,13 @@ mod votes;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner, join};
 use chain_plugin_sdk::descriptor::Operation;
-use chain_plugin_sdk::health::{Arguments, PERMANENT};
+use chain_plugin_sdk::health::{Answer, Arguments, PERMANENT};
 use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Report, Request, Severity, Topology, error, warning,
 };
 use quorum_service::fault::at as fault_at;
 use quorum_service::fork::{self, Fork, SYNC_TIMEOUT_MS};
-use quorum_service::network::{NetworkView, TOLERATED_LAG};
+use quorum_service::network::{NO_PEERS, NetworkView, TOLERATED_LAG};
 use quorum_service::operation::report;
 use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS, Progress};
 use quorum_service::restart_validators;
@@ -31,6 +31,9 @@ pub const NAME: &str = "health";
 
 /// A node that imports blocks is not ready while it lags by more than this many blocks.
 const FAR_BEHIND: u64 = 10;
+
+/// The codes of the errors that keep the chain from committing, unless they are about one node.
+const OUTAGES: [&str; 5] = ["quorum", "stalled", "raft", "no-peers", pool::CODE];
 
 /// The entry for the descriptor.
 pub fn operation() -> Operation {
@@ -63,7 +66,10 @@ fn summary(notes: Diagnostics) -> Report {
     let is_error = |note: &&Diagnostic| note.severity == Severity::Error;
     let errors = notes.iter().filter(is_error).count();
     let text = format!("errors: {errors}, warnings: {}", notes.len() - errors);
-    report(text, &json!({"errors": errors}), notes)
+    let outages = notes.iter().filter(is_error);
+    let outages = outages.filter(|note| note.path.is_empty() && OUTAGES.contains(&&*note.code));
+    let outages = Answer::new(outages.map(|note| note.message.clone())).outages;
+    report(text, &json!({"errors": errors, "outages": outages}), notes)
 }
 
 async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Diagnostics {
@@ -79,12 +85,9 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
             "no node has a block yet; the other parties may still have to add these nodes";
         return vec![warning(NAME, "", message)];
     }
-    let mut findings = Diagnostics::new();
-    while let Some(fork) = fork::find(runner, probe, &states).await {
-        findings.extend(fork_errors(probe, &fork));
-        // Other nodes may have forked at a later block.
-        states.retain(|state| !fork.minority.contains(&state.id));
-    }
+    let forks = fork::exclude(runner, probe, &mut states).await;
+    let errors = forks.iter().flat_map(|fork| fork_errors(probe, fork));
+    let mut findings: Diagnostics = errors.collect();
     let Some(top) = states.first().filter(|_| findings.is_empty()) else {
         return findings;
     };
@@ -103,7 +106,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
             return behind;
         }
     }
-    if view.has_lost_quorum() {
+    if has_lost_quorum(runner, probe, view, &states, args).await {
         return vec![view.quorum_error(probe, |id| !args.is_running(id))];
     }
     let mut absent = view.absent().count();
@@ -148,6 +151,23 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     });
     findings.extend(lagging);
     findings
+}
+
+/// Returns false if the errors about single nodes explain the lost quorum, or if voters that do not respond still produce blocks.
+/// They do so when only their cluster's API server is unreachable.
+async fn has_lost_quorum(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    view: &NetworkView,
+    states: &[NodeState],
+    args: &Arguments,
+) -> bool {
+    if !view.has_lost_quorum() || view.absent().any(|member| member.reason == NO_PEERS) {
+        return false;
+    }
+    let mut absent = view.absent();
+    !absent.any(|member| member.is_own && args.is_running(&member.id))
+        || probe.progress(runner, states, 0).await != Progress::Advancing
 }
 
 /// Checks that the blocks that are due arrive, and that they contain the waiting transactions.

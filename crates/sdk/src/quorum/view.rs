@@ -1,11 +1,11 @@
-//! What a party's nodes know about the other parties of a network.
+//! The state of each member of a network, as a party's nodes see it.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 /// An entry of `members`, an optional list beside `quorums` in the result of the hook `quorum`. List every node of
-/// another party, whether or not it votes. The host observes the chain's own nodes itself.
+/// another party, whether or not it votes, and every voter in `ready`. A ready node without an entry counts as alive.
 ///
 /// ```
 /// use chain_plugin_sdk::quorum::{Liveness, Member};
@@ -25,13 +25,13 @@ pub struct Member {
     /// The party that runs the node. The host knows the party of a subject from its bundle.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub party: String,
-    /// Whether the node runs.
+    /// Whether the node takes part.
     #[serde(default)]
     pub state: Liveness,
     /// The node's block height by ledger, with the ledger names and the unit of the hook `observe`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub heights: BTreeMap<String, u64>,
-    /// Why the node is down or unknown, such as `not connected to node0`.
+    /// Why the node does not take part, such as `not connected to node0`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }
@@ -47,9 +47,16 @@ impl Member {
             reason: String::new(),
         }
     }
+
+    /// Sets the reason why the node does not take part.
+    #[must_use]
+    pub fn because(mut self, reason: impl Into<String>) -> Self {
+        self.reason = reason.into();
+        self
+    }
 }
 
-/// Whether a node of another party runs. Only a voter that is alive counts toward a quorum.
+/// Whether a node takes part in the network. Only a voter that is alive counts toward a quorum.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -61,6 +68,8 @@ pub enum Liveness {
     /// The node cannot be observed.
     #[default]
     Unknown,
+    /// The node runs, but lacks blocks that other nodes have.
+    CatchingUp,
 }
 
 /// An entry of `waits`, an optional list beside `quorums`: a change that another party must continue.

@@ -117,6 +117,7 @@ mod tests {
             };
             turn = run.next(vec![outcome]);
         }
+        let turn = plugin_pods::fixture::time_out(turn, |outcomes| run.next(outcomes));
         let Turn::Done(report) = turn else {
             panic!("{turn:?}")
         };

@@ -50,8 +50,10 @@ fn ports() -> Vec<Port> {
         number: SERVICE.grpc_port(),
         reach: "pod".to_owned(),
         purpose: "grpc".to_owned(),
-        // The stack's operation `observe` asks how many peers there are.
-        operators: vec![STACK_ROLE.to_owned()],
+        // Health checks, quorum checks and votes ask for the number of peers.
+        operators: [STACK_ROLE, "consensus", "crypto"]
+            .map(str::to_owned)
+            .into(),
         ..Port::default()
     };
     let p2p = Port {

@@ -91,31 +91,31 @@ mod tests {
     }
 
     /// What the hook answers of three founders and a node that came later, when these may be asked and answer so.
-    fn told(host: &TestHost, ready: &[&str], answers: &[Option<Value>]) -> Quorum {
+    fn told(host: &TestHost, ready: &[&str], answers: &[Option<Value>]) -> (Quorum, Value) {
         let what = fixture::request(CONSENSUS, NAME, "chain", &json!({"ready": ready}));
         let mut run = RunningOperation::start(fixture::topology(4, 1), what, host).unwrap();
         let mut turn = run.next(Vec::new(), host);
-        for answer in answers {
-            let Turn::Steps(steps) = &turn else {
-                panic!("{turn:?}")
-            };
-            assert_eq!(steps.len(), 1);
+        let outcome = |answer: &Option<Value>| {
             let body = json!([{"id": "eth_getBlockByNumber", "result": {"number": "0x1"}}, {"id": "raft_cluster", "result": answer}]).to_string();
-            let outcome = Outcome {
+            Outcome {
                 at_ms: 0,
                 answer: Ok(Response {
                     code: 200,
                     body: body.into_bytes(),
                     more: "{}".to_owned(),
                 }),
-            };
-            turn = run.next(vec![outcome], host);
+            }
+        };
+        if !answers.is_empty() {
+            turn = run.next(answers.iter().map(outcome).collect(), host);
         }
+        let turn = plugin_pods::fixture::time_out(turn, |outcomes| run.next(outcomes, host));
         let Turn::Done(report) = turn else {
             panic!("{turn:?}")
         };
         let mut answer: Answer = serde_json::from_str(&report.table).unwrap();
-        answer.quorums.remove(0)
+        let mut table: Value = serde_json::from_str(&report.table).unwrap();
+        (answer.quorums.remove(0), table["members"].take())
     }
 
     #[test]
@@ -124,14 +124,14 @@ mod tests {
         let nodes = |all: &[u32]| -> Vec<String> {
             all.iter().map(|it| format!("node/node{it}")).collect()
         };
-        let recorded = told(&host, &[], &[]);
+        let recorded = told(&host, &[], &[]).0;
         assert_eq!(recorded.voters, nodes(&[0, 1, 2]));
         assert_eq!(
             (recorded.needed, recorded.follows),
             (Needed::Majority, true)
         );
         let number = host.state("node/node3", &json!({"number": 4}));
-        assert_eq!(told(&number, &[], &[]).voters, nodes(&[0, 1, 2, 3]));
+        assert_eq!(told(&number, &[], &[]).0.voters, nodes(&[0, 1, 2, 3]));
 
         let list = json!([
             member(0, "minter", true),
@@ -139,10 +139,13 @@ mod tests {
             member(3, "learner", true),
         ]);
         // One that is no member any more lists nobody, and one that never was is not asked.
-        let ready = ["node/node3", "node/node0", "node/node1"];
+        let ready = ["node/node3", "node/node1", "node/node0"];
         let answers = [Some(json!([])), Some(list)];
-        let living = told(&raft_host(), &ready, &answers);
+        let (living, members) = told(&raft_host(), &ready, &answers);
         assert_eq!(living.voters, nodes(&[0, 1]));
-        assert_eq!(living.away, nodes(&[1]));
+        assert_eq!(
+            [&members[0]["state"], &members[1]["state"]],
+            ["down", "alive"]
+        );
     }
 }

@@ -126,20 +126,15 @@ function showMembers(members) {
  * Says whether enough nodes work to commit transactions, and which failures the chain survives.
  * @param {Chain} chain
  */
-function verdict({ tolerance, nodes, nodeCount, members }) {
-  const own = nodes.slice(0, nodeCount);
-  if (own.every((node) => !["ready", "silent"].includes(node.health))) {
-    return "Cannot commit: no node is ready";
+function verdict({ commits, tolerance, members }) {
+  if (commits.state === "no") {
+    return `Cannot commit: ${commits.reason}`;
   }
-  if (tolerance?.unavailable) {
-    return `Cannot commit: too few nodes are ready for ${tolerance.unavailable.join(", ")}`;
+  if (commits.state !== "yes") {
+    return `Unknown whether the chain can commit${commits.reason ? `: ${commits.reason}` : ""}`;
   }
-  const unseen = [
-    ...own.filter((node) => node.health === "silent"),
-    ...members.filter((member) => member.votes && member.state === "unknown"),
-  ];
-  if (!tolerance || unseen.length > 0) {
-    return `Unknown whether the chain can commit${unseen[0] ? `: ${unseen[0].name} cannot be observed` : ""}`;
+  if (!tolerance) {
+    return "Enough nodes to commit";
   }
   const losses = [
     tolerance.voters > 0 && `${tolerance.voters} ${tolerance.voters === 1 ? "voter" : "voters"}`,

@@ -150,7 +150,7 @@ export function showNetwork(chain, open) {
   }
   const silent = chain.nodes.filter((node) => node.health === "silent").length;
   if (silent > 0) {
-    summary.push(`${silent} not responding`);
+    summary.push(`${silent} not working`);
   }
   if (chain.nodes.some((node) => node.peers !== null)) {
     summary.push(counted(chain.links.length, "connection"));

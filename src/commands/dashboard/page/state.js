@@ -27,6 +27,7 @@
  *   ledgers: Ledger[], events: ChainEvent[], transactions: Transaction[], connectCommand: string,
  *   endpoints: {name: string, url: string, outside: string}[], nodeCount: number,
  *   members: {id: string, name: string, party: string, votes: boolean, state: string, heights: Record<string, number>, reason?: string}[],
+ *   commits: {state: "yes" | "no" | "unknown", reason?: string},
  *   tolerance: {unavailable?: string[], voters: number, kubernetesNode: {survives: boolean}, zone?: {survives: boolean}} | null,
  *   schedules: {name: string, cron: string, status: string, lastSuccess?: string}[],
  * }} Chain

@@ -83,7 +83,7 @@ export function state(node) {
     case "ready":
       return "ready";
     case "silent":
-      return "not responding";
+      return "not working";
     case "stopped":
       return "stopped";
     default:

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorum_rehearsal::driver::{OperationCall, sweep};
+use chain_rehearsal::Turn;
+use quorum_rehearsal::driver::{OperationCall, run, sweep};
 use quorum_rehearsal::network::Network;
 use serde_json::json;
 
@@ -58,4 +59,31 @@ fn what_is_so_already_is_not_voted_on() {
         let runs = sweep(&fresh, &vote(operation, who), true, snapshot);
         runs.unwrap_or_else(|why| panic!("{operation}: {why}"));
     }
+}
+
+#[test]
+fn a_node_that_is_far_behind_gets_no_vote() {
+    let mut network = Network::voting("qbft", 4, 3);
+    network.ledger.height = 2_000_000;
+    network.ledger.stuck.insert("node/node3".to_owned(), 1030);
+    let end = run(
+        &mut network,
+        &vote("add-validator", "node3"),
+        &BTreeMap::new(),
+    );
+    let reason = "node3 cannot vote yet, because it is catching up (block 1030 of 2000";
+    assert!(
+        matches!(&end.turn, Turn::Failed(errors) if errors[0].message.starts_with(reason)),
+        "{:?}",
+        end.turn
+    );
+    assert!(network.voters.cast.is_empty());
+
+    network.ledger.stuck.clear();
+    run(
+        &mut network,
+        &vote("add-validator", "node3"),
+        &BTreeMap::new(),
+    );
+    assert_eq!(network.voters.members.len(), 4);
 }

@@ -3,60 +3,61 @@
 //! The controller takes any list. One of which too few run stops the chain, and to take it back needs a block.
 
 use chain_plugin_sdk::Diagnostics;
-use chain_plugin_sdk::async_operation::{StepRunner, join_all};
-use chain_plugin_sdk::quorum::{Liveness, Member};
+use chain_plugin_sdk::async_operation::StepRunner;
+use chain_plugin_sdk::quorum::{Group, Liveness, Rule};
+use chain_verdict::{Change, View, judge};
 use plugin_pods::fault::refuse_with;
+use plugin_pods::members::NO_RESPONSE;
 
 use super::hex;
-use crate::{ChainInfo, network, query};
+use crate::{ChainInfo, network};
 
-/// Refuses a list of validators if too few of them run.
+/// Refuses a list of validators if too few of them take part.
 pub async fn check(
     runner: &StepRunner,
     chain: &ChainInfo,
     validators: &[Vec<u8>],
 ) -> Result<(), Diagnostics> {
+    let id = |address: &Vec<u8>| {
+        let node = chain.node_at(address);
+        node.map_or_else(|| hex(address), |node| node.id.clone())
+    };
+    let (all, needed) = (validators.len(), chain.quorum(validators.len()));
+    let quorum = Group {
+        voters: validators.iter().map(id).collect(),
+        needed: Rule::Number(needed as u64),
+        ..Group::default()
+    };
     let own: Vec<String> = chain.nodes.own().map(|node| node.id.clone()).collect();
-    let others = network::observe(runner, chain, &own).await;
-    let down = join_all(
-        validators
-            .iter()
-            .map(|it| why_down(runner, chain, &others, it)),
-    )
-    .await;
-    let down: Vec<String> = down.into_iter().flatten().collect();
-    let all = validators.len();
-    let needed = chain.quorum(all);
-    if all.saturating_sub(down.len()) >= needed {
+    let mut members = network::observe(runner, chain, &own).await;
+    members.extend(network::observe_own(runner, chain, &own, &quorum.voters).await);
+    let member = |id: &str| members.iter().find(|member| member.id == id);
+    let view = View {
+        quorums: &[quorum],
+        requirements: &[],
+        state: &|id| Some(member(id).map_or(Liveness::Unknown, |member| member.state)),
+    };
+    let Some(shortage) = judge(&view, &Change::default()).shortages.pop() else {
         return Ok(());
-    }
+    };
+    let describe = |id: &String| match member(id) {
+        None => format!("{id} is not a node of this chain"),
+        Some(member) if member.reason == NO_RESPONSE => {
+            format!("{} does not respond", chain.name(id))
+        }
+        Some(member) if member.state == Liveness::CatchingUp => {
+            format!("{} is catching up ({})", chain.name(id), member.reason)
+        }
+        Some(member) => format!("{}: {}", chain.name(id), member.reason),
+    };
+    let absent: Vec<String> = shortage.absent.iter().map(describe).collect();
     let message = format!(
         "the change would halt the chain, because {needed} of {all} validators must run: {}",
-        down.join(", ")
+        absent.join(", ")
     );
     let hint = format!(
-        "start the validators with `{}`, or pass allowQuorumLoss=true if they run elsewhere",
+        "start the validators with `{}` and wait until they have caught up, or pass allowQuorumLoss=true if they run elsewhere",
         chain.command("start --all")
     );
     Err(refuse_with("quorum", "/validator", message, hint))
-}
-
-/// `None` for a validator that is known to run.
-async fn why_down(
-    runner: &StepRunner,
-    chain: &ChainInfo,
-    others: &[Member],
-    address: &[u8],
-) -> Option<String> {
-    let Some(node) = chain.node_at(address) else {
-        return Some(format!("{} is not a node of this chain", hex(address)));
-    };
-    if let Some(member) = others.iter().find(|member| member.id == node.id) {
-        return (member.state != Liveness::Alive)
-            .then(|| format!("{}: {}", node.name, member.reason));
-    }
-    let height = query::height(runner, &node.id).await;
-    height
-        .is_err()
-        .then(|| format!("{} does not respond", node.name))
 }

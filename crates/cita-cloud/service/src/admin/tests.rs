@@ -139,6 +139,8 @@ fn run(chain: &mut Chain, operation: &str, args: &Value) -> Result<String, Strin
                     Vec::new()
                 }
                 Act::Http(http) if http.path == rpc::GET_BLOCK_NUMBER => vec![8, 7],
+                Act::Http(http) if http.path == rpc::GET_NETWORK_STATUS => vec![8, 4],
+                Act::Http(http) if http.path == rpc::GET_BLOCK_HASH => vec![0x0a, 1, 1],
                 Act::Http(http) if http.path == rpc::GET_SYSTEM_CONFIG => chain.config(),
                 Act::Http(http) if http.path == rpc::SEND_RAW_TRANSACTION => {
                     sent = Some(http.body[5..].to_vec());

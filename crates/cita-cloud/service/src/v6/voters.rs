@@ -132,7 +132,9 @@ pub fn ready_nodes(nodes: &Nodes, request: &Request) -> Result<Vec<String>, Diag
     let args: Arguments =
         serde_json::from_str(&request.args).map_err(fault_at("args", "/ready"))?;
     let own = || nodes.own().map(|node| node.id.clone()).collect();
-    Ok(args.ready.unwrap_or_else(own))
+    let mut ready = args.ready.unwrap_or_else(own);
+    ready.retain(|id| nodes.subject(id).is_ok_and(|node| node.kind == "node"));
+    Ok(ready)
 }
 
 /// Returns the addresses of the validators in hex, from the first node that lists any.
@@ -195,7 +197,10 @@ mod tests {
             body,
             more: "{}".to_owned(),
         });
-        let Turn::Done(report) = run.next(vec![Outcome { at_ms: 0, answer }]) else {
+        let turn = run.next(vec![Outcome { at_ms: 0, answer }]);
+        let Turn::Done(report) =
+            plugin_pods::fixture::time_out(turn, |outcomes| run.next(outcomes))
+        else {
             panic!("it asks on")
         };
         let answer: Answer = serde_json::from_str(&report.table).unwrap();

@@ -89,6 +89,11 @@ pub trait Hooks {
         async { Ok(Vec::new()) }
     }
 
+    /// Whether the last call of [`Self::limits`] has found that this ready member takes no part. Such a member is updated first.
+    fn is_broken(&self, _member: &ObjectId) -> bool {
+        false
+    }
+
     /// Called before a running `member` of `group` is updated. From here on its health gate is pending, also for a
     /// later run that finds it updated already.
     fn before_update(

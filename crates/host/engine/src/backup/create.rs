@@ -277,13 +277,10 @@ async fn attempt(
         archive: RefCell::new(&mut archive),
         order,
     };
-    let is_paused = |node: &&Node| node.is_paused();
-    if let Some(node) = nodes.iter().find(is_paused)
-        && !request.is_consistent()
-    {
-        pauses.check_others_run(node).await?;
-        let ids = nodes.iter().filter(is_paused).map(|node| &node.own.id);
-        Box::pin(pauses.check_quorum(nodes, &copier.order.view)).await?;
+    let paused: Vec<&Node> = nodes.iter().filter(|node| node.is_paused()).collect();
+    if !paused.is_empty() && !request.is_consistent() {
+        Box::pin(pauses.check_quorum(&paused, &copier.order.view)).await?;
+        let ids = paused.iter().map(|node| &node.own.id);
         Box::pin(report_pauses(chain, ids, progress)).await?;
     }
     for node in nodes {

@@ -6,18 +6,16 @@ use chain_cluster::readiness::readiness;
 use chain_model::object::text;
 use chain_model::state::ObjectId;
 use chain_model::state::head::name_of_id;
-use chain_render::expand::topology;
-use chain_render::quorum::Needs;
+use chain_render::quorum::NodeChanges;
 use chain_runtime::contract::Subject;
+use chain_verdict::Change;
 
 use super::disruption::workload;
 use super::{ChangeEvent, Plan, with_descendants};
+use crate::network_view::{NetworkView, Nodes};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{Progress, Result};
-
-/// Subject IDs.
-type Nodes = BTreeSet<String>;
 
 /// An interruption of commits.
 #[derive(Debug, Default)]
@@ -30,19 +28,26 @@ pub struct Downtime {
 }
 
 impl Downtime {
-    /// Adds the conditions that hold while `down` is down, but fail if one of `batches` is down too.
-    fn add(&mut self, needs: &Needs, down: &Nodes, batches: &[Nodes]) {
-        for need in needs
-            .all()
-            .filter(|need| need.holds(&|id| down.contains(id)))
-        {
-            for batch in batches {
-                if !need.holds(&|id| down.contains(id) || batch.contains(id)) {
-                    let causes = batch.iter().filter(|id| need.involves(id));
-                    self.nodes
-                        .extend(causes.map(|id| name_of_id(id).to_owned()));
-                    self.affected.insert(need.name());
-                }
+    /// Adds the conditions that fail if one of `batches` goes down while the nodes in `returning` run.
+    fn add(&mut self, view: &NetworkView, returning: &Nodes, batches: &[Nodes]) {
+        let mut change = Change {
+            returning: returning
+                | &view
+                    .parties
+                    .members
+                    .iter()
+                    .map(|member| member.id.clone())
+                    .collect(),
+            ..Change::default()
+        };
+        for batch in batches {
+            change.stopping.clone_from(batch);
+            let shortages = view.judge(&change).shortages.into_iter();
+            for shortage in shortages.filter(|shortage| shortage.is_new) {
+                let causes = batch.iter().filter(|id| shortage.members.contains(id));
+                self.nodes
+                    .extend(causes.map(|id| name_of_id(id).to_owned()));
+                self.affected.insert(shortage.need.name());
             }
         }
     }
@@ -63,14 +68,11 @@ pub(crate) async fn report_pauses(
     let batches = paused.into_iter().map(|id| with_descendants(chain, id));
     let batches = batches.collect::<Result<Vec<_>>>()?;
     let ready = chain.ready_nodes().await?;
-    let down = chain
-        .nodes()
-        .map(|node| node.id.clone())
-        .filter(|id| !ready.contains(id));
+    let view = NetworkHooks::new(chain)?.view(&[]).await?;
     let mut downtime = Downtime::default();
     downtime.add(
-        &NetworkHooks::new(chain)?.view(&[]).await?.needs,
-        &down.collect(),
+        &view.with_pods(|id| ready.contains(id)),
+        &Nodes::new(),
         &batches,
     );
     downtime.report(progress);
@@ -84,7 +86,7 @@ impl Plan {
         restarts: impl Fn(&ObjectId) -> bool,
         progress: &Progress,
     ) -> Result<()> {
-        let (changes, outcome) = (&self.prepared.changes, &self.prepared.outcome);
+        let changes = &self.prepared.changes;
         let restarted = self
             .own_subjects()
             .filter(|node| workload(node).is_some_and(|id| restarts(&id) && !self.surges(&id)));
@@ -92,27 +94,17 @@ impl Plan {
         if batches.is_empty() && changes.stopping.is_empty() {
             return Ok(());
         }
-        let topology = topology(&self.request.resolved, outcome.subjects.clone());
-        let (scope, executor) = (
-            self.operation_scope(&topology, &outcome.public),
-            self.executor(progress),
-        );
-        let needs = Needs::ask(
-            &outcome.services,
-            &scope,
-            &[],
-            &self.request.runtime,
-            &executor,
-        )
-        .await?;
-        let (mut downtime, down) = (Downtime::default(), self.unready_nodes().await?);
-        downtime.add(&needs, &down, std::slice::from_ref(&changes.stopping));
-        let down = &down | &changes.stopping;
-        downtime.add(&needs, &down, &batches);
+        let (mut downtime, none) = (Downtime::default(), Nodes::new());
+        let down = self.unready_nodes().await?;
+        let view = self.view(&NodeChanges::default(), &none, progress).await?;
+        let view = view.with_pods(|id| !down.contains(id));
+        downtime.add(&view, &none, std::slice::from_ref(&changes.stopping));
+        let view = view.with_pods(|id| !changes.stopping.contains(id));
+        downtime.add(&view, &none, &batches);
         if !changes.added.is_empty() {
             // A condition may hold only with the new nodes, as after an organization has joined.
             batches.retain(|batch| batch.is_disjoint(&changes.added));
-            downtime.add(&needs, &(&down - &changes.added), &batches);
+            downtime.add(&view, &changes.added, &batches);
         }
         downtime.report(progress);
         Ok(())
@@ -160,7 +152,6 @@ mod tests {
             "quorums": [{"voters": ["v0", "v1", "v2"]}],
             "requirements": [{"name": "signing", "needs": {"atLeast": 2, "of": [{"atLeast": 1, "of": ["a0", "a1"]}, "b0"]}}],
         });
-        let needs = serde_json::from_value(needs).unwrap();
         let set = |ids: &str| -> Nodes { ids.split_whitespace().map(str::to_owned).collect() };
         for (down, batches, causes) in [
             ("", "v0, v1, v2, a0, a1", ""),
@@ -170,9 +161,10 @@ mod tests {
             ("b0", "a0, b0", ""),
         ] {
             let mut downtime = Downtime::default();
+            let view = crate::network_view::tests::view_of(needs.clone());
             downtime.add(
-                &needs,
-                &set(down),
+                &view.with_pods(|id| !set(down).contains(id)),
+                &Nodes::new(),
                 &batches.split(',').map(set).collect::<Vec<_>>(),
             );
             assert_eq!(downtime.nodes, set(causes), "{down}; {batches}");

@@ -4,39 +4,35 @@
 //! other change costs no request.
 
 mod messages;
-pub(super) mod parties;
+pub(super) mod restarts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use chain_cluster::apply::DownLimit;
 use chain_cluster::labels::{KIND, NODE};
 use chain_cluster::live::{LiveObjects, is_terminating};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::readiness::readiness;
 use chain_cluster::{ClusterError, Clusters};
-use chain_model::state::ObjectId;
 use chain_operate::chain_hook::call;
 use chain_operate::operate::{OperateError, QUORUM, hooks, serves};
-use chain_plugin_sdk::quorum::Group;
-use chain_process::suggestion::suggest;
-use chain_render::disruption::Margin;
 use chain_render::expand::topology;
-use chain_render::quorum::{NodeChanges, Running};
-use chain_runtime::contract::Subject;
+use chain_render::quorum::NodeChanges;
+use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use tokio::time::Instant;
 
 use self::messages::QuorumMessages;
 pub use self::messages::RemovedVoter;
 use super::disruption::workload;
 use super::{ChangeError, ChangeEvent, Plan};
-use crate::network_view::NetworkView;
+use crate::network_view::{Liveness, NetworkView, Nodes};
+use crate::operate::OperationEvent;
 use crate::{Event, Progress, Result};
 
-/// How long a node may take to become ready before it counts as down.
+/// How long a node may take to become ready and to connect before it counts as down.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Pause between two checks of their readiness.
+/// The pause between two observations.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The flag that skips the check.
@@ -76,96 +72,57 @@ impl Plan {
         if !loses_voters && !adds_voters {
             return Ok(());
         }
-        let mut existing: Vec<Subject> = changes
-            .removed
-            .iter()
-            .filter(|node| !node.foreign)
-            .cloned()
-            .collect();
-        existing.extend(
-            self.own_subjects()
-                .filter(|node| !changes.added.contains(&node.id))
-                .cloned(),
-        );
-        existing.retain(|node| self.may_vote(node));
-        let intact: Vec<Subject> = existing
-            .iter()
-            .filter(|node| !self.needs_repair(&node.id))
-            .cloned()
-            .collect();
-        let mut up = self.ready_nodes(&intact).await?;
-        let mut answer = self.view(&changes, &up, progress).await?;
-        if !keeps_running {
-            up = intact.iter().map(|node| node.id.clone()).collect();
-            let start = suggest!("start", prepared.head.chain, "--all");
-            for quorum in answer
-                .needs
-                .quorums
-                .iter_mut()
-                .filter(|quorum| !quorum.hint.is_empty())
-            {
-                quorum.hint = format!("start the chain: {start}\nhint: {}", quorum.hint);
-            }
-        }
-        for (plugin, note) in &answer.notes {
-            progress.emit(Event::PluginNote { plugin, note });
-        }
-        let messages = QuorumMessages {
-            chain: &prepared.head.chain,
-            subjects: prepared
-                .outcome
-                .subjects
-                .iter()
-                .chain(&changes.removed)
-                .collect(),
-            changes: &changes,
-            view: &answer,
-        };
-        let own: BTreeSet<&str> = existing.iter().map(|node| node.id.as_str()).collect();
-        let refusal = |up: BTreeSet<&str>| {
-            let running = Running {
-                own: own.clone(),
-                up,
+        let refusal = |view: &NetworkView, returning: &Nodes| {
+            let messages = QuorumMessages {
+                chain: &prepared.head.chain,
+                changes: &changes,
+                view,
+                is_stopped: !keeps_running,
             };
-            answer
-                .needs
-                .quorums
-                .iter()
-                .find_map(|quorum| messages.refusal(quorum, &running))
+            view.needs.quorums.iter().find_map(|quorum| {
+                let mut change = changes.effect_on(quorum);
+                change.returning.clone_from(returning);
+                if !keeps_running {
+                    let intact = view.own.keys().filter(|id| !self.needs_repair(id));
+                    change.returning.extend(intact.cloned());
+                }
+                // A party whose nodes are down may be gone, and its removal takes nothing away.
+                change.removing.retain(|id| {
+                    view.own.contains_key(id) || view.state(id) != Some(Liveness::Down)
+                });
+                messages.refusal(quorum, &change)
+            })
         };
-        let stays_stopped =
-            |id: &str| changes.stopped.contains(id) && !changes.stopping.contains(id);
-        let start = Instant::now();
-        while let Some(message) = refusal(up.iter().map(String::as_str).collect()) {
-            // Enough pods may be just starting: they get some time to become ready.
-            let expected = own
-                .iter()
-                .copied()
-                .filter(|id| !stays_stopped(id) && !self.needs_repair(id))
-                .collect();
-            if refusal(expected).is_some() || start.elapsed() > READY_TIMEOUT {
-                return Err(ChangeError::QuorumLoss(message).into());
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-            up = self.ready_nodes(&intact).await?;
-        }
-        for quorum in answer.needs.quorums.iter().filter(|quorum| !quorum.follows) {
-            let removed = changes.removed.iter();
-            let Some(leaving) = removed
-                .rev()
-                .find(|node| !node.foreign && quorum.voters.contains(&node.id))
+        let view = self
+            .observe_until_allowed(&changes, refusal, progress)
+            .await?;
+        self.check_removed_voters(&view, &changes, !keeps_running, progress)
+    }
+
+    /// Refuses to remove a node that keeps its vote, if a command can remove that vote first.
+    fn check_removed_voters(
+        &self,
+        view: &NetworkView,
+        changes: &NodeChanges,
+        is_stopped: bool,
+        progress: &Progress,
+    ) -> Result<()> {
+        let chain = &self.prepared.head.chain;
+        for quorum in view.needs.quorums.iter().filter(|quorum| !quorum.follows) {
+            let mut removed = changes.removed.iter().rev();
+            let Some(leaving) =
+                removed.find(|node| !node.foreign && quorum.voters.contains(&node.id))
             else {
                 continue;
             };
             let voter = RemovedVoter {
-                chain: prepared.head.chain.clone(),
+                chain: chain.clone(),
                 node: leaving.name.clone(),
                 voters: quorum.voters.len(),
                 called: quorum.called.clone(),
             };
-            // Without a hint, the consensus has no way to remove a vote.
-            if !quorum.hint.is_empty() {
-                let advice = quorum.hint.replace("{name}", &leaving.name);
+            if let Some(advice) = messages::removal_advice(chain, quorum, &leaving.name, is_stopped)
+            {
                 return Err(ChangeError::StillVoter { voter, advice }.into());
             }
             progress.emit(ChangeEvent::VoterRemoved(&voter));
@@ -173,84 +130,68 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns how many voters among the `members` of a disruption group may be down at once. `down` are the members that are down now.
-    pub(super) async fn quorum_limits(
+    /// Returns a view in which `refusal` finds no reason, or fails with that reason. `refusal` also receives the nodes that it
+    /// must assume to take part. Nodes that are just starting get some time.
+    async fn observe_until_allowed(
         &self,
-        members: &BTreeSet<ObjectId>,
-        down: &BTreeSet<ObjectId>,
+        changes: &NodeChanges,
+        refusal: impl Fn(&NetworkView, &Nodes) -> Option<String>,
         progress: &Progress,
-    ) -> Result<Vec<DownLimit>, OperateError> {
-        let prepared = &self.prepared;
-        let (subjects, changes) = (&prepared.outcome.subjects, &prepared.changes);
-        let places: BTreeMap<&str, ObjectId> = self
-            .own_subjects()
-            .filter_map(|node| Some((node.id.as_str(), workload(node)?)))
-            .collect();
-        let is_member = |node: &Subject| {
-            let place = places.get(node.id.as_str());
-            place.is_some_and(|id| members.contains(id)) && self.may_vote(node)
+    ) -> Result<NetworkView> {
+        let planned = &self.prepared.changes;
+        let may_return = |id: &&String| {
+            (!planned.stopped.contains(*id) || planned.stopping.contains(*id))
+                && !changes.added.contains(*id)
+                && !self.needs_repair(id)
         };
-        if !subjects.iter().any(is_member) {
-            return Ok(Vec::new());
+        let start = Instant::now();
+        loop {
+            let view = self.observe(changes, progress).await?;
+            let reason = refusal(&view, &Nodes::new());
+            let returning = view.own.keys().filter(may_return).cloned().collect();
+            if reason.is_some()
+                && start.elapsed() <= READY_TIMEOUT
+                && refusal(&view, &returning).is_none()
+            {
+                tokio::time::sleep(POLL_INTERVAL).await;
+                continue;
+            }
+            for (plugin, note) in &view.notes {
+                progress.emit(Event::PluginNote { plugin, note });
+            }
+            if view.is_blind {
+                warn(
+                    "no node responds, so the quorum check uses the pods and the recorded voters"
+                        .to_owned(),
+                    progress,
+                );
+            }
+            return reason.map_or(Ok(view), |reason| {
+                Err(ChangeError::QuorumLoss(reason).into())
+            });
         }
-        let up = |(id, place): &(&&str, &ObjectId)| {
-            !changes.stopped.contains(**id) && !down.contains(place)
-        };
-        let up: BTreeSet<String> = places
-            .iter()
-            .filter(up)
-            .map(|(id, _)| (*id).to_owned())
-            .collect();
-        let answer = self.view(&NodeChanges::default(), &up, progress).await?;
-        let messages = QuorumMessages {
-            chain: &prepared.head.chain,
-            subjects: subjects.iter().collect(),
-            changes,
-            view: &answer,
-        };
-        // The rollout starts and checks a repaired node first, so that node has its vote again.
-        let repaired = prepared.head.journal().awaiting_rollout;
-        let lacks_data = |id: &str| self.needs_repair(id) && !repaired.contains(id);
-        let limit = |quorum: &Group| {
-            let has_node = |id: &str| places.contains_key(id);
-            // A voter whose pod is ready but which takes no part, as after a lost volume, is as good as stopped.
-            let idle: Vec<&str> = up
-                .iter()
-                .filter(|id| quorum.away.contains(*id) || lacks_data(id))
-                .map(String::as_str)
-                .collect();
-            let mut out = changes.stopped.clone();
-            out.extend(idle.iter().map(|id| (*id).to_owned()));
-            let margin = Margin::of(quorum, has_node, &out);
-            let is_blocked = |weight: u128| {
-                !self.request.options.allow_quorum_loss
-                    && margin.is_some_and(|it| it.blocks(weight))
-            };
-            let running = quorum.voters.iter().filter(|id| !out.contains(*id));
-            let voters: Vec<(&ObjectId, u128)> = running
-                .filter_map(|id| Some((places.get(id.as_str())?, quorum.weight([id]))))
-                .filter(|(place, _)| members.contains(*place))
-                .collect();
-            let (blocked, free): (Vec<_>, Vec<_>) = voters
-                .iter()
-                .copied()
-                .partition(|(_, weight)| is_blocked(*weight));
-            let weights = free.iter().map(|(_, weight)| *weight).collect();
-            // If the chain pauses without a voter in any case, the voters restart one at a time.
-            let most = margin.map_or(1, |it| it.count(weights).max(1));
-            [(blocked, 0), (voters, most)].map(|(voters, most)| DownLimit {
-                members: voters.into_iter().map(|(place, _)| place.clone()).collect(),
-                most,
-                why: messages.no_restart(quorum, &idle),
-            })
-        };
-        let limits = answer.needs.quorums.iter().flat_map(limit);
-        Ok(limits.filter(|limit| !limit.members.is_empty()).collect())
     }
 
-    /// Returns whether a node runs on an empty volume. Its pod may be ready although the node cannot vote.
+    /// Reads the pods of the possible voters, including those that `changes` removes, and asks the ready ones.
+    async fn observe(&self, changes: &NodeChanges, progress: &Progress) -> Result<NetworkView> {
+        let removed = changes.removed.iter().filter(|node| !node.foreign);
+        let kept = self.own_subjects();
+        let kept = kept.filter(|node| !changes.added.contains(&node.id));
+        let intact = removed
+            .chain(kept)
+            .filter(|node| self.may_vote(node) && !self.needs_repair(&node.id));
+        let up = self
+            .ready_nodes(&intact.cloned().collect::<Vec<_>>())
+            .await?;
+        let view = self.view(changes, &up, progress).await?;
+        Ok(view.with_pods(|id| up.contains(id)))
+    }
+
+    /// Returns whether a node runs on an empty volume. Its pod may be ready although the node cannot vote. The rollout of a repair
+    /// starts and checks the repaired node first, so that node has its vote again.
     fn needs_repair(&self, id: &str) -> bool {
-        !self.prepared.head.lost_volumes(id).is_empty()
+        let head = &self.prepared.head;
+        !head.lost_volumes(id).is_empty() && !head.journal().awaiting_rollout.contains(id)
     }
 
     /// Returns whether a plugin may count this subject as a voter.
@@ -260,7 +201,7 @@ impl Plan {
     }
 
     /// Lets the plugins ask the running nodes for the voters. The subjects still include the nodes that the change removes.
-    async fn view(
+    pub(super) async fn view(
         &self,
         changes: &NodeChanges,
         up: &BTreeSet<String>,
@@ -298,6 +239,16 @@ impl Plan {
     ) -> Result<BTreeSet<String>, ClusterError> {
         ready_nodes(&self.chain.clusters, &self.prepared.head.chain, subjects).await
     }
+}
+
+fn warn(message: String, progress: &Progress) {
+    progress.emit(OperationEvent::HealthWarning(Diagnostic {
+        severity: Severity::Warning,
+        code: "quorum".to_owned(),
+        path: String::new(),
+        message,
+        hint: None,
+    }));
 }
 
 /// Returns the IDs of the `subjects` whose pods are ready and not about to stop. Sends one list request for each namespace and kind.

@@ -138,8 +138,7 @@ impl Engine {
         let mut plan =
             Box::pin(self.plan_replicas(chain, nodes, Some(stopped), options, progress)).await?;
         if stops {
-            Box::pin(plan.wait_for_turn(&plan.prepared.changes.stopping, Duration::ZERO, progress))
-                .await?;
+            Box::pin(plan.wait_for_turn_to_stop(progress)).await?;
             plan.record_pause().await?;
             plan.apply_objects(progress).await?;
             plan.store_stopped(nodes, &BTreeSet::new()).await?;
@@ -195,8 +194,7 @@ impl Engine {
         progress: &Progress,
     ) -> Result<()> {
         let mut plan = Box::pin(self.plan_pause(chain, selected, options, progress)).await?;
-        Box::pin(plan.wait_for_turn(&plan.prepared.changes.stopping, Duration::ZERO, progress))
-            .await?;
+        Box::pin(plan.wait_for_turn_to_stop(progress)).await?;
         if let Some(digest) = repair {
             let stopping = plan.prepared.changes.stopping.iter().chain(selected);
             let entries = stopping.map(|id| (id.to_owned(), digest.to_owned()));

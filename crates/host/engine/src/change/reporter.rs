@@ -1,5 +1,6 @@
 //! Connects the code that applies objects to the events and the hooks of plugins.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use chain_cluster::apply::{DownLimit, Hooks, Outcome};
@@ -18,6 +19,8 @@ type HookResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 pub(super) struct ApplyReporter<'a> {
     rollout: &'a Rollout<'a>,
     hooks: HookRun<'a, ClusterStore>,
+    /// The workloads whose pods are ready although their nodes take no part.
+    broken: RefCell<BTreeSet<ObjectId>>,
 }
 
 impl<'a> ApplyReporter<'a> {
@@ -32,6 +35,7 @@ impl<'a> ApplyReporter<'a> {
         Self {
             rollout,
             hooks: rollout.plan.hooks(rollout.progress),
+            broken: RefCell::default(),
         }
     }
 }
@@ -76,7 +80,13 @@ impl Hooks for ApplyReporter<'_> {
         down: &BTreeSet<ObjectId>,
     ) -> HookResult<Vec<DownLimit>> {
         let Rollout { plan, progress, .. } = self.rollout;
-        Ok(plan.quorum_limits(members, down, progress).await?)
+        let (limits, broken) = Box::pin(plan.quorum_limits(members, down, progress)).await?;
+        self.broken.borrow_mut().extend(broken);
+        Ok(limits)
+    }
+
+    fn is_broken(&self, member: &ObjectId) -> bool {
+        self.broken.borrow().contains(member)
     }
 
     async fn before_update(&self, group: &str, member: &ObjectId) -> Result<(), ClusterError> {

@@ -3,6 +3,8 @@
 use chain_cluster::ClusterStore;
 use chain_model::state::Store as _;
 
+use chain_verdict::Change;
+
 use super::Plan;
 use crate::change::ChangeError;
 use crate::network_view::Nodes;
@@ -52,11 +54,14 @@ impl Engine {
         }
         let own: Nodes = chain.nodes().map(|node| node.id.clone()).collect();
         let ready = chain.ready_nodes().await?;
-        let down = &own - &ready;
-        Ok(hooks
-            .view(&Vec::from_iter(ready))
-            .await?
-            .halt_without(&own, &down, purges))
+        let view = hooks.view(&Vec::from_iter(ready.clone())).await?;
+        let view = view.with_pods(|id| ready.contains(id));
+        let mut change = Change::stop(own);
+        if purges {
+            change.removing.clone_from(&change.stopping);
+        }
+        let refusal = view.judge(&change).refusal();
+        Ok(refusal.map(|shortage| view.describe(&shortage)))
     }
 }
 

@@ -20,8 +20,10 @@ pub(super) async fn advise(
     findings: &mut [Finding],
 ) -> Result<()> {
     let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
-    let is_unexplained = |finding: &&mut Finding| {
-        finding.code == Code::NodeNotReady && finding.remedy == Remedy::Manual
+    let is_unexplained = |finding: &&mut Finding| match finding.code {
+        Code::NodeNotReady => finding.remedy == Remedy::Manual,
+        Code::NodeCrashing => matches!(finding.remedy, Remedy::Manual | Remedy::Repair { .. }),
+        _ => false,
     };
     if let Some(finding) = findings.iter_mut().find(is_unexplained)
         && let revision @ Some(_) = before_unchecked_image(chain, status).await?

@@ -1,36 +1,43 @@
-//! The problems of other parties that `status --probe`, `doctor` and the dashboard report.
+//! The problems of members that `status`, `doctor` and the dashboard report.
 
 use chain_model::finding::{Code, Finding};
-use chain_render::quorum::requirement;
+use chain_verdict::{Change, Need, Outcome, requirement};
 
-use super::{Counted, Liveness, NetworkView, Nodes, absences};
+use super::{Liveness, NetworkView};
 
 const HINT: &str = "ask the other party to check its nodes; if they run, check the connection to them and exchange new bundles";
 
 impl NetworkView {
-    /// Returns the findings about other parties, while the own nodes in `down` are down.
-    pub fn findings(&self, down: &Nodes) -> Vec<Finding> {
+    /// Returns the findings about other parties.
+    pub fn party_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
-        for quorum in &self.needs.quorums {
-            let (required, absent) = (requirement(quorum, &quorum.voters), self.absent(quorum));
-            if absent.is_empty() || !self.holds(quorum, down, Counted::All) {
+        let with_others = Change {
+            returning: self.other_voters(),
+            ..Change::default()
+        };
+        for shortage in self.judge(&Change::default()).shortages {
+            let Need::Quorum(quorum) = shortage.need else {
+                continue;
+            };
+            if self.judge_group(quorum, &with_others).outcome() != Outcome::Safe {
                 continue;
             }
-            if !self.holds(quorum, down, Counted::NotDown) {
-                let message = format!("no quorum: {required} must run{}", absences(&absent));
-                findings.push(Code::NoQuorum.error(message, HINT.to_owned()));
-            } else if !self.holds(quorum, down, Counted::Alive) {
+            let required = requirement(quorum, &quorum.voters);
+            findings.push(if shortage.outcome == Outcome::Halts {
+                let absent = self.absences(&shortage.absent);
+                Code::NoQuorum.error(format!("no quorum: {required} must run{absent}"), HINT.to_owned())
+            } else {
                 let message = format!(
                     "the quorum of {required} was not checked, because it depends on nodes that cannot be observed"
                 );
-                findings.push(Code::CheckFailed.warning(message, None));
-            }
+                Code::CheckFailed.warning(message, None)
+            });
         }
         for member in &self.parties.members {
             if member.state == Liveness::Down {
-                findings.push(Code::PartyNodeDown.warning(member.absence(), HINT.to_owned()));
+                findings.push(Code::PartyNodeDown.warning(member.absence(member), HINT.to_owned()));
             } else if member.votes && member.state != Liveness::Alive {
-                findings.push(Code::CheckFailed.warning(member.absence(), None));
+                findings.push(Code::CheckFailed.warning(member.absence(member), None));
             }
         }
         findings.extend(self.parties.wait_findings());

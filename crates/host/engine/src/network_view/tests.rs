@@ -1,4 +1,5 @@
 use chain_model::finding::Code;
+use chain_verdict::Outcome;
 use serde_json::{Value, json};
 
 use super::*;
@@ -10,7 +11,7 @@ fn nodes(ids: &str) -> Nodes {
     ids.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Returns the view of a party that has joined the bundles of beta and gamma.
+/// Returns the view of a party that has joined the bundles of beta and gamma. Its own nodes have names without a slash.
 pub(crate) fn view_of(table: Value) -> NetworkView {
     let subject = |(id, name): (&str, &str)| Subject {
         id: id.to_owned(),
@@ -19,10 +20,10 @@ pub(crate) fn view_of(table: Value) -> NetworkView {
         parent: None,
         ordinal: 0,
         born_ms: 0,
-        foreign: true,
+        foreign: id.contains('/'),
         cluster: String::new(),
         namespace: String::new(),
-        workload: None,
+        workload: Some(String::new()),
         endpoints: Vec::new(),
         folder: String::new(),
         extra: "{}".to_owned(),
@@ -32,10 +33,11 @@ pub(crate) fn view_of(table: Value) -> NetworkView {
         table: serde_json::from_value(table).unwrap(),
         notes: Vec::new(),
     };
-    NetworkView::new(
-        vec![answer],
-        &[(BETA, "beta-node0"), (GAMMA, "gamma-node0")].map(subject),
-    )
+    let own = ["a", "b", "c", "v0", "v1", "v2", "a0", "a1", "b0"].map(|name| (name, name));
+    let subjects = own
+        .into_iter()
+        .chain([(BETA, "beta-node0"), (GAMMA, "gamma-node0")]);
+    NetworkView::new(vec![answer], &subjects.map(subject).collect::<Vec<_>>())
 }
 
 /// Four validators, of which `a` and `b` are ours.
@@ -46,56 +48,53 @@ fn view(beta: &str, gamma: &str) -> NetworkView {
     }))
 }
 
-#[test]
-fn a_stop_yields_only_to_voters_whose_absence_halts_the_network() {
-    let halt = |state| {
-        Risk::Halt(format!(
-            "3 of 4 validators must run, and this leaves 2; gamma-node0 of party gamma {state}"
-        ))
-    };
-    for (beta, gamma, down, stopping, risk) in [
-        ("alive", "alive", "", "a", Risk::Concurrent),
-        ("alive", "down", "", "a", halt("is down")),
-        ("alive", "unknown", "", "a", halt("cannot be observed")),
-        ("unknown", "unknown", "", "a", Risk::Unobserved),
-        ("alive", "down", "", "observer", Risk::None),
-        ("alive", "alive", "a", "a", Risk::None),
-        // Waiting would not help.
-        ("alive", "down", "b", "a", Risk::None),
-        (
-            "alive",
-            "alive",
-            "",
-            "a b",
-            Risk::Indispensable("3 of 4 validators must run, and this leaves 2".into()),
-        ),
-        // The rollout waits for this party's own nodes.
-        ("alive", "alive", "b", "a", Risk::None),
-        // A restart may be what ends a halt.
-        ("down", "down", "", "a", Risk::None),
-    ] {
-        assert_eq!(
-            view(beta, gamma).risk(&nodes(down), &nodes(stopping)),
-            risk,
-            "{beta} {gamma} {down}; {stopping}"
-        );
-    }
+fn refusal(view: &NetworkView, stopping: &str) -> Option<String> {
+    let refusal = view.judge(&Change::stop(nodes(stopping))).refusal();
+    refusal.map(|shortage| view.describe(&shortage))
 }
 
 #[test]
-fn a_party_may_leave_if_the_others_keep_their_quorum() {
-    for (gamma, own, down, is_permanent, halts) in [
-        ("alive", "a", "", true, false),
-        ("down", "a", "", false, true),
-        ("unknown", "a", "", false, true),
-        ("unknown", "a", "a", true, false),
-        ("alive", "a b", "", false, true),
-        ("alive", "a b", "a b", false, false),
-        ("alive", "a b", "a b", true, true),
-    ] {
-        let halt = view("alive", gamma).halt_without(&nodes(own), &nodes(down), is_permanent);
-        assert_eq!(halt.is_some(), halts, "{gamma} {own}; {down}: {halt:?}");
+fn a_refusal_names_the_absent_voters_of_other_parties() {
+    let lead = "3 of 4 validators must run, and this leaves 2; gamma-node0 of party gamma";
+    assert_eq!(refusal(&view("alive", "alive"), "a"), None);
+    for (state, text) in [("down", "is down"), ("unknown", "cannot be observed")] {
+        assert_eq!(
+            refusal(&view("alive", state), "a"),
+            Some(format!("{lead} {text}"))
+        );
     }
+    assert_eq!(view("unknown", "unknown").unobservable().len(), 2);
+    assert!(view("alive", "unknown").unobservable().is_empty());
+}
+
+fn own_view(a: Value, b: Value) -> NetworkView {
+    view_of(json!({"quorums": [{"voters": ["a", "b", "c"]}], "members": [a, b]}))
+}
+
+#[test]
+fn a_ready_node_that_takes_no_part_is_not_spare() {
+    let view = own_view(
+        json!({"id": "a", "state": "alive"}),
+        json!({"id": "b", "state": "down", "reason": "no peers"}),
+    );
+    assert!(view.parties.members.is_empty() && !view.is_blind);
+    assert_eq!(view.broken(), nodes("b"));
+    let reason = "2 of 3 voters must run, and this leaves 1; b is down (no peers)";
+    assert_eq!(refusal(&view, "a").as_deref(), Some(reason));
+    assert_eq!(refusal(&view, "b"), None);
+}
+
+#[test]
+fn the_pods_decide_only_if_no_node_answers() {
+    let silent = |id| json!({"id": id, "state": "unknown"});
+    let view = own_view(silent("a"), silent("b"));
+    assert!(view.is_blind && refusal(&view, "a").is_none());
+    assert!(refusal(&view.with_pods(|id| id != "c"), "a").is_some());
+    let view = own_view(json!({"id": "a", "state": "alive"}), silent("b"));
+    assert_eq!(
+        view.judge(&Change::stop(nodes("a"))).outcome(),
+        Outcome::Unknown
+    );
 }
 
 #[test]
@@ -103,6 +102,7 @@ fn absent_voters_reduce_the_tolerance_and_are_reported() {
     for (beta, gamma, spare, codes) in [
         ("alive", "alive", 1, vec![]),
         ("alive", "down", 0, vec![Code::PartyNodeDown]),
+        ("alive", "unknown", 0, vec![Code::CheckFailed]),
         (
             "down",
             "down",
@@ -117,9 +117,9 @@ fn absent_voters_reduce_the_tolerance_and_are_reported() {
         ),
     ] {
         let view = view(beta, gamma);
-        assert_eq!(view.needs.spare_voters(&|_| false), spare);
+        assert_eq!(view.read(chain_verdict::spare_voters), spare);
         let found: Vec<Code> = view
-            .findings(&Nodes::new())
+            .party_findings()
             .into_iter()
             .map(|finding| finding.code)
             .collect();
@@ -140,6 +140,6 @@ fn the_voters_of_an_older_plugin_count_unless_they_are_away() {
         .collect();
     assert_eq!(states, [Liveness::Unknown, Liveness::Down]);
     assert!(view.is_shared && !view.has_details());
-    assert_eq!(view.halt_without(&nodes("a"), &Nodes::new(), false), None);
-    assert!(matches!(view.risk(&nodes("b"), &nodes("a")), Risk::Halt(_)));
+    assert_eq!(refusal(&view, "a"), None);
+    assert!(refusal(&view.with_pods(|id| id != "b"), "a").is_some());
 }

@@ -29,6 +29,17 @@ use chain_runtime::contract::{Diagnostic, Severity};
 /// Block heights by ledger. The only ledger of a chain has the name "".
 pub type Heights = BTreeMap<String, u64>;
 
+/// The merged answers of all `health` hooks.
+#[derive(Debug, Default)]
+pub(crate) struct Health {
+    /// The errors and warnings.
+    pub notes: Vec<Diagnostic>,
+    /// The messages of the errors that keep the chain from committing.
+    pub outages: Vec<String>,
+    /// Whether the chain commits if there is no outage.
+    pub is_conclusive: bool,
+}
+
 /// Runs operations of the plugins of a stored chain.
 pub struct NetworkHooks<'a> {
     chain: &'a ChainContext,
@@ -126,33 +137,56 @@ impl<'a> NetworkHooks<'a> {
 
     /// The errors and warnings of all `health` hooks. A hook that fails counts as an error, since the health is then unknown.
     pub async fn health(&self, running: &BTreeSet<String>) -> Vec<Diagnostic> {
+        self.check_health(running, true).await.notes
+    }
+
+    /// Calls all `health` hooks.
+    pub(crate) async fn check_health(
+        &self,
+        running: &BTreeSet<String>,
+        reads_keys: bool,
+    ) -> Health {
         let args = json!(health::Arguments {
             running: Some(running.iter().cloned().collect()),
         });
         let executor = self.quiet_executor();
-        let mut notes = Vec::new();
+        let mut found = Health {
+            is_conclusive: hooks(&self.chain.services, HEALTH).next().is_some(),
+            ..Health::default()
+        };
         for hook in hooks(&self.chain.services, HEALTH) {
             for subject in self.chain.of_kind(about(hook.1)) {
                 // A user who may not read Secrets still gets the checks that need no key.
-                let secrets = self.secrets(hook, &subject.id).await.unwrap_or_default();
-                let call = self.call(hook, &subject.id, args.clone(), secrets, &executor);
-                match call.await {
-                    Ok(report) => notes.extend(report.notes),
-                    Err(error) => notes.push(Diagnostic {
-                        severity: Severity::Error,
-                        code: HEALTH.to_owned(),
-                        path: String::new(),
-                        message: format!(
-                            "cannot check the health of the network: {}",
-                            with_causes(&error)
-                        ),
-                        hint: None,
-                    }),
+                let mut secrets = Secrets::default();
+                if reads_keys {
+                    secrets = self.secrets(hook, &subject.id).await.unwrap_or_default();
                 }
+                let call = self.call(hook, &subject.id, args.clone(), secrets, &executor);
+                let (table, notes) = match call.await {
+                    Ok(report) => (report.table, report.notes),
+                    Err(error) => (
+                        String::new(),
+                        vec![Diagnostic {
+                            severity: Severity::Error,
+                            code: HEALTH.to_owned(),
+                            path: String::new(),
+                            message: format!(
+                                "cannot check the health of the network: {}",
+                                with_causes(&error)
+                            ),
+                            hint: None,
+                        }],
+                    ),
+                };
+                let answer: health::Answer = serde_json::from_str(&table).unwrap_or_default();
+                let has_error = notes.iter().any(|note| note.severity == Severity::Error);
+                found.is_conclusive &= answer.outages.is_some() || !has_error;
+                found.outages.extend(answer.outages.into_iter().flatten());
+                found.notes.extend(notes);
             }
         }
-        notes.retain(|note| note.severity != Severity::Info);
-        notes
+        found.notes.retain(|note| note.severity != Severity::Info);
+        found
     }
 
     /// The voters of each consensus. Plugins may ask the `ready` nodes; without any, they answer from the stored state.

@@ -5,15 +5,19 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::{connect, observe, transactions};
 
 use super::cluster_executor::ClusterExecutor;
+use super::network_hooks::NetworkHooks;
 use crate::grants::{Grants, permissions, read};
 use crate::network_graph::{
     NetworkGraph, Observations, RecentTransactions, SeenTransaction, id_of,
 };
-use crate::status::survey::{Survey, shared_view};
+use crate::placement::Layout;
+use crate::status::survey::Observation;
+use crate::status::{Examination, Survey};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
+use chain_model::finding::Code;
 use chain_model::state::Head;
 use chain_operate::observe::{is_observed, observe_with_transactions};
 use chain_operate::operate::{OperateError, OperationScope};
@@ -39,15 +43,21 @@ impl ObservedChain {
         head: Head,
         progress: &Progress,
     ) -> Result<Self> {
-        let stored = ChainContext::of(engine, home, head, progress).await?;
+        Ok(Self::of(
+            ChainContext::of(engine, home, head, progress).await?,
+        ))
+    }
+
+    /// Observes a chain that is already read.
+    pub fn of(stored: ChainContext) -> Self {
         let grants = read(&stored.resolved, &[]).unwrap_or_default();
-        Ok(Self {
+        Self {
             granted: permissions(&stored.resolved, &grants),
             consents: Consents::new(),
             seen: Observations::default(),
             transactions: None,
             stored,
-        })
+        }
     }
 
     /// Makes [`ask`](Self::ask) also collect transactions, which can cost more requests.
@@ -137,10 +147,45 @@ impl ObservedChain {
         Ok(described.await?.answer.endpoints)
     }
 
-    /// Determines the fault tolerance. Asks the nodes only if the chain has other parties, and reads no Secret.
+    /// Returns what `status` shows without a probe. Reads no Secret.
     pub async fn survey(&self, status: &ChainStatus) -> Result<Survey> {
-        let view = shared_view(&self.stored, status, false).await?;
-        Survey::new(&self.stored, status, view).await
+        self.survey_after(status, None).await
+    }
+
+    /// Like [`Self::survey`], with the errors and the full volumes that an earlier [probe](Self::probe) has found.
+    pub async fn survey_after(
+        &self,
+        status: &ChainStatus,
+        examined: Option<&Examination>,
+    ) -> Result<Survey> {
+        let chain = &self.stored;
+        let recorded = NetworkHooks::new(chain)?.view(&[]).await?;
+        let observation = Observation::quick(chain, status, recorded, false).await;
+        let hosts = Layout::of_hosts(chain, true).await?;
+        let mut survey = Box::pin(Survey::new(chain, status, observation, hosts, examined)).await;
+        if let Some(examined) = examined {
+            let mut probe = survey.complete(examined);
+            // Without keys, plugins warn about the checks that they omit.
+            probe
+                .warnings
+                .retain(|warning| !matches!(warning.code, Code::Plugin(_)));
+            survey.findings = [probe.network_faults, probe.warnings].concat();
+        }
+        Ok(survey)
+    }
+
+    /// Runs the checks of `status --probe` that need no Secret. They can wait a minute for a block, so the future borrows nothing.
+    pub fn probe(&self, status: &ChainStatus) -> impl Future<Output = Result<Examination>> + use<> {
+        let (chain, status) = (self.stored.clone(), status.clone());
+        async move {
+            Box::pin(crate::status::probe::own_nodes(
+                &chain,
+                &status,
+                false,
+                &Progress::default(),
+            ))
+            .await
+        }
     }
 
     fn scope(&self) -> OperationScope<'_> {

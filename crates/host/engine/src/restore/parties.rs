@@ -101,7 +101,7 @@ fn compare(view: &NetworkView, restored: &Heights, followed: &Heights) -> Option
         Some(member) if member.state == Liveness::Alive => {
             format!("the height of {member} is unknown")
         }
-        Some(member) => member.absence(),
+        Some(member) => member.absence(member),
         None if members.is_empty() => "no node of another party was found".to_owned(),
         None if restored.is_empty() => "the height of the restored voters is unknown".to_owned(),
         None => {

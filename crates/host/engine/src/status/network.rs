@@ -1,96 +1,100 @@
-//! Checks whether the network as a whole can commit transactions.
+//! Finds the reasons why the network as a whole cannot commit transactions.
 
 use std::collections::BTreeSet;
 
-use crate::network_graph::id_of;
-use crate::network_view::{NetworkView, absences};
-use crate::operate::health;
-use crate::operate::network_hooks::NetworkHooks;
-use crate::stored::ChainContext;
 use chain_cluster::reasons::list;
 use chain_cluster::status::ChainStatus;
 use chain_model::finding::{Code, Finding, Remedy};
-use chain_operate::operate::{REPAIR, about, hooks};
-use chain_runtime::contract::Severity;
+use chain_model::state::head::name_of_id;
+use chain_verdict::{Change, Need, Outcome, requirement};
 
-/// Returns the faults and the warnings about the network.
+use crate::network_graph::id_of;
+use crate::network_view::NetworkView;
+use crate::operate::network_hooks::{Health, NetworkHooks};
+use crate::stored::ChainContext;
+
+/// Calls the `health` hooks, unless the chain is stopped or is being restored.
 pub(super) async fn check(
     stored: &ChainContext,
     network: &NetworkHooks<'_>,
     status: &ChainStatus,
-) -> crate::Result<(Vec<Finding>, Vec<Finding>)> {
-    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
-    // The status reports the unfinished restore, which is the only remedy.
-    if !stored.head.journal().unconfirmed.is_empty() {
-        return Ok((Vec::new(), Vec::new()));
-    }
+    reads_keys: bool,
+) -> crate::Result<Health> {
     let running = stored.running()?;
-    if running.is_empty() && stored.nodes().next().is_some() {
-        let replaced = stored.head.replaced_hint(home);
-        let remedy = if replaced.is_some() {
-            Remedy::Manual
-        } else {
-            Remedy::Start { nodes: Vec::new() }
-        };
-        let message = "the chain is stopped, so it commits no transactions".to_owned();
-        let fault = Code::ChainStopped
-            .error(message, replaced)
-            .resolved_by(remedy, chain, home);
-        return Ok((vec![fault], Vec::new()));
-    }
-    let mut faults = Vec::new();
-    if stored.nodes().count() > running.len() {
-        faults = stopped_quorums(
-            stored,
-            &network.view(&Vec::from_iter(running.clone())).await?,
-            &running,
-        );
-    }
-    for node in status.nodes.iter().filter(|node| node.is_crashing()) {
-        let mut repairs = hooks(&stored.services, REPAIR);
-        let is_reported = !stored.head.lost_volumes(&id_of(node)).is_empty();
-        if !is_reported && repairs.any(|(_, operation)| about(operation) == node.kind) {
-            let message = format!(
-                "{} keeps restarting; its data may be lost or unusable",
-                node.name
-            );
-            faults.push(Finding {
-                code: Code::NodeCrashing,
-                ..Finding::needing_repair(message, &node.name, chain, home)
-            });
-        }
+    // The status reports the unfinished restore, which is the only remedy.
+    if !stored.head.journal().unconfirmed.is_empty() || is_stopped(stored) {
+        return Ok(Health::default());
     }
     let with_pod = status.nodes.iter().filter(|node| node.is_reachable());
-    let with_pod: BTreeSet<String> = with_pod
-        .map(id_of)
-        .filter(|id| running.contains(id))
-        .collect();
-    let mut warnings = Vec::new();
-    for note in network.health(&with_pod).await {
-        if note.severity == Severity::Error {
-            faults.push(health::fault(note));
-        } else {
-            warnings.push(health::fault(note));
-        }
-    }
-    Ok((faults, warnings))
+    let mut with_pod: BTreeSet<String> = with_pod.map(id_of).collect();
+    with_pod.extend(stored.unreached_nodes());
+    Ok(network
+        .check_health(&(&with_pod & &running), reads_keys)
+        .await)
 }
 
-/// Like [`stopped_quorums`], without a probe. A stopped chain needs no quorum, and nodes that a command has paused have their own
-/// findings.
+/// Returns whether the chain has nodes, and all of them are stopped.
+pub(super) fn is_stopped(stored: &ChainContext) -> bool {
+    stored.running().is_ok_and(|running| running.is_empty()) && stored.nodes().next().is_some()
+}
+
+/// Returns the error for a chain that [is stopped](is_stopped).
+pub(super) fn stopped_chain(stored: &ChainContext) -> Option<Finding> {
+    if !is_stopped(stored) || !stored.head.journal().unconfirmed.is_empty() {
+        return None;
+    }
+    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
+    let replaced = stored.head.replaced_hint(home);
+    let remedy = if replaced.is_some() {
+        Remedy::Manual
+    } else {
+        Remedy::Start { nodes: Vec::new() }
+    };
+    let message = "the chain is stopped, so it commits no transactions".to_owned();
+    let fault = Code::ChainStopped.error(message, replaced);
+    Some(fault.resolved_by(remedy, chain, home))
+}
+
+/// Returns an error for each consensus that lacks a quorum because voters were stopped on purpose. A stopped chain needs no
+/// quorum, and nodes that a command has paused have their own findings.
 pub(crate) async fn stopped_quorum_faults(
     stored: &ChainContext,
     view: &NetworkView,
 ) -> Vec<Finding> {
-    let running = stored.running().unwrap_or_default();
-    let journal = stored.head.journal();
+    let (running, journal) = (stored.running().unwrap_or_default(), stored.head.journal());
     if running.is_empty()
         || journal.nodes().next().is_some()
         || journal.is_restoring(Some(&stored.revision))
     {
         return Vec::new();
     }
-    let faults = stopped_quorums(stored, view, &running);
+    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
+    let change = Change {
+        returning: running,
+        ..Change::stop(stored.stopped().unwrap_or_default())
+    };
+    let mut faults = Vec::new();
+    for shortage in view.judge(&change).shortages {
+        let stopped = shortage
+            .members
+            .iter()
+            .filter(|id| change.stopping.contains(*id));
+        let names: Vec<&str> = stopped.map(|id| name_of_id(id)).collect();
+        if let Need::Quorum(quorum) = shortage.need
+            && shortage.outcome == Outcome::Halts
+            && !names.is_empty()
+        {
+            let message = format!(
+                "no quorum: {} must run; stopped: {}{}",
+                requirement(quorum, &quorum.voters),
+                list(&names),
+                view.absences(&shortage.absent)
+            );
+            let nodes = names.iter().map(|name| (*name).to_owned()).collect();
+            let fault = Code::NoQuorum.error(message, None);
+            faults.push(fault.resolved_by(Remedy::Start { nodes }, chain, home));
+        }
+    }
     if faults.is_empty()
         || Box::pin(crate::take_over::is_under_way(stored))
             .await
@@ -99,42 +103,4 @@ pub(crate) async fn stopped_quorum_faults(
         return Vec::new();
     }
     faults
-}
-
-/// One fault for each consensus that lacks a quorum because voters were stopped on purpose.
-fn stopped_quorums(
-    stored: &ChainContext,
-    view: &NetworkView,
-    running: &BTreeSet<String>,
-) -> Vec<Finding> {
-    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
-    let stopped: Vec<_> = stored
-        .nodes()
-        .filter(|node| !running.contains(&node.id))
-        .collect();
-    let faults = view.needs.quorums.iter().filter_map(|quorum| {
-        let voters = stopped
-            .iter()
-            .filter(|node| quorum.voters.contains(&node.id));
-        let names: Vec<&str> = voters.clone().map(|node| node.name.as_str()).collect();
-        let off = quorum.weight(voters.map(|node| &node.id));
-        let away = quorum
-            .away
-            .iter()
-            .filter(|id| stored.nodes().all(|node| node.id != **id));
-        let is_lost = quorum.total().saturating_sub(off + quorum.weight(away)) < quorum.threshold();
-        (!names.is_empty() && is_lost).then(|| {
-            let required = chain_render::quorum::requirement(quorum, &quorum.voters);
-            let message = format!(
-                "no quorum: {required} must run; stopped: {}{}",
-                list(&names),
-                absences(&view.absent(quorum))
-            );
-            let nodes = names.iter().map(|name| (*name).to_owned()).collect();
-            Code::NoQuorum
-                .error(message, None)
-                .resolved_by(Remedy::Start { nodes }, chain, home)
-        })
-    });
-    faults.collect()
 }

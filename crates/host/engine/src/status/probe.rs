@@ -3,6 +3,7 @@
 //! All nodes are asked at once. A node that does not answer, or for which its plugin reports an error, is a fault,
 //! whatever its pod looks like; everything else that a plugin notes is a warning.
 
+mod causes;
 mod notes;
 
 use std::cell::Cell;
@@ -19,7 +20,7 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use chain_cluster::forward::TlsSettings;
 use chain_cluster::status::{ChainStatus, ExtraColumns};
-use chain_model::finding::{self, Finding};
+use chain_model::finding::Finding;
 use chain_operate::operate::{
     OperateError, OperationCall, STATUS, StepExecutor, about, hooks, run_operation,
 };
@@ -47,7 +48,7 @@ struct NodeReply {
 }
 
 /// What the nodes of a chain report.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Probe {
     /// The columns that plugins add to the table.
     pub columns: ExtraColumns,
@@ -61,6 +62,22 @@ pub struct Probe {
     pub is_unreachable: bool,
 }
 
+/// A [`Probe`], with what the verdict needs to know about it.
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct Examination {
+    /// The columns and findings.
+    pub probe: Probe,
+    /// The messages of the errors that keep the chain from committing.
+    pub(crate) outages: Vec<String>,
+    /// Whether the chain commits if there is no outage.
+    pub(crate) is_conclusive: bool,
+    /// The IDs of the nodes that do not respond, or that an error names.
+    pub(crate) failing: BTreeSet<String>,
+    /// The names of the nodes whose findings explain why their pods are not ready.
+    pub(crate) explained: BTreeSet<String>,
+}
+
 /// Reports the end of a probe when it is dropped, so that a canceled probe ends too.
 struct ProbeGuard<'a>(&'a Progress);
 
@@ -71,11 +88,12 @@ impl Drop for ProbeGuard<'_> {
 }
 
 /// Runs the `status` and `health` hooks, and checks the volumes.
-pub(super) async fn own_nodes(
+pub(crate) async fn own_nodes(
     stored: &ChainContext,
     chain: &ChainStatus,
+    reads_keys: bool,
     progress: &Progress,
-) -> crate::Result<Probe> {
+) -> crate::Result<Examination> {
     let network = NetworkHooks::new(stored)?;
     let running = chain.nodes.iter().filter(|node| node.is_reachable());
     let running: BTreeSet<String> = running.map(|node| node.name.clone()).collect();
@@ -116,7 +134,10 @@ pub(super) async fn own_nodes(
     });
     let volumes = Box::pin(super::volumes::check(stored, chain));
     let ((all, checked), volumes) = join(
-        join(join_all(all), network::check(stored, &network, chain)),
+        join(
+            join_all(all),
+            network::check(stored, &network, chain, reads_keys),
+        ),
         volumes,
     )
     .await;
@@ -135,30 +156,13 @@ pub(super) async fn own_nodes(
             ..reply
         })
         .collect();
-    let is_unreachable = !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
-    let (node_faults, mut warnings) =
-        notes::classify(replies, &stored.head.chain, &stored.resolved.namespace);
-    let (mut network_faults, network_warnings) = checked?;
-    let volumes = volumes?;
+    let mut volumes = volumes?;
     if !volumes.column.is_empty() {
-        columns.push(("volume".to_owned(), volumes.column));
+        columns.push(("volume".to_owned(), std::mem::take(&mut volumes.column)));
     }
-    // A node that is only out of space has lost no data.
-    network_faults.retain(|fault| !matches!(&fault.remedy, finding::Remedy::Repair { node } if volumes.full.contains(node)));
-    let (full, filling): (Vec<_>, Vec<_>) = volumes
-        .findings
-        .into_iter()
-        .partition(|found| found.severity == finding::Severity::Error);
-    network_faults.splice(..0, full);
-    warnings.extend(filling);
-    warnings.extend(network_warnings.into_iter().filter(|_| !is_unreachable));
-    Ok(Probe {
-        columns,
-        node_faults,
-        network_faults,
-        warnings,
-        is_unreachable,
-    })
+    let mut examination = causes::merge(stored, chain, replies, checked?, volumes);
+    examination.probe.columns = columns;
+    Ok(examination)
 }
 
 async fn ask(

@@ -1,39 +1,338 @@
-//! Adds the fault tolerance and the state of other parties to a status. All of these come from one view of the network.
+//! The one answer to "can this chain commit?" that `status`, `doctor` and the dashboard show, with the fault tolerance and the
+//! state of the members.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_cluster::status::{ChainStatus, FaultTolerance};
-use chain_model::finding::{Code, Finding, Severity};
+use chain_model::finding::{Code, Finding, Remedy, Severity};
+use chain_model::state::head::name_of_id;
+use chain_process::suggestion::suggest;
+use chain_verdict::{Change, Need, Outcome, requirement};
+use serde::Serialize;
 
-use super::Probe;
+use super::{Examination, Probe, certificates, network};
 use crate::network_graph::id_of;
-use crate::network_view::{NetworkView, OtherParties};
+use crate::network_view::{Liveness, NetworkView, OtherParties};
 use crate::operate::network_hooks::NetworkHooks;
+use crate::placement::Layout;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
+/// Without a probe, a chain with more ready nodes than this is judged by its pods, which takes no request per node.
+const MAX_QUICKLY_ASKED: usize = 25;
+
+const NO_READY_NODE: &str = "no node is ready";
+
+/// Whether a chain can commit transactions.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum CommitState {
+    /// Enough members take part, and the health check has found no outage.
+    Yes,
+    /// The chain is halted.
+    No,
+    /// Something was not checked, or cannot be observed.
+    #[default]
+    Unknown,
+}
+
+/// The verdict on a chain as it is.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Commits {
+    /// The answer.
+    pub state: CommitState,
+    /// Why the answer is not yes.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+}
+
 /// The state of a network as a whole.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Survey {
     /// The failures that the chain survives, if its plugins name voters.
     pub tolerance: Option<FaultTolerance>,
     /// What is known about other parties.
     pub parties: OtherParties,
-    /// The problems of other parties.
+    /// A lost quorum, expired certificates, and the members that take no part.
     pub findings: Vec<Finding>,
+    /// Whether the chain can commit.
+    pub commits: Commits,
+    /// Whether the nodes have reported their state. Otherwise, every ready pod counts toward the fault tolerance.
+    pub has_evidence: bool,
+    /// This party's nodes that take no part although their pods are ready: the description by ID.
+    pub broken: BTreeMap<String, String>,
+    /// The plugin and image tag by which users know the chain.
+    pub program: Option<String>,
+    /// The names of the nodes whose findings explain why their pods are not ready.
+    pub(crate) explained: BTreeSet<String>,
+}
+
+/// A view of a chain, and whether the nodes were asked for it.
+pub(crate) struct Observation {
+    pub view: NetworkView,
+    pub is_live: bool,
+}
+
+impl Observation {
+    /// Asks the ready nodes. A node that has lost a volume may know outdated voters, and is not asked.
+    pub async fn live(
+        chain: &ChainContext,
+        status: &ChainStatus,
+        recorded: &NetworkView,
+        reads_keys: bool,
+    ) -> Result<Self> {
+        let hooks = NetworkHooks::new(chain)?;
+        let ready = status
+            .nodes
+            .iter()
+            .filter(|node| !node.is_addon && node.is_ready);
+        let ready: Vec<String> = ready
+            .map(id_of)
+            .filter(|id| chain.head.lost_volumes(id).is_empty())
+            .collect();
+        let view = if recorded.has_details() {
+            hooks.detailed_view(&ready, reads_keys).await?
+        } else {
+            hooks.view(&ready).await?
+        };
+        Ok(Self {
+            view,
+            is_live: true,
+        })
+    }
+
+    /// Asks the nodes if that is cheap, or if other parties matter, which no Kubernetes object shows.
+    pub async fn quick(
+        chain: &ChainContext,
+        status: &ChainStatus,
+        recorded: NetworkView,
+        reads_keys: bool,
+    ) -> Self {
+        let is_cheap =
+            (1..=MAX_QUICKLY_ASKED).contains(&status.ready) && !recorded.needs.quorums.is_empty();
+        if (is_cheap || recorded.involves_parties())
+            && let Ok(live) = Box::pin(Self::live(chain, status, &recorded, reads_keys)).await
+        {
+            return live;
+        }
+        Self {
+            view: recorded,
+            is_live: false,
+        }
+    }
 }
 
 impl Survey {
+    /// Judges an observation. `hosts` has the Kubernetes nodes, and `examined` is the result of a probe.
     pub(crate) async fn new(
         chain: &ChainContext,
         status: &ChainStatus,
-        view: NetworkView,
-    ) -> Result<Self> {
-        Ok(Self {
-            tolerance: crate::placement::tolerance(chain, status, &view).await?,
-            findings: party_findings(&view, status),
-            parties: view.parties,
-        })
+        Observation { view, is_live }: Observation,
+        hosts: Layout,
+        examined: Option<&Examination>,
+    ) -> Self {
+        let layout = hosts.with_members(chain, status);
+        let unreached: BTreeSet<String> = chain.unreached_nodes().collect();
+        let stopped = chain.stopped().unwrap_or_default();
+        let mut view = view.with_pods(|id| {
+            layout.members.contains_key(id) || (unreached.contains(id) && !stopped.contains(id))
+        });
+        let broken = view.broken().into_iter().filter_map(|id| {
+            let member = view.own.get(&id)?;
+            Some((id, member.absence(&member.name)))
+        });
+        let broken: BTreeMap<String, String> = broken.collect();
+        let failing = examined.into_iter().flat_map(|examined| &examined.failing);
+        for id in unreached.iter().chain(failing) {
+            view.doubt(id);
+        }
+        let mut survey = Self {
+            commits: commits(chain, status, &view, examined),
+            // An older plugin cannot tell whether the voters of other parties run.
+            has_evidence: is_live
+                && !view.is_blind
+                && view
+                    .other_voters()
+                    .iter()
+                    .all(|id| view.state(id).is_some()),
+            program: super::program(&chain.resolved),
+            explained: examined
+                .map(|examined| examined.explained.clone())
+                .unwrap_or_default(),
+            findings: certificates::check(chain),
+            broken,
+            ..Self::default()
+        };
+        // A stopped chain and an unfinished restore have their own findings and remedies.
+        if status.ready > 0 && chain.head.journal().unconfirmed.is_empty() {
+            let found = survey.member_findings(chain, &view, examined).await;
+            survey.findings.extend(found);
+        }
+        survey.tolerance = layout.tolerance_in(&view);
+        if let Some(tolerance) = survey
+            .tolerance
+            .as_mut()
+            .filter(|_| survey.commits.state == CommitState::No)
+        {
+            tolerance.voters = 0;
+            let domains = tolerance
+                .zone
+                .iter_mut()
+                .chain([&mut tolerance.kubernetes_node]);
+            domains.for_each(|domain| domain.survives = false);
+        }
+        survey.parties = view.parties;
+        survey
     }
+
+    async fn member_findings(
+        &self,
+        chain: &ChainContext,
+        view: &NetworkView,
+        examined: Option<&Examination>,
+    ) -> Vec<Finding> {
+        let mut findings = network::stopped_quorum_faults(chain, view).await;
+        let is_stopped = !findings.is_empty();
+        let others = view.party_findings().into_iter();
+        findings.extend(others.filter(|finding| !is_stopped || finding.code != Code::NoQuorum));
+        let doctor = suggest!("doctor", chain.head.chain).in_namespace(&chain.resolved.namespace);
+        let hint = examined
+            .is_none()
+            .then(|| format!("for the remedy, run: {doctor}"));
+        let is_reported = findings
+            .iter()
+            .any(|finding| finding.code == Code::NoQuorum)
+            || examined.is_some_and(|examined| !examined.outages.is_empty());
+        for shortage in view.judge(&Change::default()).shortages {
+            if let Need::Quorum(quorum) = shortage.need
+                && shortage.outcome == Outcome::Halts
+                && shortage
+                    .absent
+                    .iter()
+                    .any(|id| self.broken.contains_key(id))
+                && !is_reported
+            {
+                let (required, absent) = (
+                    requirement(quorum, &quorum.voters),
+                    view.absences(&shortage.absent),
+                );
+                let message = format!("no quorum: {required} must run{absent}");
+                findings.push(Code::NoQuorum.error(message, hint.clone()));
+            }
+        }
+        for (id, description) in &self.broken {
+            let warning = Code::VoterAbsent.warning(description.clone(), hint.clone());
+            match examined {
+                Some(examined) if examined.failing.contains(id) => {}
+                Some(_) if view.state(id) == Some(Liveness::Down) => {
+                    let lead =
+                        "check the network policies and firewalls between the nodes, and then run";
+                    let nodes = vec![name_of_id(id).to_owned()];
+                    let error = Code::VoterAbsent.error(warning.message, lead.to_owned());
+                    findings.push(error.resolved_by(
+                        Remedy::Restart { nodes },
+                        &chain.head.chain,
+                        &chain.resolved.namespace,
+                    ));
+                }
+                _ => findings.push(warning),
+            }
+        }
+        findings
+    }
+
+    /// Returns what remains true after the last pod of the chain has become unready.
+    #[must_use]
+    pub fn without_ready_nodes(mut self) -> Self {
+        let codes = [
+            Code::CertificateExpiry,
+            Code::VolumeFull,
+            Code::NodeCrashing,
+        ];
+        self.findings
+            .retain(|finding| codes.contains(&finding.code));
+        Self {
+            findings: self.findings,
+            commits: Commits {
+                state: CommitState::No,
+                reason: NO_READY_NODE.to_owned(),
+            },
+            ..Self::default()
+        }
+    }
+
+    /// Adds the findings to those of a probe. A lost quorum replaces the outages that it causes.
+    pub(crate) fn complete(&self, examined: &Examination) -> Probe {
+        let mut probe = examined.probe.clone();
+        if self
+            .findings
+            .iter()
+            .any(|finding| finding.code == Code::NoQuorum)
+        {
+            probe
+                .network_faults
+                .retain(|fault| !examined.outages.contains(&fault.message));
+        }
+        for finding in self.findings.iter().cloned() {
+            if finding.severity == Severity::Error {
+                probe.network_faults.push(finding);
+            } else if !probe.is_unreachable || finding.code == Code::CertificateExpiry {
+                probe.warnings.push(finding);
+            }
+        }
+        probe
+    }
+}
+
+fn commits(
+    chain: &ChainContext,
+    status: &ChainStatus,
+    view: &NetworkView,
+    examined: Option<&Examination>,
+) -> Commits {
+    let verdict = view.judge(&Change::default());
+    let with = |outcome| {
+        let shortages = verdict.shortages.iter();
+        shortages.filter(move |shortage| shortage.outcome == outcome)
+    };
+    let lacking: Vec<String> = with(Outcome::Halts)
+        .map(|shortage| shortage.need.name())
+        .collect();
+    let has_ready_node = status
+        .nodes
+        .iter()
+        .any(|node| node.is_ready && !node.is_addon);
+    let (state, reason) = if network::is_stopped(chain) {
+        (CommitState::No, "the chain is stopped".to_owned())
+    } else if !has_ready_node && status.unreached.is_empty() {
+        (CommitState::No, NO_READY_NODE.to_owned())
+    } else if !lacking.is_empty() {
+        (
+            CommitState::No,
+            format!("too few nodes are ready for {}", lacking.join(", ")),
+        )
+    } else if let Some(outage) = examined.and_then(|examined| examined.outages.first()) {
+        (CommitState::No, outage.clone())
+    } else if view.is_blind || examined.is_some_and(|examined| examined.probe.is_unreachable) {
+        (CommitState::Unknown, "no node responds".to_owned())
+    } else if let Some(shortage) = with(Outcome::Unknown).next() {
+        let absent = view.absences(&shortage.absent);
+        (
+            CommitState::Unknown,
+            absent.trim_start_matches("; ").to_owned(),
+        )
+    } else if examined.is_some_and(|examined| examined.is_conclusive) {
+        (CommitState::Yes, String::new())
+    } else {
+        (
+            CommitState::Unknown,
+            "block production was not checked".to_owned(),
+        )
+    };
+    Commits { state, reason }
 }
 
 impl Engine {
@@ -47,14 +346,12 @@ impl Engine {
         chain: &ChainStatus,
         progress: &Progress,
     ) -> Result<Probe> {
-        let (probe, view) = tokio::join!(
-            Box::pin(super::probe::own_nodes(stored, chain, progress)),
-            Box::pin(shared_view(stored, chain, true))
-        );
-        Ok(with_parties(probe?, stored, &party_findings(&view?, chain)))
+        Ok(Box::pin(self.probe_and_survey(stored, chain, progress))
+            .await?
+            .0)
     }
 
-    /// Like [`Engine::probe`], with the fault tolerance and the nodes of other parties.
+    /// Like [`Engine::probe`], with the verdict, the fault tolerance and the nodes of other parties.
     pub async fn probe_and_survey(
         &self,
         chain: &ChainContext,
@@ -62,20 +359,28 @@ impl Engine {
         progress: &Progress,
     ) -> Result<(Probe, Survey)> {
         let recorded = NetworkHooks::new(chain)?.view(&[]).await?;
-        let survey = async {
-            let view = live_view(chain, status, &recorded, true).await?;
-            Survey::new(chain, status, view).await
-        };
-        let (probe, survey) = tokio::join!(
-            Box::pin(super::probe::own_nodes(chain, status, progress)),
-            Box::pin(survey)
+        let (examined, live, hosts) = tokio::join!(
+            Box::pin(super::probe::own_nodes(chain, status, true, progress)),
+            Box::pin(Observation::live(chain, status, &recorded, true)),
+            Box::pin(Layout::of_hosts(chain, true))
         );
-        let survey = if recorded.is_shared {
-            survey?
-        } else {
-            survey.unwrap_or_default()
+        let (examined, hosts) = (examined?, hosts?);
+        let observation = match live {
+            Err(_) if !recorded.is_shared => Observation {
+                view: recorded,
+                is_live: false,
+            },
+            live => live?,
         };
-        Ok((with_parties(probe?, chain, &survey.findings), survey))
+        let survey = Box::pin(Survey::new(
+            chain,
+            status,
+            observation,
+            hosts,
+            Some(&examined),
+        ))
+        .await;
+        Ok((survey.complete(&examined), survey))
     }
 
     /// Returns the failures that a chain survives now, with the voters that its nodes report. Returns `None` if its plugins name
@@ -86,107 +391,10 @@ impl Engine {
         status: &ChainStatus,
     ) -> Result<Option<FaultTolerance>> {
         let recorded = NetworkHooks::new(chain)?.view(&[]).await?;
-        let view = live_view(chain, status, &recorded, true).await?;
-        crate::placement::tolerance(chain, status, &view).await
-    }
-}
-
-/// Returns the live view of a network with other parties, and the stored view of any other network.
-pub(crate) async fn shared_view(
-    chain: &ChainContext,
-    status: &ChainStatus,
-    reads_keys: bool,
-) -> Result<NetworkView> {
-    let recorded = NetworkHooks::new(chain)?.view(&[]).await?;
-    if !recorded.involves_parties() {
-        return Ok(recorded);
-    }
-    live_view(chain, status, &recorded, reads_keys).await
-}
-
-/// Asks the ready nodes for the view. A node that has lost a volume may know outdated voters, and is not asked.
-pub(crate) async fn live_view(
-    chain: &ChainContext,
-    status: &ChainStatus,
-    recorded: &NetworkView,
-    reads_keys: bool,
-) -> Result<NetworkView> {
-    let hooks = NetworkHooks::new(chain)?;
-    let ready: Vec<String> = node_ids(status, true)
-        .filter(|id| chain.head.lost_volumes(id).is_empty())
-        .collect();
-    Ok(if recorded.has_details() {
-        hooks.detailed_view(&ready, reads_keys).await?
-    } else {
-        hooks.view(&ready).await?
-    })
-}
-
-fn node_ids(status: &ChainStatus, is_ready: bool) -> impl Iterator<Item = String> {
-    status
-        .nodes
-        .iter()
-        .filter(move |node| !node.is_addon && node.is_ready == is_ready)
-        .map(id_of)
-}
-
-pub(crate) fn party_findings(view: &NetworkView, status: &ChainStatus) -> Vec<Finding> {
-    view.findings(&node_ids(status, false).collect())
-}
-
-/// Adds the errors about other parties to `faults`, unless this party's stopped voters already explain the lost quorum.
-pub(crate) fn add_party_faults(faults: &mut Vec<Finding>, findings: &[Finding]) {
-    if !faults.iter().any(|fault| fault.code == Code::NoQuorum) {
-        let errors = findings
-            .iter()
-            .filter(|finding| finding.severity == Severity::Error);
-        faults.extend(errors.cloned());
-    }
-}
-
-fn with_parties(mut probe: Probe, chain: &ChainContext, findings: &[Finding]) -> Probe {
-    // A stopped chain and an unfinished restore have their own findings and remedies.
-    let is_stopped = probe
-        .network_faults
-        .iter()
-        .any(|fault| fault.code == Code::ChainStopped);
-    if is_stopped || !chain.head.journal().unconfirmed.is_empty() {
-        return probe;
-    }
-    add_party_faults(&mut probe.network_faults, findings);
-    if !probe.is_unreachable {
-        let warnings = findings
-            .iter()
-            .filter(|finding| finding.severity != Severity::Error);
-        probe.warnings.extend(warnings.cloned());
-    }
-    probe
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_host_reports_a_lost_quorum_once_and_keeps_the_codes_of_plugins() {
-        let findings = |sources: &str| -> Vec<Finding> {
-            let finding = |source: &str| {
-                let code = match source {
-                    "stopped" | "party" => Code::NoQuorum,
-                    code => Code::of_plugin(code),
-                };
-                code.error(source.to_owned(), None)
-            };
-            sources.split_whitespace().map(finding).collect()
-        };
-        for (own, others, expected) in [
-            ("no-quorum", "", "no-quorum"),
-            ("quorum fork", "party", "quorum fork party"),
-            ("stopped no-quorum", "party", "stopped no-quorum"),
-        ] {
-            let mut faults = findings(own);
-            add_party_faults(&mut faults, &findings(others));
-            assert_eq!(faults, findings(expected));
-        }
+        let live = Observation::live(chain, status, &recorded, true).await?;
+        let hosts = Layout::of_hosts(chain, true).await?;
+        Ok(Survey::new(chain, status, live, hosts, None)
+            .await
+            .tolerance)
     }
 }

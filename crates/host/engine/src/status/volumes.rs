@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use chain_cluster::crash_logs::CrashLogs;
 use chain_cluster::labels::meta;
 use chain_cluster::outage::host_of;
 use chain_cluster::reasons::list;
@@ -32,22 +33,23 @@ pub struct Report {
     pub column: BTreeMap<String, String>,
     /// The names of the nodes that are out of space.
     pub full: BTreeSet<String>,
+    /// The last error in the log of each node that has crashed, by node name.
+    pub last_errors: BTreeMap<String, String>,
     pub findings: Vec<Finding>,
 }
 
-/// Measures the volumes of the nodes that can be reached.
+/// Measures the volumes of the nodes that can be reached, and reads the logs of their crashed containers.
 pub async fn check(chain: &ChainContext, status: &ChainStatus) -> Result<Report> {
     let reachable = status
         .nodes
         .iter()
         .filter(|node| node.is_reachable() && node.host.is_some());
     let reachable: BTreeSet<&String> = reachable.map(|node| &node.name).collect();
-    let mut nodes = live_nodes::read(chain, &|node| reachable.contains(&node.name)).await?;
-    nodes.retain(|node| claims(&node.pod).next().is_some());
+    let nodes = live_nodes::read(chain, &|node| reachable.contains(&node.name)).await?;
     let measured = stream::iter(&nodes).map(|node| {
         future::join(
             volume_usage::measure(node.connection, &node.pod),
-            volume_usage::ran_out_of_space(node.connection, &node.pod),
+            CrashLogs::read(node.connection, &node.pod),
         )
     });
     let measured: Vec<_> = measured.buffered(MAX_CONCURRENT).collect().await;
@@ -68,8 +70,12 @@ pub async fn check(chain: &ChainContext, status: &ChainStatus) -> Result<Report>
 
     let pending = pending_expansion(chain, &nodes);
     let mut report = Report::default();
-    for (node, (usages, has_crashed)) in nodes.iter().zip(measured) {
+    for (node, (usages, logs)) in nodes.iter().zip(measured) {
         let name = &node.subject.name;
+        let has_crashed = logs.ran_out_of_space() && claims(&node.pod).next().is_some();
+        report
+            .last_errors
+            .extend(logs.last_error().map(|line| (name.clone(), line)));
         let usage_of = |claim: &str| {
             usages
                 .get(claim)

@@ -6,6 +6,7 @@ use super::home_connection::{self, HomeConnection};
 use super::{StoredError, StoredEvent, given_by_path, node_files, stored_spec};
 use crate::acceptance::{Builds, Declined};
 use crate::{Engine, ErrorContext as _, Progress, Result};
+use chain_cluster::status::ChainStatus;
 use chain_cluster::{ClusterStore, Clusters, Connection};
 use chain_model::finding::{Code, Finding};
 use chain_model::spec::OutsidePlugin;
@@ -84,11 +85,37 @@ impl ChainContext {
         head: Head,
         progress: &Progress,
     ) -> Result<Self> {
+        let clusters = connect_clusters(engine, connection, &head).await?;
+        Self::in_clusters(engine, clusters, head, progress).await
+    }
+
+    /// Like [`Self::of`], for a command that only inspects the chain. Omits the clusters that `status` could not reach.
+    pub async fn reachable(
+        engine: &mut Engine,
+        connection: &Connection,
+        head: Head,
+        status: &ChainStatus,
+        progress: &Progress,
+    ) -> Result<Self> {
+        if status.unreached.is_empty() {
+            return Self::of(engine, connection, head, progress).await;
+        }
+        let clusters =
+            Clusters::reachable(&engine.connect, connection.clone(), &head.clusters).await;
+        Self::in_clusters(engine, clusters, head, progress).await
+    }
+
+    async fn in_clusters(
+        engine: &mut Engine,
+        clusters: Clusters,
+        head: Head,
+        progress: &Progress,
+    ) -> Result<Self> {
         let mut catalog = engine.catalog.clone();
         let chain = Box::pin(Self::load(
             engine,
             &mut catalog,
-            connection,
+            clusters,
             head,
             true,
             progress,
@@ -98,16 +125,25 @@ impl ChainContext {
         chain
     }
 
+    /// Returns the IDs of the nodes in the clusters that [`Self::reachable`] has omitted.
+    pub(crate) fn unreached_nodes(&self) -> impl Iterator<Item = String> {
+        let nodes = self
+            .nodes()
+            .filter(|node| self.clusters.of(&node.cluster).is_err());
+        nodes.map(|node| node.id.clone())
+    }
+
     /// Reads the current state of a chain that this engine has used before. Reports no warnings about its plugins.
     pub async fn current(engine: &Engine, home: &Connection, name: &str) -> Result<Self> {
         let store = ClusterStore::new(home, name, "", &home.namespace);
         let stored = store.load_head().await?;
         let stored = stored.ok_or_else(|| StoredError::Deleted(name.to_owned()))?;
         let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
+        let clusters = connect_clusters(engine, home, &stored.head).await?;
         Box::pin(Self::load(
             engine,
             &mut catalog,
-            home,
+            clusters,
             stored.head,
             true,
             &quiet,
@@ -118,7 +154,16 @@ impl ChainContext {
     /// Like [`Self::of`], but asks nothing, reports no warnings, and leaves the engine's plugin builds unchanged.
     pub(crate) async fn quietly(engine: &Engine, home: &Connection, head: Head) -> Result<Self> {
         let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
-        Box::pin(Self::load(engine, &mut catalog, home, head, false, &quiet)).await
+        let clusters = connect_clusters(engine, home, &head).await?;
+        Box::pin(Self::load(
+            engine,
+            &mut catalog,
+            clusters,
+            head,
+            false,
+            &quiet,
+        ))
+        .await
     }
 
     /// Reads this chain again, after it was changed.
@@ -129,17 +174,17 @@ impl ChainContext {
     async fn load(
         engine: &Engine,
         catalog: &mut Catalog,
-        connection: &Connection,
+        clusters: Clusters,
         head: Head,
         may_ask: bool,
         progress: &Progress,
     ) -> Result<Self> {
+        let connection = clusters.of("")?;
         let namespace = connection.namespace.clone();
         if head.revision == 0 {
             let chain = head.chain;
             return Err(StoredError::Unfinished { chain, namespace }.into());
         }
-        let clusters = connect_clusters(engine, connection, &head).await?;
         let store =
             ClusterStore::new(connection, &head.chain, &head.uid, &namespace).reaching(&clusters);
         let revision = store.read_revision(head.revision).await?;

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_plugin_sdk::quorum::Group;
+use chain_verdict::Change;
 use serde_json::Value;
 
 use crate::expand::recorded_subject;
@@ -89,6 +91,21 @@ impl NodeChanges {
             removed,
             facts,
         }
+    }
+
+    /// Describes the effect on one consensus group. Hooks change only the votes of this party's nodes, so the nodes of a party
+    /// that leaves stay voters.
+    #[doc(hidden)]
+    pub fn effect_on(&self, quorum: &Group) -> Change {
+        let removed = || self.removed.iter();
+        let mut change = Change::stop(self.stopping.clone());
+        change.removing = removed().map(|node| node.id.clone()).collect();
+        if quorum.follows {
+            let own = removed().filter(|node| !node.foreign);
+            change.leaving = own.map(|node| node.id.clone()).collect();
+            change.joining.clone_from(&self.added);
+        }
+        change
     }
 }
 

@@ -1,11 +1,9 @@
-//! Whether enough voters are left after a change.
-//!
-//! A change is refused if it stops a chain that makes progress now, or if it removes nodes without which the chain can never
-//! make progress again. To start nodes is always allowed, and when the quorum is lost already, any node may be stopped.
+//! The verdict on a change, for callers that know only which pods are ready.
 
 use std::collections::BTreeSet;
 
-use chain_plugin_sdk::quorum::Group;
+use chain_plugin_sdk::quorum::{Group, Liveness};
+use chain_verdict::{Change, View, judge};
 
 use super::NodeChanges;
 
@@ -31,82 +29,70 @@ pub struct Shortfall<'a> {
     pub removed: Vec<&'a str>,
 }
 
+impl Running<'_> {
+    fn state(&self, id: &str) -> Option<Liveness> {
+        self.own.contains(id).then(|| {
+            if self.up.contains(id) {
+                Liveness::Alive
+            } else {
+                Liveness::Down
+            }
+        })
+    }
+}
+
 /// What is missing after a change, if the voters that are left are too few, and fewer than before.
 pub fn shortfall<'a>(
     quorum: &'a Group,
     changes: &NodeChanges,
     running: &Running<'_>,
 ) -> Option<Shortfall<'a>> {
-    let away: BTreeSet<&str> = quorum.away.iter().map(String::as_str).collect();
-    let gone: BTreeSet<&str> = changes.removed.iter().map(|it| it.id.as_str()).collect();
-    let own = |id: &str| running.own.contains(id);
-    // Only the plugin knows about nodes of other parties, and about own nodes that run but take no part.
-    let runs = |id: &str| !away.contains(id) && (!own(id) || running.up.contains(id));
-    let exists = |id: &str| own(id) || !away.contains(id);
-    let stays = |id: &str| !gone.contains(id);
-    // Hooks remove our own nodes from the voters; nodes of a party that leaves stay voters until the others vote them out.
-    let votes_on = |id: &str| stays(id) || !quorum.follows || !own(id);
-    let before: Vec<&str> = quorum.voters.iter().map(String::as_str).collect();
-    let after: Vec<&str> = before.iter().copied().filter(|id| votes_on(id)).collect();
-    let lacking = |voters: &[&str], present: &[&str]| {
-        let needed = quorum.needed.of(quorum.weight(voters));
-        needed.saturating_sub(quorum.weight(present))
+    let mut change = changes.effect_on(quorum);
+    change.joining.clear();
+    change
+        .leaving
+        .retain(|id| running.own.contains(id.as_str()));
+    let view = View {
+        quorums: std::slice::from_ref(quorum),
+        requirements: &[],
+        state: &|id| running.state(id),
     };
-    let of = |voters: &[&'a str], counts: &dyn Fn(&str) -> bool| -> Vec<&'a str> {
-        voters.iter().copied().filter(|id| counts(id)).collect()
-    };
-    let run_on = of(&after, &|id| {
-        runs(id) && stays(id) && !changes.stopping.contains(id)
-    });
-    let exist_on = of(&after, &|id| exists(id) && stays(id));
-    let lives = lacking(&before, &of(&before, &runs)) == 0;
-    let lacks = lacking(&before, &of(&before, &exists));
-    let left = if lives && lacking(&after, &run_on) > 0 {
-        run_on
-    } else if lacking(&after, &exist_on) > lacks {
-        exist_on
-    } else {
-        return None;
+    let shortage = judge(&view, &change).refusal()?;
+    let voters = |keep: &dyn Fn(&String) -> bool| -> Vec<&'a str> {
+        let voters = quorum.voters.iter();
+        let voters = voters.filter(|id| !change.leaving.contains(*id) && keep(id));
+        voters.map(String::as_str).collect()
     };
     Some(Shortfall {
-        down: of(&after, &|id| own(id) && stays(id) && !runs(id)),
-        removed: of(&after, &|id| !stays(id)),
-        voters: after,
-        left,
+        voters: voters(&|_| true),
+        left: voters(&|id| shortage.left.contains(id)),
+        down: voters(&|id| shortage.absent.contains(id) && running.own.contains(id.as_str())),
+        removed: voters(&|id| change.removing.contains(id)),
     })
 }
 
 /// How many nodes may be added at once, if a change adds more. New nodes vote before they run, so too many of them would stop the
-/// chain. One may always be added while all others run: otherwise a chain of one node could never grow.
+/// chain.
 pub fn max_new_nodes(
     quorum: &Group,
     changes: &NodeChanges,
     running: &Running<'_>,
 ) -> Option<usize> {
-    let voters: BTreeSet<&str> = quorum.voters.iter().map(String::as_str).collect();
-    let fresh = changes.added.iter();
-    let fresh = fresh.filter(|id| !voters.contains(id.as_str()));
-    let mut weights: Vec<u128> = fresh.map(|id| quorum.weight([id])).collect();
+    let mut added = Vec::from_iter(changes.effect_on(quorum).joining);
+    added.retain(|id| !quorum.voters.contains(id));
     // The user may add any of the nodes first, so assume the heaviest.
-    weights.sort_unstable_by_key(|weight| std::cmp::Reverse(*weight));
-    let fresh = weights.len();
-    let away: BTreeSet<&str> = quorum.away.iter().map(String::as_str).collect();
-    let runs = |id: &&&str| {
-        let own = running.own.contains(**id);
-        !away.contains(**id) && (!own || running.up.contains(**id))
+    added.sort_by_key(|id| std::cmp::Reverse(quorum.weight([id])));
+    let is_new = |id: &str| added.iter().any(|new| new == id);
+    let view = View {
+        quorums: std::slice::from_ref(quorum),
+        requirements: &[],
+        state: &|id| is_new(id).then_some(Liveness::Down).or(running.state(id)),
     };
-    let up = quorum.weight(voters.iter().filter(runs));
-    let total = quorum.weight(&voters);
-    let is_alive = |new: usize| {
-        let added: u128 = weights.iter().take(new).sum();
-        quorum.needed.of(total + added) <= up
-    };
-    if !quorum.follows || fresh == 0 || !is_alive(0) {
-        return None;
-    }
-    let most = (1..=fresh).take_while(|new| is_alive(*new)).count();
-    let most = if up == total { most.max(1) } else { most };
-    (fresh > most).then_some(most)
+    let mut change = Change::default();
+    added.iter().position(|id| {
+        change.joining.insert(id.clone());
+        judge(&view, &change).refusal().is_some()
+    })
 }
 
 #[cfg(test)]

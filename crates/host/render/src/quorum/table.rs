@@ -15,7 +15,7 @@ pub struct Table {
     /// What must run for a transaction to commit.
     #[serde(flatten)]
     pub needs: Needs,
-    /// The nodes of other parties.
+    /// The state of each node.
     #[serde(deserialize_with = "list_or_empty")]
     pub members: Vec<Member>,
     /// The changes that other parties must continue.

@@ -3,8 +3,9 @@
 use crate::chain_hook::call;
 use crate::operate::{OperateError, OperationScope, QUORUM, StepExecutor};
 use crate::resolve::ResolvedService;
-use chain_plugin_sdk::quorum::{Condition, Group, Requirement};
+use chain_plugin_sdk::quorum::{Group, Liveness, Requirement};
 use chain_runtime::Runtime;
+use chain_verdict::{Change, Outcome, View, judge};
 use serde::{Deserialize, Serialize};
 
 /// The whole result of the hook `quorum`.
@@ -26,50 +27,37 @@ pub enum Need<'a> {
     Requirement(&'a Requirement),
 }
 
-impl Need<'_> {
+impl<'a> Need<'a> {
     /// Evaluates the condition. `is_down` receives a subject ID.
     pub fn holds(self, is_down: &dyn Fn(&str) -> bool) -> bool {
-        match self {
-            Self::Quorum(quorum) => {
-                running_weights(quorum, is_down).sum::<u128>() >= quorum.threshold()
-            }
-            Self::Requirement(requirement) => requirement.needs.holds(&|id| !is_down(id)),
-        }
+        let (quorums, requirements) = match self {
+            Self::Quorum(quorum) => (std::slice::from_ref(quorum), &[][..]),
+            Self::Requirement(requirement) => (&[][..], std::slice::from_ref(requirement)),
+        };
+        let view = View {
+            quorums,
+            requirements,
+            state: &|id| is_down(id).then_some(Liveness::Down),
+        };
+        judge(&view, &Change::default()).outcome() == Outcome::Safe
     }
 
     /// Returns whether the condition mentions a subject.
     pub fn involves(self, id: &str) -> bool {
-        match self {
-            Self::Quorum(quorum) => quorum.voters.iter().any(|voter| voter == id),
-            Self::Requirement(requirement) => mentions(&requirement.needs, id),
-        }
+        self.judged().involves(id)
     }
 
     /// Returns a noun phrase, such as `the quorum of 3 of 4 validators`.
     pub fn name(self) -> String {
+        self.judged().name()
+    }
+
+    fn judged(self) -> chain_verdict::Need<'a> {
         match self {
-            Self::Quorum(quorum) => format!(
-                "the quorum of {}",
-                super::requirement(quorum, &quorum.voters)
-            ),
-            Self::Requirement(requirement) => requirement.name.clone(),
+            Self::Quorum(quorum) => chain_verdict::Need::Quorum(quorum),
+            Self::Requirement(requirement) => chain_verdict::Need::Requirement(requirement),
         }
     }
-}
-
-fn mentions(condition: &Condition, id: &str) -> bool {
-    match condition {
-        Condition::Threshold { of, .. } => of.iter().any(|condition| mentions(condition, id)),
-        condition => condition.holds(&|subject| subject == id),
-    }
-}
-
-fn running_weights(quorum: &Group, is_down: &dyn Fn(&str) -> bool) -> impl Iterator<Item = u128> {
-    let running = quorum
-        .voters
-        .iter()
-        .filter(|id| !is_down(id) && !quorum.away.contains(*id));
-    running.map(|id| quorum.weight([id]))
 }
 
 impl Needs {
@@ -102,22 +90,11 @@ impl Needs {
 
     /// Returns how many more voters may fail, whichever they are.
     pub fn spare_voters(&self, is_down: &dyn Fn(&str) -> bool) -> usize {
-        let spare = |quorum: &Group| {
-            let mut weights: Vec<u128> = running_weights(quorum, is_down).collect();
-            weights.sort_unstable();
-            let (mut left, needed) = (weights.iter().sum::<u128>(), quorum.threshold());
-            let heaviest = weights.into_iter().rev().take_while(|weight| {
-                left -= weight;
-                left >= needed
-            });
-            heaviest.count()
-        };
-        self.quorums
-            .iter()
-            .filter(|quorum| !quorum.voters.is_empty())
-            .map(spare)
-            .min()
-            .unwrap_or(0)
+        chain_verdict::spare_voters(&View {
+            quorums: &self.quorums,
+            requirements: &[],
+            state: &|id| is_down(id).then_some(Liveness::Down),
+        })
     }
 }
 

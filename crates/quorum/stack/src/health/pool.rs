@@ -10,7 +10,7 @@ use quorum_service::{CLIENT, drop_transaction, gas_limit};
 use serde_json::{Value, json};
 
 /// The code of the errors.
-const CODE: &str = "stuck-transactions";
+pub const CODE: &str = "stuck-transactions";
 
 /// How many blocks a transaction may miss. GoQuorum builds each block one period in advance.
 const MISSED_BLOCKS: u64 = 2;

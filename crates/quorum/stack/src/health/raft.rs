@@ -15,9 +15,7 @@ pub fn check(probe: &ChainProbe, states: &[NodeState], args: &Arguments) -> Diag
         findings.push(error("raft-member", "", message).hint(repair(&state.id)));
     }
     let views = states.iter().map(|state| state.raft_members.as_slice());
-    let connected = |members: &[Member]| members.iter().filter(|member| member.is_active()).count();
-    let best = views.max_by_key(|view| (raft_cluster::has_leader(view), connected(view)));
-    let members = best.unwrap_or_default();
+    let members = raft_cluster::best_view(views);
     let inactive: Vec<&Member> = members
         .iter()
         .filter(|member| !member.is_active())

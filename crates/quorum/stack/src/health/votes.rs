@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
 use plugin_pods::non_voters;
-use quorum_service::network::{NetworkView, TOLERATED_LAG, member_id};
+use quorum_service::network::{NetworkView, member_id};
 use quorum_service::nodes::is_initial_validator;
 use quorum_service::probe::{ChainProbe, NodeState};
 
@@ -24,14 +24,12 @@ pub fn check(
     }
     let proposals: BTreeSet<_> = states.iter().flat_map(|state| &state.proposals).collect();
     if !proposals.is_empty() {
-        let note = |(target, join): &(String, bool)| {
-            unfinished(probe, view, states, validators, target, *join)
-        };
+        let note =
+            |(target, join): &(String, bool)| unfinished(probe, view, validators, target, *join);
         return proposals.into_iter().map(note).collect();
     }
-    let is_candidate = |node: &&Subject| {
-        is_initial_validator(node) && is_in_sync(states, node) && !votes(&node.id)
-    };
+    let is_candidate =
+        |node: &&Subject| is_initial_validator(node) && view.is_alive(&node.id) && !votes(&node.id);
     let candidates: Vec<&Subject> = probe.nodes.own().filter(is_candidate).collect();
     non_voters::warnings(
         validators.len(),
@@ -42,27 +40,15 @@ pub fn check(
 }
 
 /// Whether a node could sign blocks now. A vote for any other node can halt the chain.
-fn is_in_sync(states: &[NodeState], node: &Subject) -> bool {
-    let top = states.first().map_or(0, |top| top.height);
-    let mut current = states
-        .iter()
-        .filter(|state| top.saturating_sub(state.height) <= TOLERATED_LAG);
-    current.any(|state| state.id == node.id && (state.peers != Some(0) || states.len() == 1))
-}
-
 /// The remedy completes a harmless vote. For a harmful vote it is the opposite operation, which only discards the proposals.
 fn unfinished(
     probe: &ChainProbe,
     view: &NetworkView,
-    states: &[NodeState],
     validators: &[String],
     target: &String,
     join: bool,
 ) -> Diagnostic {
-    let runs = |address: &String| match probe.node_of(address) {
-        Some(node) if !node.foreign => is_in_sync(states, node),
-        _ => view.is_alive(&member_id(probe, address)),
-    };
+    let runs = |address: &String| view.is_alive(&member_id(probe, address));
     // `None` means that the set has no quorum.
     let tolerance = |set: &[String]| {
         let running = set.iter().filter(|address| runs(address)).count();

@@ -1,6 +1,6 @@
 //! Values of the contract for unit tests. Every field without a parameter is empty or zero.
 
-use chain_plugin_sdk::{Request, Subject, Topology};
+use chain_plugin_sdk::{Failure, Outcome, Request, Subject, Topology, Turn};
 use serde_json::Value;
 
 /// A subject without a pod.
@@ -47,4 +47,19 @@ pub fn request(operation: &str, subject: &str, role: &str, args: &Value) -> Requ
         now_ms: 0,
         seed: Vec::new(),
     }
+}
+
+/// Lets every further step of an operation time out, and returns its last turn. `next` continues the operation.
+pub fn time_out(mut turn: Turn, mut next: impl FnMut(Vec<Outcome>) -> Turn) -> Turn {
+    while let Turn::Steps(steps) = &turn {
+        let outcome = |_| Outcome {
+            at_ms: 0,
+            answer: Err(Failure {
+                kind: "timeout".to_owned(),
+                message: String::new(),
+            }),
+        };
+        turn = next(steps.iter().map(outcome).collect());
+    }
+    turn
 }

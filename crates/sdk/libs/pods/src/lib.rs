@@ -5,6 +5,7 @@
 //! - [`names`] and [`container`]: the rules of Kubernetes for names, and parts of containers.
 //! - [`descriptor`], [`fault`] and [`operation`]: short constructors for values that plugins need often.
 //! - [`istio`]: rules for network policies.
+//! - [`members`]: asks the nodes for their state.
 //! - [`non_voters`]: a health warning.
 //! - [`fixture`]: values for unit tests.
 //!
@@ -15,6 +16,7 @@ pub mod descriptor;
 pub mod fault;
 pub mod fixture;
 pub mod istio;
+pub mod members;
 pub mod names;
 pub mod nodes;
 pub mod non_voters;

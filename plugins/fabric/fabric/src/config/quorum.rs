@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::Diagnostics;
-use chain_plugin_sdk::quorum::{Liveness, Needed};
+use chain_plugin_sdk::quorum::{Group, Liveness, Needed};
+use chain_verdict::{Change, View, judge};
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::refuse_with;
 use serde_json::{Value, json};
@@ -145,14 +146,33 @@ impl Absent {
     }
 
     fn shortage(&self, needed: Needed, before: &[Listed], after: &[Listed]) -> Option<String> {
-        let mut down = self.remaining(before, before);
-        down.retain(|(_, state)| *state == Liveness::Down);
-        let absent = self.remaining(before, after);
-        let (size, left) = (after.len(), after.len().saturating_sub(absent.len()));
-        let is_halted = before.len().saturating_sub(down.len()) < needed.of(before.len());
-        if size >= before.len() || is_halted || left >= needed.of(size) {
-            return None;
-        }
+        let (size, absent) = (after.len(), self.remaining(before, after));
+        // The entries have no names, so each absent consenter takes the place of one entry.
+        let mut states = self.remaining(before, before);
+        states.sort_by_key(|consenter| !absent.contains(consenter));
+        let leaving_absent = states.len().saturating_sub(absent.len());
+        let places = |count: usize| (0..count).map(|place| place.to_string());
+        let mut change = Change::default();
+        change
+            .leaving
+            .extend(places(states.len()).skip(absent.len()));
+        change
+            .leaving
+            .extend(places(before.len()).skip(size + leaving_absent));
+        let quorum = Group {
+            voters: places(before.len()).collect(),
+            needed: needed.into(),
+            ..Group::default()
+        };
+        let view = View {
+            quorums: &[quorum],
+            requirements: &[],
+            state: &|place| Some(states.get(place.parse::<usize>().ok()?)?.1),
+        };
+        let refusal = judge(&view, &change)
+            .refusal()
+            .filter(|_| size < before.len());
+        let left = refusal?.left.len();
         let reasons = absent.iter().map(|(name, state)| match state {
             Liveness::Down => format!("{name} is down"),
             _ => format!("{name} cannot be observed"),

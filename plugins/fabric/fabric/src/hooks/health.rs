@@ -47,7 +47,7 @@ pub fn start(
     let is_asked = |id: &str| arguments.is_running(id) && !revoked.contains(id);
     // Nodes reject every request with an expired certificate, so further checks would only repeat this error.
     if let Some(note) = expired_certificates(&network, host, request.now_ms, is_asked)? {
-        let report = summary(vec![note]);
+        let report = summary(vec![note.clone()], vec![note.message]);
         return Ok(AsyncOperation::new(request.now_ms, |_| async {
             Ok(report)
         }));
@@ -59,23 +59,24 @@ pub fn start(
         move |runner| async move {
             let context = context.with_runner(runner);
             if context.channels.is_empty() && !drift.has_removed_channels() {
-                return Ok(summary(Vec::new()));
+                return Ok(summary(Vec::new(), Vec::new()));
             }
             let is_asked = |id: &str| arguments.is_running(id) && !revoked.contains(id);
             let survey = survey::survey(&context, is_asked).await;
             if !survey.has_answers() {
                 let message = "no orderer or peer responds, so the channels were not checked";
-                return Ok(summary(vec![warning(NAME, "", message)]));
+                return Ok(summary(vec![warning(NAME, "", message)], Vec::new()));
             }
             let mut notes = drift.check(&context, &survey).await;
             notes.extend(crate::policy::open_ports_warning(&context.network));
-            notes.extend(notes::of_survey(&context, &survey).await);
-            Ok(summary(notes))
+            let (findings, outages) = notes::of_survey(&context, &survey).await;
+            notes.extend(findings);
+            Ok(summary(notes, outages))
         },
     ))
 }
 
-fn summary(notes: Diagnostics) -> Report {
+fn summary(notes: Diagnostics, outages: Vec<String>) -> Report {
     let is_healthy = notes.iter().all(|note| note.severity != Severity::Error);
     let text = if is_healthy {
         "no errors found"
@@ -84,7 +85,7 @@ fn summary(notes: Diagnostics) -> Report {
     };
     Report {
         notes,
-        ..report(text, &json!({"healthy": is_healthy}))
+        ..report(text, &json!({"healthy": is_healthy, "outages": outages}))
     }
 }
 

@@ -4,23 +4,24 @@
 //! its organization orders, unless an operation has recorded otherwise. The nodes of other parties come from the survey.
 
 mod members;
+mod own_orderers;
 pub mod requirements;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::quorum::{Liveness, Member, Needed, Quorum, Requirement, ViewArguments};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use fabric_service::facts::Ordering;
 use fabric_service::fault::at as fault_at;
-use fabric_service::{CHAIN, Network, extra, kind, port, role};
+use fabric_service::{CHAIN, Network, extra, kind, role};
 use fabric_transaction::metrics::{Channel, Metrics};
 use fabric_transaction::participation::{Relation, State};
 use serde_json::json;
 
 use crate::client::context::{OperationContext, fact};
 use crate::client::hint;
-use crate::client::metrics::{fetch_metrics, height};
+use crate::client::metrics::height;
 use crate::config::parties::{Parties, has_foreign_orderers};
 use crate::config::quorum::quorum_rule;
 use crate::config::revoked::remembered;
@@ -191,7 +192,8 @@ impl Consenters {
                 .iter()
                 .map(|name| Member::new(format!("a node of channel {name}"), Liveness::Unknown)),
         );
-        let (text, quorums) = self.quorums(runner).await;
+        let (text, quorums, own) = self.quorums(runner).await;
+        members.extend(own);
         let mut table = BTreeMap::from([
             ("quorums", json!(quorums)),
             ("requirements", json!(self.requirements)),
@@ -202,29 +204,24 @@ impl Consenters {
         Ok(report(text, &json!(table)))
     }
 
-    /// Reads the metrics of this party's orderers, and returns the quorums with their description.
-    async fn quorums(&self, runner: StepRunner) -> (String, Vec<Quorum>) {
+    /// Reads the metrics of this party's orderers, and returns a description, the quorums and the state of these orderers.
+    async fn quorums(&self, runner: StepRunner) -> (String, Vec<Quorum>, Vec<Member>) {
         let Some(needed) = self.needed else {
             return (
                 "orderers of this type are not consenters".to_owned(),
                 Vec::new(),
+                Vec::new(),
             );
         };
         let mut attempts = 0;
-        let found = loop {
-            let ready = self.orderers.iter().filter(|it| it.ready);
-            let seen = ready.map(|it| async {
-                let metrics = fetch_metrics(&runner, &it.id, port::ORDERER_OPS)
-                    .await
-                    .ok()?;
-                Some((it.id.as_str(), metrics))
-            });
-            let seen = join_all(seen.collect::<Vec<_>>()).await;
-            let seen: BTreeMap<&str, Metrics> = seen.into_iter().flatten().collect();
+        let ready = self.orderers.iter().filter(|orderer| orderer.ready);
+        let ready: Vec<String> = ready.map(|orderer| orderer.id.clone()).collect();
+        let (found, seen) = loop {
+            let seen = own_orderers::read(&runner, &ready).await;
             attempts += 1;
             let (found, counts_removed) = self.consenters(&seen);
             if !counts_removed || seen.is_empty() || attempts >= ATTEMPTS {
-                break found;
+                break (found, seen);
             }
             runner.sleep(CHAIN, "", PAUSE).await;
         };
@@ -236,14 +233,17 @@ impl Consenters {
             follows: false,
             hint: self.hint.clone(),
         };
-        let quorums: Vec<Quorum> = found.into_iter().map(quorum).collect();
+        let channels: Vec<String> = found.iter().map(|(name, ..)| name.clone()).collect();
+        let mut quorums: Vec<Quorum> = found.into_iter().map(quorum).collect();
+        let groups = channels.iter().zip(&mut quorums).collect();
+        let own = own_orderers::classify(&runner, &ready, &seen, groups).await;
         let lines = quorums.iter().map(|it| {
             let count = it.voters.len();
             let (needed, voters) = (needed.of(count), it.voters.join(", "));
             format!("{needed} of {count} {} must run: {voters}", it.called)
         });
         let text = lines.collect::<Vec<_>>().join("\n");
-        (text, quorums)
+        (text, quorums, own)
     }
 
     /// For each channel its consenters, and those of them that cannot vote although the host sees no stopped node; and

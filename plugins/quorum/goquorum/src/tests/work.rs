@@ -428,7 +428,7 @@ fn the_chain_says_who_is_a_validator_and_else_the_records_do() {
     assert_eq!(voters(quorum(&mut chain, &founders, &[0, 1])), (5, 0));
     assert_eq!(
         voters(quorum(&mut chain, &founders, &[0])),
-        (4, 1),
+        (4, 0),
         "the founders"
     );
     let (of_founders, notes) = quorum(&mut chain, &founders, &[]);

@@ -234,11 +234,11 @@ fn follow_votes(network: &mut Network) -> Vec<String> {
     let [stored, live] = [json!({"ready": []}), json!({})].map(|args| {
         let call = OperationCall::new("validators", "chain", args);
         match run(network, &call, &BTreeMap::new()).turn {
-            Turn::Done(report) => report.table,
+            Turn::Done(report) => serde_json::from_str::<serde_json::Value>(&report.table).unwrap(),
             other => panic!("{other:?}"),
         }
     });
-    assert_eq!(stored, live);
+    assert_eq!(stored["quorums"], live["quorums"]);
     found.into_iter().map(|note| note.message).collect()
 }
 

@@ -71,6 +71,7 @@ impl<'a> CopyOrder<'a> {
             .into());
         }
         let view = hooks.view(&running).await?;
+        let view = view.with_pods(|id| running.iter().any(|node| node == id));
         let quorums = &view.needs.quorums;
         let mut voters: BTreeSet<String> = quorums
             .iter()

@@ -9,12 +9,13 @@ use super::copying::Copier;
 use super::nodes::{Method, Node};
 use crate::backup::{BackupError, volumes};
 use crate::change::{ChangeError, Options, Plan, with_descendants};
-use crate::network_view::{NetworkView, Nodes, Risk};
-use crate::operate::network_hooks::NetworkHooks;
+use crate::network_view::NetworkView;
 use crate::status::StatusEvent;
 use crate::stored::ChainContext;
 use crate::{Engine, Error, Interrupt, Progress, Result, transaction};
 use chain_cluster::volume_pod;
+use chain_runtime::contract::Subject;
+use chain_verdict::Change;
 use tokio::time::Instant;
 
 /// How often a node is started again because a voter of another party went down with it.
@@ -53,7 +54,8 @@ impl Pauses<'_> {
                     self.copied.update(|count| count + 1);
                     continue;
                 }
-                self.check_others_run(node).await?;
+                Box::pin(self.check_quorum(std::slice::from_ref(&node), &copier.order.view))
+                    .await?;
             }
             stopping.push(node);
         }
@@ -122,52 +124,36 @@ impl Pauses<'_> {
     }
 
     /// Refuses the backup before its first pause if the quorum check would refuse a later pause.
-    pub(super) async fn check_quorum(&self, nodes: &[Node], view: &NetworkView) -> Result<()> {
+    pub(super) async fn check_quorum(&self, nodes: &[&Node], view: &NetworkView) -> Result<()> {
         if self.request.allow_quorum_loss {
             return Ok(());
         }
-        let (stopped, quiet) = (self.chain.stopped()?, Progress::default());
-        let needed = nodes.iter().filter(|node| node.is_paused()).find(|node| {
-            let paused = Nodes::from([node.own.id.clone()]);
-            // A schedule waits for the voters of other parties.
-            let waits =
-                self.engine.is_scheduled && matches!(view.risk(&stopped, &paused), Risk::Halt(_));
-            !waits
-                && view
-                    .halt_without(&(&stopped | &paused), &stopped, false)
-                    .is_some()
-        });
-        if let Some(node) = needed {
-            let ids = std::slice::from_ref(&node.own.id);
-            Box::pin(
-                self.engine
-                    .plan_pause(self.chain, ids, self.options(), &quiet),
-            )
-            .await?;
-        }
-        Ok(())
-    }
-
-    /// Refuses to stop the only running node. The quorum check allows that, because `stop` is meant to halt such a chain.
-    pub(super) async fn check_others_run(&self, node: &Node) -> Result<()> {
-        let mut running = self.chain.running()?;
-        for addon in self
+        let (running, others) = (self.chain.running()?, view.other_voters());
+        let is_addon = |node: &&Subject| chain_runtime::addon::addon_of(node).is_some();
+        let addons = self
             .chain
             .nodes()
-            .filter(|node| chain_runtime::addon::addon_of(node).is_some())
-        {
-            running.remove(&addon.id);
-        }
-        if running.len() == 1 && running.contains(&node.own.id) && !self.request.allow_quorum_loss {
-            // If other parties vote, the quorum check decides.
-            let view = NetworkHooks::new(self.chain)?
-                .view(&Vec::from_iter(running))
-                .await?;
-            if view.parties.members.iter().any(|member| member.votes) {
-                return Ok(());
+            .filter(is_addon)
+            .map(|node| node.id.clone());
+        let running = &running - &addons.collect();
+        for node in nodes {
+            let mut change = Change::stop([node.own.id.clone()].into());
+            // The quorum check takes this for `stop --all`, which is meant to halt the chain.
+            if change.stopping == running && others.is_empty() {
+                let (chain, node) = (self.chain.head.chain.clone(), node.own.name.clone());
+                return Err(BackupError::WouldHalt { chain, node }.into());
             }
-            let (chain, node) = (self.chain.head.chain.clone(), node.own.name.clone());
-            return Err(BackupError::WouldHalt { chain, node }.into());
+            // A schedule waits for the voters of other parties.
+            if self.engine.is_scheduled {
+                change.returning.clone_from(&others);
+            }
+            if view.judge(&change).refusal().is_some() {
+                let (ids, quiet) = (std::slice::from_ref(&node.own.id), Progress::default());
+                let planning = self
+                    .engine
+                    .plan_pause(self.chain, ids, self.options(), &quiet);
+                return Box::pin(planning).await.map(drop);
+            }
         }
         Ok(())
     }
@@ -222,7 +208,7 @@ impl Pauses<'_> {
         batches: &[&[&Node]],
         interrupt: &Interrupt,
     ) -> Result<()> {
-        if self.request.allow_quorum_loss {
+        if self.request.allow_quorum_loss || !plan.is_shared(self.progress).await? {
             return self.pause(batches, interrupt).await;
         }
         let (members, start) = (batches.concat(), Instant::now());
@@ -236,11 +222,11 @@ impl Pauses<'_> {
             } else {
                 start
             };
-            let risk = interrupt
-                .during(plan.wait_for_parties(&nodes, deadline, self.progress))
+            let depends_on_parties = interrupt
+                .during(plan.wait_for_margin(&nodes, deadline, self.progress))
                 .await?;
             let paused = self.pause(batches, interrupt).await;
-            if risk != Risk::Concurrent
+            if !depends_on_parties
                 || !matches!(
                     paused,
                     Ok(()) | Err(Error::Change(ChangeError::QuorumLoss(_)))
@@ -248,11 +234,10 @@ impl Pauses<'_> {
             {
                 return paused;
             }
-            let Risk::Halt(shortage) = plan.party_risk(&nodes, true, self.progress).await? else {
-                return paused;
-            };
-            if yields == MAX_YIELDS {
-                return Err(plan.halt_error(&shortage).into());
+            match plan.check_after_stop(&nodes, self.progress).await {
+                Ok(()) => return paused,
+                Err(Error::Change(ChangeError::QuorumLoss(_))) if yields < MAX_YIELDS => {}
+                Err(error) => return Err(error),
             }
             self.progress.emit(StatusEvent::Waiting(
                 "a voter of another party went down too, so the copy is postponed",

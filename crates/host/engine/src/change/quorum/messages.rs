@@ -4,11 +4,11 @@ use std::fmt;
 
 use chain_plugin_sdk::quorum::Group;
 use chain_process::suggestion::suggest;
-use chain_render::quorum::{NodeChanges, Running, Shortfall, amount, max_new_nodes, shortfall};
-use chain_runtime::contract::Subject;
+use chain_render::quorum::NodeChanges;
+use chain_verdict::{Change, Need, Shortage, amount};
 
 use super::OVERRIDE_FLAG as FLAG;
-use crate::network_view::{ASK_PARTY, NetworkView, absences};
+use crate::network_view::{ASK_PARTY, NetworkView};
 
 /// A node that a change removes although it still has a vote.
 #[derive(Debug)]
@@ -37,87 +37,126 @@ impl fmt::Display for RemovedVoter {
 /// Messages about a quorum that would be lost.
 pub(super) struct QuorumMessages<'a> {
     pub chain: &'a str,
-    pub subjects: Vec<&'a Subject>,
     pub changes: &'a NodeChanges,
     pub view: &'a NetworkView,
+    /// Whether the whole chain is stopped.
+    pub is_stopped: bool,
+}
+
+/// Returns how to remove the vote of a node, if the consensus has a way.
+pub(super) fn removal_advice(
+    chain: &str,
+    quorum: &Group,
+    name: &str,
+    is_stopped: bool,
+) -> Option<String> {
+    let advice = Some(quorum.hint.replace("{name}", name)).filter(|advice| !advice.is_empty())?;
+    Some(if is_stopped {
+        let start = suggest!("start", chain, "--all");
+        format!("start the chain: {start}\nhint: {advice}")
+    } else {
+        advice
+    })
 }
 
 impl QuorumMessages<'_> {
     fn name<'b>(&'b self, id: &'b str) -> &'b str {
-        let found = self.subjects.iter().find(|node| node.id == id);
-        found.map_or(id, |node| node.name.as_str())
+        let members = self.view.parties.members.iter();
+        let mut members = self.view.own.get(id).into_iter().chain(members);
+        members
+            .find(|member| member.id == id)
+            .map_or(id, |member| &member.name)
     }
 
-    fn names(&self, ids: &[&str]) -> String {
-        let names: Vec<&str> = ids.iter().map(|id| self.name(id)).collect();
+    fn names<T: AsRef<str>>(&self, ids: &[T]) -> String {
+        let names: Vec<&str> = ids.iter().map(|id| self.name(id.as_ref())).collect();
         names.join(", ")
     }
 
     /// Why a change is refused, if it would lose the quorum.
-    pub fn refusal(&self, quorum: &Group, running: &Running<'_>) -> Option<String> {
-        let mut changes = self.changes.clone();
-        let mut leaving = self
-            .changes
-            .stopping
-            .iter()
-            .chain(self.changes.removed.iter().map(|node| &node.id));
-        // An unobserved voter may be running now, but the change must not depend on it.
-        if leaving.any(|id| {
-            running.up.contains(id.as_str())
-                && quorum.voters.contains(id)
-                && !quorum.away.contains(id)
-        }) {
-            let unobserved = self
-                .view
-                .voters(quorum)
-                .filter(|member| member.is_unobserved());
-            changes
-                .stopping
-                .extend(unobserved.map(|member| member.id.clone()));
+    pub fn refusal(&self, quorum: &Group, change: &Change) -> Option<String> {
+        let shortage = self.view.judge_group(quorum, change).refusal()?;
+        let mut added = Vec::from_iter(&change.joining);
+        added.retain(|id| !quorum.voters.contains(id));
+        let mut smaller = Change {
+            joining: chain_verdict::Ids::new(),
+            ..change.clone()
+        };
+        if let Some(shortage) = self.view.judge_group(quorum, &smaller).refusal() {
+            return Some(self.too_few(quorum, &shortage, change));
         }
-        if let Some(short) = shortfall(quorum, &changes, running) {
-            return Some(self.too_few(quorum, &short));
-        }
-        let most = max_new_nodes(quorum, self.changes, running)?;
-        Some(self.too_many(quorum, most))
+        // The user may add any of the nodes first, so assume the heaviest.
+        added.sort_by_key(|id| std::cmp::Reverse(quorum.weight([id])));
+        let allowed = added.into_iter().take_while(|id| {
+            smaller.joining.insert((*id).clone());
+            self.view.judge_group(quorum, &smaller).refusal().is_none()
+        });
+        Some(self.too_many(quorum, &shortage, allowed.count()))
     }
 
-    fn too_few(&self, quorum: &Group, short: &Shortfall<'_>) -> String {
-        let left = if short.left.is_empty() {
+    fn too_few(&self, quorum: &Group, shortage: &Shortage<'_>, change: &Change) -> String {
+        let left = if shortage.left.is_empty() {
             "none".to_owned()
         } else {
-            let votes = amount(quorum, quorum.weight(&short.left));
-            format!("{votes}: {}", self.names(&short.left))
+            let votes = amount(quorum, quorum.weight(&shortage.left));
+            format!("{votes}: {}", self.names(&shortage.left))
         };
-        let down = match short.down.as_slice() {
+        let mut down = self.own_absent(shortage);
+        down.retain(|id| !self.view.is_broken(id));
+        let down = match down.as_slice() {
             [] => String::new(),
             [one] => format!("; {} is already down", self.name(one)),
             many => format!("; {} are already down", self.names(many)),
         };
-        let absent = absences(&self.view.absent(quorum));
-        let advice = match (short.removed.last(), short.down.first()) {
-            (Some(id), _) if !quorum.hint.is_empty() => {
-                quorum.hint.replace("{name}", self.name(id))
-            }
-            (_, Some(id)) => self.recovery(id),
-            _ if !absent.is_empty() => ASK_PARTY.to_owned(),
-            _ if self.changes.stopping.len() > 1 => "stop fewer nodes at a time".to_owned(),
-            _ => format!(
-                "to see which nodes are running, run: {}",
-                suggest!("status", self.chain)
+        let mut voters = shortage.members.iter();
+        let advice = voters
+            .rfind(|id| change.removing.contains(*id))
+            .and_then(|id| removal_advice(self.chain, quorum, self.name(id), self.is_stopped))
+            .unwrap_or_else(|| self.advice(shortage));
+        self.error(
+            &format!(
+                "{}; this leaves {left}{down}{}",
+                must_run(quorum, &shortage.members),
+                self.view.absences(&shortage.absent)
             ),
-        };
-        format!(
-            "chain `{}` would lose quorum: {}; this leaves {left}{down}{absent}\nhint: {advice}\nhint: to continue \
-             anyway and halt the chain, pass {FLAG}",
-            self.chain,
-            must_run(quorum, &short.voters),
+            &advice,
         )
     }
 
-    fn too_many(&self, quorum: &Group, most: usize) -> String {
+    /// Explains why a restart is refused.
+    pub fn no_restart(&self, shortage: &Shortage<'_>) -> String {
+        self.error(&self.view.describe(shortage), &self.advice(shortage))
+    }
+
+    fn error(&self, reason: &str, advice: &str) -> String {
+        format!(
+            "chain `{}` would lose quorum: {reason}\nhint: {advice}\nhint: to continue anyway and halt the chain, pass {FLAG}",
+            self.chain
+        )
+    }
+
+    fn own_absent<'b>(&self, shortage: &'b Shortage<'_>) -> Vec<&'b String> {
+        let absent = shortage.absent.iter();
+        absent
+            .filter(|id| self.view.own.contains_key(*id))
+            .collect()
+    }
+
+    fn advice(&self, shortage: &Shortage<'_>) -> String {
+        if let Some(id) = self.own_absent(shortage).first() {
+            self.recovery(id)
+        } else if !self.view.absences(&shortage.absent).is_empty() {
+            ASK_PARTY.to_owned()
+        } else if self.changes.stopping.len() > 1 {
+            "stop fewer nodes at a time".to_owned()
+        } else {
+            let status = suggest!("status", self.chain);
+            format!("to see which nodes are running, run: {status}")
+        }
+    }
+
+    fn too_many(&self, quorum: &Group, shortage: &Shortage<'_>, most: usize) -> String {
         let now = amount(quorum, quorum.total());
-        let then: Vec<&String> = quorum.voters.iter().chain(&self.changes.added).collect();
         let advice = if most == 0 {
             let status = suggest!("status", self.chain);
             format!("first start the nodes that are down; to list them, run: {status}")
@@ -128,22 +167,23 @@ impl QuorumMessages<'_> {
             "chain `{}` would lose quorum because new nodes count as voters before they start: {}, but the \
              chain has only {now} now\nhint: {advice}\nhint: to continue anyway, pass {FLAG}",
             self.chain,
-            must_run(quorum, &then),
+            must_run(quorum, &shortage.members),
         )
     }
 
-    /// Explains that no voter may restart, because the voters that are down leave no margin.
-    pub fn no_restart(&self, quorum: &Group, idle: &[&str]) -> String {
-        let voters = quorum.voters.iter().map(String::as_str);
-        let off: Vec<&str> = voters
-            .filter(|id| self.changes.stopped.contains(*id) || idle.contains(id))
-            .collect();
-        let state = if idle.is_empty() { "stopped" } else { "down" };
-        let advice = off.first().map_or_else(String::new, |id| self.recovery(id));
+    /// Explains that no voter may restart until the user starts or repairs other voters.
+    pub fn no_margin(&self, shortage: &Shortage<'_>) -> String {
+        let off = self.own_absent(shortage);
+        let are_stopped = off.iter().all(|id| self.changes.stopped.contains(*id));
+        let state = if are_stopped { "stopped" } else { "down" };
+        let needed = match shortage.need {
+            Need::Quorum(quorum) => must_run(quorum, &quorum.voters),
+            Need::Requirement(_) => shortage.to_string(),
+        };
         format!(
-            "{}, and {} is {state}; {advice}, or pass {FLAG} to restart other nodes anyway",
-            must_run(quorum, &quorum.voters),
+            "{needed}, and {} is {state}; {}, or pass {FLAG} to restart other nodes anyway",
             self.names(&off),
+            self.advice(shortage),
         )
     }
 

@@ -19,8 +19,11 @@ use chain_plugin_sdk::async_operation::join_all;
 /// How many peers send blocks at the same time. This bounds the plugin's memory.
 const PARALLEL_SCANS: usize = 4;
 
-/// The notes about all nodes and channels.
-pub async fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagnostics {
+/// Returns the notes about all nodes and channels, and the messages of the errors that prevent commits.
+pub async fn of_survey(
+    context: &OperationContext,
+    survey: &Survey<'_>,
+) -> (Diagnostics, Vec<String>) {
     let nodes = survey.nodes.values();
     let mut findings: Diagnostics = nodes
         .filter_map(|(node, probe)| of_node(context, node, probe))
@@ -32,8 +35,12 @@ pub async fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagn
             .map(|state| endorsement::discover(context, state)),
     )
     .await;
+    let mut outages = Vec::new();
+    let mut note_outage = |note: &Diagnostic| {
+        outages.extend((note.severity == Severity::Error).then(|| note.message.clone()));
+    };
     for (state, chaincodes) in survey.channels.iter().zip(&chaincodes) {
-        findings.extend(of_outage(context, survey, state));
+        findings.extend(of_outage(context, survey, state).inspect(&mut note_outage));
         if matches!(state.outage, Some(Outage::NotCreated | Outage::LedgerLost)) {
             continue;
         }
@@ -47,9 +54,14 @@ pub async fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagn
                 chaincodes
                     .blocked
                     .iter()
-                    .filter_map(|name| of_blocked(context, survey, state, name)),
+                    .filter_map(|name| of_blocked(context, survey, state, name))
+                    .inspect(&mut note_outage),
             ),
-            _ => findings.extend(of_endorsers(context, survey, state)),
+            _ => findings.extend(
+                of_endorsers(context, survey, state)
+                    .into_iter()
+                    .inspect(&mut note_outage),
+            ),
         }
         findings.extend(undiscovered);
         if state.is_in_maintenance() {
@@ -81,7 +93,7 @@ pub async fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagn
         let message = "block hashes and consenters were not compared: that needs permission to read the administrators' key Secrets";
         findings.push(warning(NAME, "", message));
     }
-    findings
+    (findings, outages)
 }
 
 fn logs(context: &OperationContext, node: &Node) -> String {

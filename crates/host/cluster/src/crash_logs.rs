@@ -1,0 +1,101 @@
+//! Reads what the containers of a pod printed just before they exited.
+
+use chain_model::object::{list, text};
+use serde_json::Value;
+use tokio::time::timeout;
+
+use crate::Connection;
+use crate::labels::meta;
+use crate::logs::{LogOptions, LogTarget, collect_newest};
+use crate::volume_usage::{OUT_OF_SPACE, TIMEOUT};
+
+/// Words that mark a line as an error, in lower case. The words of the first group mark the end of a program.
+const ERROR_WORDS: [&[&str]; 2] = [
+    &["panic:", "panicked", "fatal", "caused by"],
+    &["error", "exception", "failed"],
+];
+
+/// The longest quote, in characters.
+const MAX_QUOTE: usize = 300;
+
+/// The last lines of each container that has exited and is not ready.
+#[derive(Debug, Default)]
+pub struct CrashLogs(Vec<String>);
+
+impl CrashLogs {
+    /// Sends no request if no container has exited. Omits the logs that cannot be read.
+    pub async fn read(connection: &Connection, pod: &Value) -> Self {
+        let mut logs = Vec::new();
+        for status in ["initContainerStatuses", "containerStatuses"]
+            .iter()
+            .flat_map(|field| list(pod, &["status", field]))
+        {
+            let has_exited = ["/state/terminated", "/lastState/terminated"]
+                .iter()
+                .any(|state| status.pointer(state).is_some());
+            if !has_exited || status.get("ready") == Some(&Value::Bool(true)) {
+                continue;
+            }
+            let target = LogTarget {
+                namespace: meta(pod, "namespace").to_owned(),
+                pod: meta(pod, "name").to_owned(),
+                container: text(status, &["name"]).to_owned(),
+                label: String::new(),
+            };
+            // A stack trace may follow the message.
+            let options = LogOptions {
+                tail: Some(200),
+                previous: status.pointer("/state/running").is_some(),
+                ..LogOptions::default()
+            };
+            let reading = collect_newest(&connection.client, target, &options, 1 << 16);
+            if let Ok(Ok(log)) = timeout(TIMEOUT, reading).await {
+                logs.push(String::from_utf8_lossy(&log.bytes).into_owned());
+            }
+        }
+        Self(logs)
+    }
+
+    /// Returns whether a container has reported a full disk.
+    pub fn ran_out_of_space(&self) -> bool {
+        let mut logs = self.0.iter().map(|log| log.to_lowercase());
+        logs.any(|log| OUT_OF_SPACE.iter().any(|message| log.contains(message)))
+    }
+
+    /// Returns the last line that looks like an error, or else the last line. The indented lines of a stack trace do not count.
+    pub fn last_error(&self) -> Option<String> {
+        let lines = || {
+            let lines = self.0.iter().flat_map(|log| log.lines().rev());
+            lines.filter(|line| line.starts_with(|first: char| !first.is_whitespace()))
+        };
+        let marked = ERROR_WORDS.iter().find_map(|words| {
+            lines().find(|line| words.iter().any(|word| line.to_lowercase().contains(word)))
+        });
+        let line = marked.or_else(|| lines().next())?;
+        Some(line.trim_end().chars().take(MAX_QUOTE).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_quote_is_the_message_and_not_its_stack_trace() {
+        for (log, expected) in [
+            (
+                "INFO started\npanic: signing identity expired\n\ngoroutine 1 [running]:\nerrors.Wrap()\n\tmain.go:7\n",
+                Some("panic: signing identity expired"),
+            ),
+            (
+                "ERROR one\nERROR two\n\tat Error.java:1\nINFO bye\n",
+                Some("ERROR two"),
+            ),
+            ("Unknown option: '--x'\n\n", Some("Unknown option: '--x'")),
+            ("", None),
+        ] {
+            let logs = CrashLogs(vec![log.to_owned()]);
+            assert_eq!(logs.last_error().as_deref(), expected);
+        }
+    }
+}

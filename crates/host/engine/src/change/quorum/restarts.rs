@@ -1,0 +1,327 @@
+//! Decides when a voter may go down for a restart or a pause.
+//!
+//! Parties share no lock, and two commands that check at the same moment both see a complete network. So the parties take turns
+//! by the clock: a party checks and stops a voter only at the start of its turn, and the next party then sees that stop.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use chain_cluster::apply::DownLimit;
+use chain_model::state::{ObjectId, PublicData};
+use chain_process::clock;
+use chain_render::quorum::NodeChanges;
+use chain_verdict::{Change, Need, Outcome, Shortage, View, spare_voters};
+use tokio::time::{Instant, sleep};
+
+use super::messages::QuorumMessages;
+use super::warn;
+use crate::change::disruption::workload;
+use crate::change::{ChangeError, Plan, Updates};
+use crate::network_view::{NetworkView, Nodes};
+use crate::status::StatusEvent;
+use crate::{Progress, Result};
+
+/// The length of a turn. A pod must stop, and other nodes must notice that, within this time.
+const TURN_MS: u64 = 10_000;
+
+/// Parties beyond this number share their turns, which limits the wait.
+const MAX_TURNS: u64 = 6;
+
+/// The pause between two checks of an absent voter.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Returns the position of the chain with this UID among all parties. Parties with the same bundles agree on the order.
+pub(crate) fn party_rank(uid: &str, public: &PublicData) -> u64 {
+    public
+        .parties
+        .values()
+        .filter(|party| party.uid.as_str() < uid)
+        .count() as u64
+}
+
+/// Returns the time until the next turn of the party with this rank starts.
+fn until_turn(rank: u64, parties: u64, turn_ms: u64, now_ms: u64) -> Duration {
+    let cycle = (parties.min(MAX_TURNS) * turn_ms).max(1);
+    Duration::from_millis((rank % MAX_TURNS * turn_ms + cycle - now_ms % cycle) % cycle)
+}
+
+/// Returns the restart of `nodes` at the same time, assuming that the members in `returning` take part.
+fn restart(view: &NetworkView, nodes: &Nodes, returning: &Nodes) -> Change {
+    Change {
+        returning: returning | &view.unobservable(),
+        ..Change::restart(nodes.clone())
+    }
+}
+
+/// Returns whether a stop of `nodes` is safe only as long as the other parties stop no voter.
+fn depends_on_parties(view: &NetworkView, nodes: &Nodes) -> bool {
+    let (alone, together) = (
+        Change::stop(nodes.clone()),
+        Change::stop(nodes | &view.other_voters()),
+    );
+    view.needs.quorums.iter().any(|quorum| {
+        let is_running_voter = |id: &String| {
+            quorum.voters.contains(id) && view.state(id) != Some(chain_verdict::Liveness::Down)
+        };
+        nodes.iter().any(is_running_voter)
+            && view.judge_group(quorum, &alone).outcome() == Outcome::Safe
+            && view.judge_group(quorum, &together).outcome() != Outcome::Safe
+    }) && view.unobservable().is_empty()
+}
+
+impl Plan {
+    /// Returns whether the network has other parties. Asks no node.
+    pub(crate) async fn is_shared(&self, progress: &Progress) -> Result<bool> {
+        Ok(self
+            .view(&NodeChanges::default(), &Nodes::new(), progress)
+            .await?
+            .is_shared)
+    }
+
+    fn has_voter(&self, nodes: &Nodes) -> bool {
+        let mut subjects = self.own_subjects();
+        subjects.any(|node| nodes.contains(&node.id) && self.may_vote(node))
+    }
+
+    fn messages<'a>(&'a self, view: &'a NetworkView) -> QuorumMessages<'a> {
+        QuorumMessages {
+            chain: &self.prepared.head.chain,
+            changes: &self.prepared.changes,
+            view,
+            is_stopped: false,
+        }
+    }
+
+    /// Checks the restarts that the plan predicts. The rollout checks each restart again.
+    pub(in crate::change) async fn check_planned_restarts(
+        &self,
+        progress: &Progress,
+    ) -> Result<()> {
+        if self.prepared.previous.is_empty() || self.request.scaled.is_some() {
+            return Ok(());
+        }
+        let updates = Updates::find(&self.prepared, &self.parts, &self.groups).unwrap_or_default();
+        let restarted: BTreeSet<&ObjectId> = updates.restarted.iter().collect();
+        self.check_restarts(|id| restarted.contains(id), progress)
+            .await
+    }
+
+    /// Refuses to restart the selected workloads one at a time, if voters whose absence no pod shows leave no margin. The
+    /// rollout waits for pods that are down, and restarts the broken nodes among the selected ones first.
+    pub(in crate::change) async fn check_restarts(
+        &self,
+        restarts: impl Fn(&ObjectId) -> bool,
+        progress: &Progress,
+    ) -> Result<()> {
+        let restarted = self.own_subjects();
+        let restarted = restarted.filter(|node| workload(node).is_some_and(|id| restarts(&id)));
+        let restarted: Nodes = restarted.map(|node| node.id.clone()).collect();
+        // A schedule waits before each restart instead.
+        if self.request.options.allow_quorum_loss
+            || self.request.is_scheduled
+            || !self.has_voter(&restarted)
+        {
+            return Ok(());
+        }
+        let each = || restarted.iter().map(|id| Nodes::from([id.clone()]));
+        let refusal = |view: &NetworkView, returning: &Nodes| {
+            let broken = view.broken();
+            let repaired = returning | &(&broken & &restarted);
+            let complete = &(returning | &broken) | &view.other_voters();
+            each()
+                .filter(|node| node.is_disjoint(&broken))
+                .find_map(|node| {
+                    let shortage = view.judge(&restart(view, &node, &repaired)).refusal()?;
+                    let otherwise = view.judge(&restart(view, &node, &complete)).refusal();
+                    otherwise
+                        .is_none()
+                        .then(|| self.messages(view).no_restart(&shortage))
+                })
+        };
+        let unchanged = NodeChanges::default();
+        let view = self
+            .observe_until_allowed(&unchanged, refusal, progress)
+            .await?;
+        if !view.is_shared {
+            return Ok(());
+        }
+        let is_pause = |shortage: &Shortage<'_>| {
+            shortage.outcome == Outcome::Pauses && matches!(shortage.need, Need::Quorum(_))
+        };
+        let verdicts = each().map(|node| view.judge(&restart(&view, &node, &Nodes::new())));
+        let without_others = |node: Nodes| view.judge(&Change::stop(&node | &view.unobservable()));
+        if let Some(shortage) = verdicts
+            .flat_map(|verdict| verdict.shortages)
+            .find(is_pause)
+        {
+            let reason = view.describe(&shortage);
+            warn(
+                format!("the restart pauses the network for all parties: {reason}"),
+                progress,
+            );
+        } else if !view.unobservable().is_empty()
+            && each().any(|node| without_others(node).refusal().is_some())
+        {
+            warn("the voters of other parties cannot be observed; if one is down, a restart may halt the network".to_owned(), progress);
+        }
+        Ok(())
+    }
+
+    /// Returns how many voters among the `members` of a disruption group may be down at once, and the broken members. `down` are
+    /// the members that are down now.
+    pub(in crate::change) async fn quorum_limits(
+        &self,
+        members: &BTreeSet<ObjectId>,
+        down: &BTreeSet<ObjectId>,
+        progress: &Progress,
+    ) -> Result<(Vec<DownLimit>, BTreeSet<ObjectId>)> {
+        let voters = self.own_subjects().filter(|node| self.may_vote(node));
+        let places: BTreeMap<&String, ObjectId> = voters
+            .filter_map(|node| Some((&node.id, workload(node)?)))
+            .collect();
+        if !places.values().any(|place| members.contains(place)) {
+            return Ok(Default::default());
+        }
+        // The rollout itself counts the pods that are down, and waits for them.
+        let is_up =
+            |id: &str| !self.prepared.changes.stopped.contains(id) && !self.needs_repair(id);
+        let asked = places
+            .iter()
+            .filter(|(id, place)| is_up(id) && !down.contains(place));
+        let asked = asked.map(|(id, _)| (*id).clone()).collect();
+        let view = self.view(&NodeChanges::default(), &asked, progress).await?;
+        let view = view.with_pods(is_up);
+        let broken = view.broken();
+        let returning = &broken | &view.other_voters();
+        let mut limits = Vec::new();
+        for quorum in &view.needs.quorums {
+            let working = quorum
+                .voters
+                .iter()
+                .filter(|id| is_up(id) && !broken.contains(*id));
+            let working = working.filter_map(|id| Some((id, places.get(id)?)));
+            let mut limit = DownLimit {
+                members: BTreeSet::new(),
+                // If the chain pauses without a voter in any case, the voters restart one at a time.
+                most: view
+                    .read(|all| {
+                        spare_voters(&View {
+                            quorums: std::slice::from_ref(quorum),
+                            ..*all
+                        })
+                    })
+                    .max(1),
+                why: String::new(),
+            };
+            for (id, place) in working.filter(|(_, place)| members.contains(*place)) {
+                limit.members.insert(place.clone());
+                let change = restart(&view, &[id.clone()].into(), &returning);
+                let refusal = view.judge_group(quorum, &change).refusal();
+                if let Some(shortage) = refusal.filter(|_| !self.request.options.allow_quorum_loss)
+                {
+                    limits.push(DownLimit {
+                        members: [place.clone()].into(),
+                        most: 0,
+                        why: self.messages(&view).no_margin(&shortage),
+                    });
+                }
+            }
+            limits.extend(Some(limit).filter(|limit| !limit.members.is_empty()));
+        }
+        let broken = broken.iter().filter_map(|id| places.get(id).cloned());
+        Ok((limits, broken.collect()))
+    }
+
+    /// Fails if `nodes`, which have just stopped, should not have stopped with the voters that run now.
+    pub(crate) async fn check_after_stop(&self, nodes: &Nodes, progress: &Progress) -> Result<()> {
+        let view = self.observe(&NodeChanges::default(), progress).await?;
+        let refusal = view.judge(&restart(&view, nodes, nodes)).refusal();
+        let is_foreign =
+            |shortage: &Shortage<'_>| shortage.absent.iter().any(|id| !view.own.contains_key(id));
+        refusal.filter(is_foreign).map_or(Ok(()), |shortage| {
+            Err(ChangeError::QuorumLoss(self.messages(&view).no_restart(&shortage)).into())
+        })
+    }
+
+    /// Waits until `nodes` may go down. Returns whether that depends on the other parties, which may stop a voter at any time.
+    pub(crate) async fn wait_for_margin(
+        &self,
+        nodes: &Nodes,
+        deadline: Instant,
+        progress: &Progress,
+    ) -> Result<bool> {
+        if self.request.options.allow_quorum_loss || !self.has_voter(nodes) {
+            return Ok(false);
+        }
+        let mut reported = String::new();
+        loop {
+            let view = self.observe(&NodeChanges::default(), progress).await?;
+            let Some(shortage) = view.judge(&restart(&view, nodes, &Nodes::new())).refusal() else {
+                return Ok(depends_on_parties(&view, nodes));
+            };
+            if Instant::now() >= deadline {
+                let message = self.messages(&view).no_restart(&shortage);
+                return Err(ChangeError::QuorumLoss(message).into());
+            }
+            let reason = format!(
+                "the next node cannot stop yet: {}",
+                view.describe(&shortage)
+            );
+            if reason != reported {
+                progress.emit(StatusEvent::Waiting(&reason));
+                reported = reason;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns when `nodes` may go down, which the caller must cause at once. Waits up to `timeout` for absent voters.
+    pub(in crate::change) async fn wait_for_turn(
+        &self,
+        nodes: &Nodes,
+        timeout: Duration,
+        progress: &Progress,
+    ) -> Result<()> {
+        let (public, deadline) = (&self.prepared.outcome.public, Instant::now() + timeout);
+        let (rank, parties) = (
+            party_rank(&self.prepared.head.uid, public),
+            public.parties.len() as u64 + 1,
+        );
+        let turn_ms = clock::test_override("CHAIN_TEST_TURN_MS").unwrap_or(TURN_MS);
+        while self.wait_for_margin(nodes, deadline, progress).await? && parties > 1 {
+            let pause = until_turn(rank, parties, turn_ms, clock::cluster_ms());
+            progress.emit(StatusEvent::Waiting(&format!(
+                "this party's turn to stop a voter starts in {} s",
+                pause.as_secs()
+            )));
+            sleep(pause).await;
+            match self.wait_for_margin(nodes, Instant::now(), progress).await {
+                Err(crate::Error::Change(ChangeError::QuorumLoss(_))) => {}
+                result => return result.map(drop),
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for this party's turn to stop the nodes that the quorum check has just allowed to stop.
+    pub(in crate::change) async fn wait_for_turn_to_stop(&self, progress: &Progress) -> Result<()> {
+        if self.prepared.outcome.public.parties.is_empty() {
+            return Ok(());
+        }
+        let stopping = &self.prepared.changes.stopping;
+        self.wait_for_turn(stopping, Duration::ZERO, progress).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parties_that_start_together_get_different_turns() {
+        let waits = |now_ms| [0, 1, 2].map(|rank| until_turn(rank, 3, TURN_MS, now_ms).as_secs());
+        assert_eq!(waits(60_000), [0, 10, 20]);
+        assert_eq!(waits(71_000), [19, 29, 9]);
+        assert_eq!(until_turn(41, 50, TURN_MS, 0).as_secs(), 50);
+    }
+}

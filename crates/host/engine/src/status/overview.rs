@@ -1,0 +1,118 @@
+//! `status` without a probe: adds the survey of each chain to what its objects show.
+
+use std::collections::BTreeMap;
+
+use chain_cluster::Connection;
+use chain_model::finding::Severity;
+use chain_model::state::Head;
+use futures::{StreamExt as _, stream};
+
+use super::survey::Observation;
+use super::{Programs, SeenChains, Selection, Survey};
+use crate::network_view::{NetworkView, PartiesByChain};
+use crate::operate::network_hooks::NetworkHooks;
+use crate::placement::Layout;
+use crate::stored::ChainContext;
+use crate::{Engine, Progress, Result};
+
+/// The surveys of several chains, by namespace and name of the chain.
+pub type Surveys = BTreeMap<(String, String), Survey>;
+
+impl Engine {
+    /// Like [`Engine::survey`], without the surveys.
+    pub async fn status_with_tolerance(
+        &self,
+        connection: &Connection,
+        selection: &Selection,
+        progress: &Progress,
+    ) -> Result<SeenChains> {
+        Ok(self.survey(connection, selection, progress).await?.0)
+    }
+
+    /// Like [`Engine::status_with_tolerance`], with the other parties and the program of each chain.
+    pub async fn status_with_parties(
+        &self,
+        connection: &Connection,
+        selection: &Selection,
+        progress: &Progress,
+    ) -> Result<(SeenChains, PartiesByChain, Programs)> {
+        let (seen, surveys) = self.survey(connection, selection, progress).await?;
+        let parts = surveys.into_iter();
+        let (parties, programs) = parts
+            .map(|(key, survey)| ((key.clone(), survey.parties), (key, survey.program)))
+            .unzip();
+        Ok((seen, parties, programs))
+    }
+
+    /// Like [`Engine::status`], with the fault tolerance, the errors and the survey of each chain. A user who lacks the plugins of
+    /// a chain, or may not query its nodes, still gets the rest of its status.
+    pub async fn survey(
+        &self,
+        connection: &Connection,
+        selection: &Selection,
+        progress: &Progress,
+    ) -> Result<(SeenChains, Surveys)> {
+        // The plugins of a single chain run while the API server lists its objects.
+        let early = async {
+            let mut heads = chain_cluster::heads(connection, Some(&connection.namespace))
+                .await
+                .ok()?;
+            heads.retain(|(_, head)| {
+                selection
+                    .chain
+                    .as_ref()
+                    .is_none_or(|name| *name == head.chain)
+            });
+            let [(_, head)] = <[_; 1]>::try_from(heads).ok()?;
+            Box::pin(self.stored_view(connection, head)).await
+        };
+        let (mut early, seen) = tokio::join!(early, self.status(connection, selection, progress));
+        let mut seen = seen?;
+        let mut chains = std::mem::take(&mut seen.chains);
+        let reached = chains
+            .iter_mut()
+            .filter(|status| status.unreached.is_empty());
+        let completions = reached.filter_map(|status| {
+            let (home, head) = seen.head_of(status)?;
+            let early = early.take_if(|(chain, ..)| chain.head == *head);
+            Some(async move {
+                let found = match early {
+                    None if status.ready > 0 || !head.journal().rotations.is_empty() => {
+                        Box::pin(self.stored_view(home, head.clone())).await
+                    }
+                    found => found,
+                };
+                let (chain, hosts, recorded) = found?;
+                let observation = Observation::quick(&chain, status, recorded, true).await;
+                let survey = Box::pin(Survey::new(&chain, status, observation, hosts, None)).await;
+                let findings = survey.findings.iter();
+                let errors = findings.filter(|finding| finding.severity == Severity::Error);
+                status.faults.extend(errors.cloned());
+                status.fault_tolerance = survey.tolerance.clone().filter(|_| status.ready > 0);
+                Some(((status.namespace.clone(), status.name.clone()), survey))
+            })
+        });
+        let details: Vec<_> = stream::iter(completions)
+            .buffer_unordered(8)
+            .collect()
+            .await;
+        Ok((
+            SeenChains { chains, ..seen },
+            details.into_iter().flatten().collect(),
+        ))
+    }
+
+    async fn stored_view(
+        &self,
+        home: &Connection,
+        head: Head,
+    ) -> Option<(ChainContext, Layout, NetworkView)> {
+        let reading = async {
+            let chain = ChainContext::quietly(self, home, head).await?;
+            let hooks = NetworkHooks::new(&chain)?;
+            let (hosts, view) = tokio::join!(Layout::of_hosts(&chain, true), hooks.view(&[]));
+            Result::<_>::Ok((chain, hosts?, view?))
+        };
+        reading.await.inspect_err(|error| tracing::info!(target: chain_process::log_target::STEP, "cannot determine the fault tolerance: {error}")).ok()
+    }
+}

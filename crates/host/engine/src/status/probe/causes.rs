@@ -1,0 +1,147 @@
+//! Merges the reports about a chain, so that one cause has one finding. The most specific report about a node wins: an expired
+//! certificate or a full volume, then the hook `health`, then a crash, and last the hook `status`.
+
+use std::collections::BTreeSet;
+
+use chain_cluster::status::{ChainStatus, NodeStatus};
+use chain_model::finding::{Code, Finding, Remedy, Severity};
+use chain_model::reasons::{Reason, groups};
+use chain_model::state::head::name_of_id;
+use chain_operate::operate::{REPAIR, about, hooks};
+use chain_process::suggestion::suggest;
+
+use super::{Examination, NodeReply, Probe, notes};
+use crate::network_graph::id_of;
+use crate::operate::health;
+use crate::operate::network_hooks::Health;
+use crate::status::{certificates, network, volumes};
+use crate::stored::ChainContext;
+
+pub(super) fn merge(
+    stored: &ChainContext,
+    status: &ChainStatus,
+    mut replies: Vec<NodeReply>,
+    checked: Health,
+    volumes: volumes::Report,
+) -> Examination {
+    let is_unreachable = !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
+    let expired = certificates::expired(stored);
+    let mut explained: BTreeSet<String> =
+        expired.iter().map(|id| name_of_id(id).to_owned()).collect();
+    explained.extend(volumes.full.iter().cloned());
+    let node_of = |id: &str| status.nodes.iter().find(|node| id_of(node) == id);
+    let (mut faults, mut warnings): (Vec<Finding>, Vec<Finding>) =
+        (volumes.findings.iter().cloned()).partition(|found| found.severity == Severity::Error);
+    faults.extend(network::stopped_chain(stored));
+    let mut diagnosed = BTreeSet::new();
+    for mut note in checked.notes {
+        let node = node_of(&note.path).map(|node| &node.name);
+        if note.severity != chain_runtime::contract::Severity::Error {
+            warnings.extend((!is_unreachable).then(|| health::fault(note)));
+        } else if node.map_or(expired.is_empty(), |name| !explained.contains(name)) {
+            let first = node.filter(|name| diagnosed.insert((*name).clone()));
+            note.message.extend(first.map(|name| quote(&volumes, name)));
+            faults.push(health::fault(note));
+        }
+    }
+    explained.extend(diagnosed);
+    let crashing = status.nodes.iter().filter(|node| {
+        node.is_crashing()
+            && !explained.contains(&node.name)
+            && stored.head.lost_volumes(&id_of(node)).is_empty()
+    });
+    let crashing: Vec<&NodeStatus> = crashing.collect();
+    faults.extend(crashes(stored, &crashing, &volumes));
+    explained.extend(crashing.iter().map(|node| node.name.clone()));
+
+    let mut failing = explained.clone();
+    failing.extend(
+        replies
+            .iter()
+            .filter(|reply| !reply.answers)
+            .map(|reply| reply.name.clone()),
+    );
+    // The pod shows why a node that is still starting does not respond.
+    let is_starting = |reply: &NodeReply| {
+        let mut nodes = status.nodes.iter();
+        !reply.answers
+            && !reply.may_hang
+            && nodes.any(|node| node.name == reply.name && node.is_unavailable())
+    };
+    replies.retain(|reply| !explained.contains(&reply.name) && !is_starting(reply));
+    explained.extend(
+        replies
+            .iter()
+            .filter(|reply| !reply.answers)
+            .map(|reply| reply.name.clone()),
+    );
+    let (node_faults, node_warnings) =
+        notes::classify(replies, &stored.head.chain, &stored.resolved.namespace);
+    let failing = status
+        .nodes
+        .iter()
+        .filter(|node| failing.contains(&node.name));
+    Examination {
+        probe: Probe {
+            node_faults,
+            network_faults: faults,
+            warnings: [node_warnings, warnings].concat(),
+            is_unreachable,
+            ..Probe::default()
+        },
+        outages: checked.outages,
+        is_conclusive: checked.is_conclusive && !is_unreachable,
+        failing: failing.map(id_of).collect(),
+        explained,
+    }
+}
+
+fn quote(volumes: &volumes::Report, node: &str) -> String {
+    let line = volumes.last_errors.get(node);
+    line.map_or_else(String::new, |line| {
+        format!("; last error of {node}: {line}")
+    })
+}
+
+/// Returns one error for the nodes that crash in the same way.
+fn crashes(
+    stored: &ChainContext,
+    nodes: &[&NodeStatus],
+    volumes: &volumes::Report,
+) -> Vec<Finding> {
+    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
+    let reason = |node: &&NodeStatus| {
+        let why = node.why.as_deref().unwrap_or(&node.status);
+        Reason::new(
+            why,
+            &[
+                node.workload.as_str(),
+                node.ip.as_deref().unwrap_or_default(),
+            ],
+        )
+    };
+    let reasons: Vec<Reason> = nodes.iter().map(reason).collect();
+    let groups = groups(nodes.iter().map(|node| node.name.as_str()).zip(&reasons));
+    let findings = groups.into_iter().filter_map(|(names, line)| {
+        let node = nodes.iter().find(|node| names.contains(&&*node.name))?;
+        let message = format!("{line}{}", quote(volumes, &node.name));
+        let mut finding = Code::NodeCrashing.error(message, node.hint.clone());
+        finding.remedy = node.remedy.clone();
+        if finding.hint.is_some() {
+            return Some(finding);
+        }
+        let logs = suggest!("logs", node.name, "--chain", chain, "--tail", "20").in_namespace(home);
+        let mut repairs = hooks(&stored.services, REPAIR);
+        if !repairs.any(|(_, operation)| about(operation) == node.kind) {
+            finding.hint = Some(format!("see `{logs}`"));
+            return Some(finding);
+        }
+        finding.hint = Some(format!(
+            "see `{logs}`; if the data of {} is lost or unusable, run",
+            node.name
+        ));
+        let node = node.name.clone();
+        Some(finding.resolved_by(Remedy::Repair { node }, chain, home))
+    });
+    findings.collect()
+}

@@ -1,0 +1,40 @@
+//! Asks a chain's own nodes for their state, for the hook `quorum`.
+
+use chain_plugin_sdk::async_operation::join_all;
+
+/// The reason for a node that was asked and has not answered.
+pub const NO_RESPONSE: &str = "no response";
+
+/// Up to this many nodes are asked at once.
+const MAX_FIRST_BATCH: usize = 25;
+
+/// In a larger chain, the other nodes are asked only if one of this many answers.
+const SAMPLE: usize = 3;
+
+/// Returns the answers of the nodes that respond. A user who may not query the nodes causes few failed requests.
+pub async fn ask_all<'a, T, F: Future<Output = Option<T>>>(
+    ids: &'a [String],
+    ask: impl Fn(&'a String) -> F,
+) -> Vec<T> {
+    let stride = if ids.len() > MAX_FIRST_BATCH {
+        ids.len().div_ceil(SAMPLE)
+    } else {
+        1
+    };
+    let mut answers = Vec::new();
+    for is_sample in [true, false] {
+        let batch = ids.iter().enumerate();
+        let batch = batch.filter(|(index, _)| (index % stride == 0) == is_sample);
+        let requests: Vec<F> = batch.map(|(_, id)| ask(id)).collect();
+        answers.extend(join_all(requests).await.into_iter().flatten());
+        if answers.is_empty() {
+            break;
+        }
+    }
+    answers
+}
+
+/// The reason for a node that is catching up.
+pub fn behind(height: u64, newest: u64) -> String {
+    format!("block {height} of {newest}")
+}

@@ -1,0 +1,267 @@
+//! Decides whether a chain keeps committing transactions after a change.
+//!
+//! [`judge`] is the only place that compares running voters with a quorum. The host calls it for stops, rollouts, backups,
+//! deletion and every view of a chain's health. Plugins call it for votes. It does no I/O: the caller passes what it has observed.
+
+mod shortage;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+pub use chain_plugin_sdk::quorum::Liveness;
+use chain_plugin_sdk::quorum::{Group, Requirement};
+
+pub use self::shortage::{Need, Shortage, amount, requirement};
+use self::tally::Tally;
+pub use self::tally::{count_within, margin};
+
+/// The IDs of members.
+pub type Ids = BTreeSet<String>;
+
+/// One observation of a network.
+#[derive(Clone, Copy)]
+pub struct View<'a, 's> {
+    /// The voters of each consensus.
+    pub quorums: &'a [Group],
+    /// What must run besides the voters.
+    pub requirements: &'a [Requirement],
+    /// Returns the state of a member, or `None` if nobody reports on it. Such a voter takes part, unless its group lists it as
+    /// `away`. It then has no node, and never returns.
+    pub state: &'s dyn Fn(&str) -> Option<Liveness>,
+}
+
+/// A proposed change. The default changes nothing, and its verdict describes the network as it is.
+#[derive(Debug, Clone, Default)]
+pub struct Change {
+    /// Members that are assumed to take part before the change begins.
+    pub returning: Ids,
+    /// Members that go down, and return without another command.
+    pub restarting: Ids,
+    /// Members that stay down for an unknown time.
+    pub stopping: Ids,
+    /// Members that never return.
+    pub removing: Ids,
+    /// Members that get a vote.
+    pub joining: Ids,
+    /// Members that lose their vote.
+    pub leaving: Ids,
+}
+
+impl Change {
+    /// Restarts these members at the same time.
+    pub fn restart(restarting: Ids) -> Self {
+        Self {
+            restarting,
+            ..Self::default()
+        }
+    }
+
+    /// Stops these members.
+    pub fn stop(stopping: Ids) -> Self {
+        Self {
+            stopping,
+            ..Self::default()
+        }
+    }
+
+    fn takes_down(&self, id: &str) -> bool {
+        self.restarting.contains(id) || self.stopping.contains(id) || self.removing.contains(id)
+    }
+}
+
+/// Whether a chain commits. Later variants are worse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outcome {
+    /// Enough members take part.
+    Safe,
+    /// The change interrupts commits, and no order of the steps would prevent that.
+    Pauses,
+    /// Commits depend on members whose state is unknown.
+    Unknown,
+    /// Too few members take part.
+    Halts,
+}
+
+/// The result of [`judge`].
+#[derive(Debug)]
+pub struct Verdict<'a> {
+    /// What is missing after the change, in the order of the view.
+    pub shortages: Vec<Shortage<'a>>,
+}
+
+impl<'a> Verdict<'a> {
+    /// Returns the state of the chain after the change.
+    pub fn outcome(&self) -> Outcome {
+        let outcomes = self.shortages.iter().map(|shortage| shortage.outcome);
+        outcomes.max().unwrap_or(Outcome::Safe)
+    }
+
+    /// Returns the reason to refuse the change. A change that makes nothing worse is never refused, so a halted chain can be
+    /// repaired.
+    pub fn refusal(self) -> Option<Shortage<'a>> {
+        let mut shortages = self.shortages.into_iter();
+        shortages.find(|shortage| shortage.is_new && shortage.outcome > Outcome::Pauses)
+    }
+}
+
+/// Decides whether the chain in `view` commits after `change`.
+pub fn judge<'a>(view: &View<'a, '_>, change: &Change) -> Verdict<'a> {
+    let quorums = view.quorums.iter();
+    let quorums = quorums.filter_map(|quorum| judge_quorum(view, quorum, change));
+    let requirements = view.requirements.iter();
+    let requirements = requirements.filter_map(|needed| judge_requirement(view, needed, change));
+    Verdict {
+        shortages: quorums.chain(requirements).collect(),
+    }
+}
+
+/// Returns how many more voters may fail, whichever they are. Only voters that take part are spare.
+pub fn spare_voters(view: &View<'_, '_>) -> usize {
+    let spare = |quorum: &Group| {
+        let unchanged = Change::default();
+        let is_alive = |id: &&String| view.state_in(quorum, id, &unchanged) == Liveness::Alive;
+        let voters = quorum.voters.iter().filter(is_alive);
+        let weights: Vec<u128> = voters.map(|id| quorum.weight([id])).collect();
+        margin(view, quorum).map_or(0, |margin| count_within(margin, weights))
+    };
+    let quorums = view.quorums.iter();
+    let spares = quorums.filter(|quorum| !quorum.voters.is_empty());
+    spares.map(spare).min().unwrap_or(0)
+}
+
+impl View<'_, '_> {
+    fn state_of(&self, id: &str, change: &Change) -> Liveness {
+        let observed = (self.state)(id).filter(|_| !change.returning.contains(id));
+        observed.unwrap_or(Liveness::Alive)
+    }
+
+    fn state_in(&self, quorum: &Group, id: &str, change: &Change) -> Liveness {
+        match self.state_of(id, change) {
+            Liveness::Alive | Liveness::Unknown
+                if !change.returning.contains(id) && is_away(quorum, id) =>
+            {
+                Liveness::Down
+            }
+            state => state,
+        }
+    }
+
+    /// Returns whether a voter has a node, which can return if it is down.
+    fn has_node(&self, quorum: &Group, id: &str) -> bool {
+        (self.state)(id).is_some() || !is_away(quorum, id)
+    }
+}
+
+fn is_away(quorum: &Group, id: &str) -> bool {
+    quorum.away.iter().any(|away| away == id)
+}
+
+fn judge_quorum<'a>(
+    view: &View<'a, '_>,
+    quorum: &'a Group,
+    change: &Change,
+) -> Option<Shortage<'a>> {
+    let state = |id: &str| view.state_in(quorum, id, change);
+    let state_after = |id: &str| {
+        if change.takes_down(id) {
+            Liveness::Down
+        } else {
+            state(id)
+        }
+    };
+    let joining = change.joining.iter();
+    let joining: Vec<&String> = joining.filter(|id| !quorum.voters.contains(id)).collect();
+    let staying = quorum.voters.iter();
+    let staying = staying.filter(|id| !change.leaving.contains(*id));
+    let voters: Vec<&String> = staying.chain(joining.iter().copied()).collect();
+    let before = Tally::of(quorum, &quorum.voters, state);
+    let after = Tally::of(quorum, voters.iter().copied(), state_after);
+    let mut outcome = after.outcome()?;
+    // Counts every voter that has a node as running, except for those in `absent`.
+    let at_best = |voters: &mut dyn Iterator<Item = &String>, absent: &Ids| {
+        Tally::of(quorum, voters, |id| {
+            if view.has_node(quorum, id) && !absent.contains(id) {
+                Liveness::Alive
+            } else {
+                Liveness::Down
+            }
+        })
+    };
+    let is_lost_forever = at_best(&mut voters.iter().copied(), &change.removing).lacking()
+        > at_best(&mut quorum.voters.iter(), &Ids::new()).lacking();
+    let is_weakened = before.can_recover() && after.is_weaker_than(&before);
+    let is_only_restart = change.leaving.is_empty()
+        && joining.is_empty()
+        && (voters.iter()).all(|id| !change.takes_down(id) || change.restarting.contains(*id));
+    let is_unavoidable = if is_only_restart {
+        // A member that cannot be observed may hang, and then needs its restart.
+        at_best(&mut voters.iter().copied(), &change.restarting).lacking() > 0
+            || after.alive == before.alive
+    } else {
+        // A new node votes before it runs, so a group of one voter could never grow without a pause.
+        quorum.follows && joining.len() == 1 && after.alive == before.total
+    };
+    if is_lost_forever {
+        outcome = Outcome::Halts;
+    } else if is_weakened && is_unavoidable {
+        outcome = Outcome::Pauses;
+    }
+    let only_existing = is_lost_forever && !is_weakened;
+    let is_left = |id: &&&String| {
+        if only_existing {
+            view.has_node(quorum, id) && !change.removing.contains(**id)
+        } else {
+            state_after(id) == Liveness::Alive
+        }
+    };
+    let is_absent = |id: &&&String| state(id) != Liveness::Alive && !change.takes_down(id);
+    let owned = |id: &&String| (*id).clone();
+    Some(Shortage {
+        need: Need::Quorum(quorum),
+        outcome,
+        is_new: is_weakened || is_lost_forever,
+        left: voters.iter().filter(is_left).map(owned).collect(),
+        absent: voters.iter().filter(is_absent).map(owned).collect(),
+        members: voters.iter().map(owned).collect(),
+    })
+}
+
+/// A requirement never refuses a change: an organization with one peer must be able to stop that peer.
+fn judge_requirement<'a>(
+    view: &View<'a, '_>,
+    needed: &'a Requirement,
+    change: &Change,
+) -> Option<Shortage<'a>> {
+    let is_alive = |id: &str| view.state_of(id, change) == Liveness::Alive;
+    let may_run = |id: &str| is_alive(id) || view.state_of(id, change) == Liveness::Unknown;
+    let holds_after = |runs: &dyn Fn(&str) -> bool| {
+        let runs_after = |id: &str| runs(id) && !change.takes_down(id);
+        needed.needs.holds(&runs_after)
+    };
+    if holds_after(&is_alive) {
+        return None;
+    }
+    let is_new = needed.needs.holds(&is_alive);
+    let outcome = if is_new {
+        Outcome::Pauses
+    } else if holds_after(&may_run) {
+        Outcome::Unknown
+    } else {
+        Outcome::Halts
+    };
+    let members = shortage::mentioned(&needed.needs);
+    let selected = |keep: &dyn Fn(&str) -> bool| {
+        let members = members.iter().filter(|id| keep(id));
+        members.cloned().collect()
+    };
+    Some(Shortage {
+        need: Need::Requirement(needed),
+        outcome,
+        is_new,
+        left: selected(&|id| is_alive(id) && !change.takes_down(id)),
+        absent: selected(&|id| !is_alive(id)),
+        members,
+    })
+}

@@ -1,0 +1,104 @@
+//! The reason for a verdict.
+
+use std::fmt;
+
+use chain_plugin_sdk::quorum::{Condition, Group, Requirement};
+
+use crate::{Ids, Outcome};
+
+/// One condition for a transaction to commit.
+#[derive(Debug, Clone, Copy)]
+pub enum Need<'a> {
+    /// Enough voters take part.
+    Quorum(&'a Group),
+    /// Other nodes run, such as those that endorse.
+    Requirement(&'a Requirement),
+}
+
+impl Need<'_> {
+    /// Returns a noun phrase, such as `the quorum of 3 of 4 validators`.
+    pub fn name(self) -> String {
+        match self {
+            Self::Quorum(quorum) => {
+                format!("the quorum of {}", requirement(quorum, &quorum.voters))
+            }
+            Self::Requirement(requirement) => requirement.name.clone(),
+        }
+    }
+
+    /// Returns whether the condition mentions a member.
+    pub fn involves(self, id: &str) -> bool {
+        match self {
+            Self::Quorum(quorum) => quorum.voters.iter().any(|voter| voter == id),
+            Self::Requirement(requirement) => mentioned(&requirement.needs)
+                .iter()
+                .any(|member| member == id),
+        }
+    }
+}
+
+/// A condition that does not hold after a change, or may not hold.
+#[derive(Debug)]
+pub struct Shortage<'a> {
+    /// The condition.
+    pub need: Need<'a>,
+    /// The effect on commits.
+    pub outcome: Outcome,
+    /// Whether the change causes the shortage, or makes it worse.
+    pub is_new: bool,
+    /// The members that the condition counts after the change.
+    pub members: Vec<String>,
+    /// The members that still count toward the condition.
+    pub left: Vec<String>,
+    /// The members that take no part, although the change leaves them alone.
+    pub absent: Vec<String>,
+}
+
+/// Displayed as `3 of 4 validators must run, and this leaves 2`.
+impl fmt::Display for Shortage<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.need {
+            Need::Quorum(quorum) => write!(
+                f,
+                "{} must run, and this leaves {}",
+                requirement(quorum, &self.members),
+                amount(quorum, quorum.weight(&self.left))
+            ),
+            Need::Requirement(needed) => write!(f, "too few nodes run for {}", needed.name),
+        }
+    }
+}
+
+/// Describes how many of `voters` must run: `3 of 4 validators`, or `validators with weight 9 of 13`.
+pub fn requirement<T: AsRef<str>>(quorum: &Group, voters: &[T]) -> String {
+    let called = Some(quorum.called.as_str()).filter(|called| !called.is_empty());
+    let (called, total) = (called.unwrap_or("voters"), quorum.weight(voters));
+    let needed = quorum.needed.of(total);
+    if quorum.is_weighted() {
+        format!("{called} with weight {needed} of {total}")
+    } else {
+        format!("{needed} of {total} {called}")
+    }
+}
+
+/// Describes a number of votes: `3`, or `weight 9`.
+pub fn amount(quorum: &Group, weight: u128) -> String {
+    if quorum.is_weighted() {
+        format!("weight {weight}")
+    } else {
+        weight.to_string()
+    }
+}
+
+/// Returns the members that a condition mentions, each once.
+pub(crate) fn mentioned(condition: &Condition) -> Vec<String> {
+    let (mut ids, mut pending) = (Ids::new(), vec![condition]);
+    while let Some(condition) = pending.pop() {
+        match condition {
+            Condition::Running(id) => drop(ids.insert(id.clone())),
+            Condition::Threshold { of, .. } => pending.extend(of),
+            _ => {}
+        }
+    }
+    ids.into_iter().collect()
+}

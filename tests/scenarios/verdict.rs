@@ -1,0 +1,59 @@
+//! Chains whose pods are ready although something is wrong. Each step also checks the invariants.
+
+use chain_rehearsal::TextAssertions as _;
+
+use super::chains::Chain;
+use super::snapshot::{items, text};
+use super::world::World;
+use super::{PLANE, RUNTIME, wait_until};
+use crate::support::operator::Operator;
+
+#[test]
+fn an_isolated_validator_is_not_spare_and_can_be_repaired() {
+    let mut world = World::new(Chain::find("goquorum"));
+    world.expect("isolate node2", &[]);
+    world
+        .expect("status", &[0])
+        .assert_contains("fault tolerance: 0 voters");
+    for command in ["stop node1", "backup"] {
+        let refusal = world.expect(command, &[1]);
+        refusal.assert_contains("node2 is down (no peers)");
+    }
+    let restart = world.expect("restart --all", &[0]);
+    assert!(restart.find("node2") < restart.find("node0"), "{restart}");
+    world.expect("isolate node2", &[]);
+    world
+        .expect("restart node1", &[1])
+        .assert_contains("node2 is down (no peers)");
+    world.expect("stop node2", &[0]);
+    world.expect("start node2", &[0]);
+    world.expect("heal", &[]);
+}
+
+#[test]
+fn the_flag_overrides_the_verdict_and_all_views_show_the_halt() {
+    let mut world = World::new(Chain::find("cita"));
+    world.expect("isolate node1", &[]);
+    world
+        .expect("stop node0", &[1])
+        .assert_contains("node1 is down (no peers)");
+    world.expect("stop node0 --allow-quorum-loss", &[0]);
+    world.expect("compare-views", &[]);
+    world.expect("status", &[1]).assert_contains("no quorum");
+}
+
+#[test]
+fn expired_certificates_fail_a_plain_status_and_are_one_finding() {
+    let user = RUNTIME.block_on(Operator::new(&PLANE, "expired"));
+    user.run("create old --stack fabric --orgs 1 --peers 1 --orderers 1 --namespaces one --msp-validity 5s");
+    wait_until("status reports the expiry", || {
+        let (code, status, _) = user.output("status old");
+        code == Some(1) && status.contains("expired on") && status.contains("2/2 nodes ready")
+    });
+    let diagnosis: serde_json::Value =
+        serde_json::from_str(&user.output("doctor old -o json").1).unwrap();
+    let errors = items(&diagnosis["findings"]).filter(|finding| finding["severity"] == "error");
+    let codes: Vec<&str> = errors.map(|finding| text(&finding["code"])).collect();
+    assert_eq!(codes, ["certificate-expiry"], "{diagnosis:#}");
+    assert_eq!(diagnosis["commits"]["state"], "no");
+}
