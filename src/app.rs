@@ -281,12 +281,12 @@ mod tests {
             .flat_map(|verb| command.find_subcommand(verb).unwrap().get_arguments())
             .filter_map(|arg| arg.get_long().map(ToOwned::to_owned))
             .collect();
-        // `--force-unlock` yields to the flag of a plugin.
+        // `--allow-data-loss` and `--force-unlock` yield to the flag of a plugin.
         let reserved = RESERVED
             .into_iter()
             .chain(TAKEN_LATER)
             .chain(chain_runtime::flags::SHARED)
-            .chain(["force-unlock"]);
+            .chain(["allow-data-loss", "force-unlock"]);
         let reserved: BTreeSet<String> = reserved.map(ToOwned::to_owned).collect();
         let missing: Vec<_> = found.difference(&reserved).collect();
         assert!(missing.is_empty(), "{missing:?}");
@@ -303,8 +303,7 @@ mod tests {
                 "purge",
                 "selector",
                 "verbose",
-                "version",
-                "yes"
+                "version"
             ]
         );
     }

@@ -54,6 +54,8 @@ pub(crate) fn read(matches: &ArgMatches, intent: &mut chain_engine::Intent) {
         };
         intent.yes |= is_set(YES);
         intent.allow_data_loss |= is_set(ALLOW_DATA_LOSS);
+        intent.allow_quorum_loss |=
+            matches!(matches.try_get_one("allow-quorum-loss"), Ok(Some(true)));
     }
 }
 

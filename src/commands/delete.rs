@@ -77,8 +77,7 @@ impl Delete {
         };
         let plan = Box::pin(context.engine.plan_deletion(request)).await;
         let mut plan = plan.map_err(|error| self.with_hint(error))?;
-        let checks_quorum = !context.has_flag("allow-quorum-loss");
-        if checks_quorum {
+        if !context.engine.intent.allow_quorum_loss {
             Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
         }
         if plan.is_empty() {
@@ -88,10 +87,6 @@ impl Delete {
         } else if self.dry_run == DryRun::None {
             let intent = context.intent(self.yes);
             intent.guard(plan.step.clone(), &context.progress).await?;
-            // A voter may have gone down while the user was answering.
-            if checks_quorum && !self.yes {
-                Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
-            }
             context.engine.delete(&mut plan, &context.progress).await?;
             printer.line(&self.summary(&plan))?;
             for kept in &plan.kept_folders {

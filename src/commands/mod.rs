@@ -78,13 +78,6 @@ pub struct Context {
 }
 
 impl Context {
-    /// Returns whether a flag is set that has no field, because a new field would break users of the command's struct.
-    fn has_flag(&self, id: &str) -> bool {
-        self.matches
-            .subcommand()
-            .is_some_and(|(_, flags)| matches!(flags.try_get_one(id), Ok(Some(true))))
-    }
-
     /// Returns the engine's intent with a command's own `--yes`. It asks at the terminal, unless the caller has set another prompt.
     fn intent(&self, yes: bool) -> chain_engine::Intent {
         let mut intent = self.engine.intent.clone();

@@ -15,8 +15,10 @@ async fn the_guide_leads_to_a_shared_transaction() {
         Operator::new(plane(), "guidebeta").await,
     );
     let page = std::fs::read_to_string("docs/guides/fabric-two-companies.md").unwrap();
+    // The scenarios with several parties test the last section.
+    let (page, _) = page.split_once("## Leave the channel").unwrap();
     let mut printed = String::new();
-    for (language, block) in pages::fenced(&page) {
+    for (language, block) in pages::fenced(page) {
         match language {
             "yaml" => alpha.write_file("chain.yaml", &block),
             "text" => {

@@ -207,6 +207,9 @@ impl Plan {
 impl Engine {
     /// Locks and deletes the chain of a plan, without asking. Updates the plan's `from_git`.
     pub async fn delete(&self, plan: &mut Plan, progress: &Progress) -> Result<()> {
+        if !self.intent.allow_quorum_loss {
+            Box::pin(self.check_deletion_quorum(plan)).await?;
+        }
         self.intent.preview(&plan.step, progress)?;
         let Some(targets) = &mut plan.targets else {
             return Ok(());

@@ -19,6 +19,8 @@ pub struct Intent {
     pub yes: bool,
     /// Allows a step to destroy the last known copy of a ledger.
     pub allow_data_loss: bool,
+    /// Allows a deletion to halt the network for other parties. Other requests have their own field.
+    pub allow_quorum_loss: bool,
     /// Asks the user about a step. It may block.
     pub confirm: Option<Confirm>,
 }

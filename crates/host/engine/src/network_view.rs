@@ -12,7 +12,7 @@ use chain_model::reasons::list;
 use chain_operate::chain_hook::HookAnswer;
 use chain_plugin_sdk::quorum::{Group, Requirement};
 pub use chain_plugin_sdk::quorum::{Liveness, Wait};
-use chain_render::quorum::{Needs, Table};
+use chain_render::quorum::{Needs, Table, Veto};
 use chain_runtime::contract::{Diagnostic, Subject};
 use chain_verdict::{Change, Shortage, Verdict, View, judge};
 use serde::Serialize;
@@ -92,6 +92,8 @@ pub(crate) struct NetworkView {
     /// Whether the plugins have asked nodes and none has answered, so that only the pods are known.
     pub is_blind: bool,
     pub parties: OtherParties,
+    /// Why other parties need this party's keys.
+    pub vetoes: Vec<Veto>,
     /// Whether the network has other parties.
     pub is_shared: bool,
     /// The notes of the hooks, each with its plugin's name.
@@ -110,6 +112,7 @@ impl NetworkView {
             view.needs.quorums.extend(table.needs.quorums);
             view.needs.requirements.extend(table.needs.requirements);
             view.parties.waits.extend(table.waits);
+            view.vetoes.extend(table.vetoes);
             view.notes
                 .extend(notes.into_iter().map(|note| (plugin.clone(), note)));
             for reported in table.members {

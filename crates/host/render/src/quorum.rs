@@ -29,7 +29,7 @@ use chain_runtime::{PluginError, Runtime};
 pub use changes::{NodeChanges, leaving};
 pub use recorded::broken_quorums;
 pub use shortfall::{Running, Shortfall, max_new_nodes, shortfall};
-pub use table::Table;
+pub use table::{Table, Veto};
 pub use tolerance::{Need, Needs};
 
 /// Describes how many of `voters` must run: `3 of 4 validators`, or `validators with weight 9 of 13`.

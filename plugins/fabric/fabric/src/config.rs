@@ -22,5 +22,6 @@ pub mod revocation;
 pub mod revoked;
 pub mod roster;
 pub mod system_channel;
+pub mod veto;
 pub mod votes;
 pub mod waits;

@@ -1,4 +1,4 @@
-//! Keeps a party from deleting the voters that other parties need.
+//! Keeps a party from deleting the voters or the keys that other parties need.
 
 use chain_cluster::ClusterStore;
 use chain_model::state::Store as _;
@@ -13,7 +13,7 @@ use crate::stored::ChainContext;
 use crate::{Engine, Result, with_causes};
 
 impl Engine {
-    /// Refuses a deletion that would halt the network for other parties. Call this just before [`Engine::delete`].
+    /// Refuses a deletion that would halt the network for other parties. [`Engine::delete`] repeats this check.
     pub async fn check_deletion_quorum(&self, plan: &Plan) -> Result<()> {
         let Some(targets) = plan
             .targets
@@ -24,9 +24,7 @@ impl Engine {
         };
         let chain = &plan.head.chain;
         let problem = match self.halt_by_deletion(plan, targets.request.purge).await {
-            Ok(Some(shortage)) => format!(
-                "the other parties would lose quorum without chain `{chain}`: {shortage}\nhint: first remove this party's nodes from the voters"
-            ),
+            Ok(Some(problem)) => problem,
             Err(error)
                 if has_parties(&targets.store, plan.head.revision)
                     .await
@@ -49,19 +47,34 @@ impl Engine {
     async fn halt_by_deletion(&self, plan: &Plan, purges: bool) -> Result<Option<String>> {
         let chain = ChainContext::quietly(self, &plan.home, plan.head.clone()).await?;
         let hooks = NetworkHooks::new(&chain)?;
-        if !hooks.view(&[]).await?.is_shared {
+        let recorded = hooks.view(&[]).await?;
+        if !recorded.is_shared {
             return Ok(None);
         }
         let own: Nodes = chain.nodes().map(|node| node.id.clone()).collect();
         let ready = chain.ready_nodes().await?;
-        let view = hooks.view(&Vec::from_iter(ready.clone())).await?;
+        let asked = Vec::from_iter(ready.clone());
+        let view = if purges && recorded.has_details() {
+            hooks.detailed_view(&asked, true).await?
+        } else {
+            hooks.view(&asked).await?
+        };
         let view = view.with_pods(|id| ready.contains(id));
         let mut change = Change::stop(own);
         if purges {
             change.removing.clone_from(&change.stopping);
         }
-        let refusal = view.judge(&change).refusal();
-        Ok(refusal.map(|shortage| view.describe(&shortage)))
+        let name = &plan.head.chain;
+        if let Some(shortage) = view.judge(&change).refusal() {
+            return Ok(Some(format!(
+                "the other parties would lose quorum without chain `{name}`: {}\nhint: first remove this party's nodes from the voters",
+                view.describe(&shortage)
+            )));
+        }
+        Ok(view.vetoes.first().filter(|_| purges).map(|veto| {
+            let hints: String = veto.hint.lines().map(|line| format!("\nhint: {line}")).collect();
+            format!("the other parties would be locked out forever without the keys of chain `{name}`: {}{hints}", veto.reason)
+        }))
     }
 }
 

@@ -21,6 +21,20 @@ pub struct Table {
     /// The changes that other parties must continue.
     #[serde(deserialize_with = "list_or_empty")]
     pub waits: Vec<Wait>,
+    /// What other parties can never do without this party's keys.
+    #[serde(deserialize_with = "list_or_empty")]
+    pub vetoes: Vec<Veto>,
+}
+
+/// A reason why other parties need this party's keys.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Veto {
+    /// The rule that needs the keys.
+    pub reason: String,
+    /// The steps that end this dependency, one per line.
+    #[serde(default)]
+    pub hint: String,
 }
 
 /// An older plugin may use the same key for its own output.

@@ -135,6 +135,8 @@ pub enum OrdererAnswer {
     NoLeader,
     /// The orderer is unreachable, or does not serve the channel.
     Absent(String),
+    /// The orderer runs, but the peer's organization may not read the channel.
+    Forbidden,
     /// The orderer could not be asked.
     Unknown(String),
 }
@@ -180,6 +182,7 @@ pub async fn newest_header(
     match (header, last_error(&response)) {
         (Some(header), _) if response.code == 0 => OrdererAnswer::Header(header),
         (_, error) if error.contains("SERVICE_UNAVAILABLE") => OrdererAnswer::NoLeader,
+        (_, error) if error.contains("FORBIDDEN") => OrdererAnswer::Forbidden,
         (_, error) if error.contains("NOT_FOUND") => {
             OrdererAnswer::Absent(format!("it does not serve channel {}", channel.name))
         }

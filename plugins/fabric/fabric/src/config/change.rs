@@ -302,7 +302,8 @@ pub async fn submit(
     }
 }
 
-async fn send_update(
+/// Sends a signed change to the orderers, and does not wait for its block.
+pub async fn send_update(
     context: &OperationContext,
     channel: &Channel,
     envelope: &ConfigUpdateEnvelope,

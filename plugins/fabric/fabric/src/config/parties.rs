@@ -183,6 +183,9 @@ pub async fn record(
     let is_needed = channel.is_external() || parties != Parties::default();
     votes::update(context, channel, |votes| {
         votes.parties = is_needed.then_some(parties);
+        votes
+            .left_after
+            .take_if(|last| super::veto::version(root) > *last);
     })
     .await
 }

@@ -38,6 +38,9 @@ pub struct Votes {
     /// The other parties in the newest configuration that an operation has read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parties: Option<Parties>,
+    /// The last version of the application group that had this party, if this party has submitted its own removal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_after: Option<u64>,
 }
 
 /// Whether an orderer is recorded as not being a consenter of a channel.

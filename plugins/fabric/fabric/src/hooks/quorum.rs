@@ -25,6 +25,7 @@ use crate::client::metrics::height;
 use crate::config::parties::{Parties, has_foreign_orderers};
 use crate::config::quorum::quorum_rule;
 use crate::config::revoked::remembered;
+use crate::config::veto;
 use crate::config::votes::Votes;
 use crate::config::waits;
 use crate::hooks::health::survey::snapshot;
@@ -160,7 +161,7 @@ impl Consenters {
                 .get(name)
                 .is_none_or(|votes| votes.parties.is_none())
         });
-        let mut waits = Vec::new();
+        let (mut waits, mut vetoes) = (Vec::new(), Vec::new());
         if let Some(context) = &context {
             let ViewArguments { ready, details, .. } = &self.arguments;
             let has_other_voters = !unknown.is_empty()
@@ -174,7 +175,12 @@ impl Consenters {
                             .as_ref()
                             .is_none_or(|ready| ready.iter().any(|node| node == id))
                 };
-                for state in Box::pin(snapshot(context, is_asked)).await.channels {
+                let states = Box::pin(snapshot(context, is_asked)).await.channels;
+                vetoes.extend(context.channels.iter().filter_map(|channel| {
+                    let state = states.iter().find(|state| state.channel.id == channel.id);
+                    veto::of_party(context, channel, state)
+                }));
+                for state in states {
                     unknown.remove(&state.channel.name);
                     self.views.insert(state.channel.name.clone(), state.others);
                 }
@@ -201,6 +207,7 @@ impl Consenters {
         if !members.is_empty() || !waits.is_empty() {
             table.extend([("members", json!(members)), ("waits", json!(waits))]);
         }
+        table.extend((!vetoes.is_empty()).then(|| ("vetoes", json!(vetoes))));
         Ok(report(text, &json!(table)))
     }
 

@@ -11,7 +11,7 @@ use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
 use fabric_channel::block::{ConfigBlock, open_envelope};
 use fabric_channel::policy::MemberSet;
-use fabric_channel::read::organization_group;
+use fabric_channel::read::{msp_of, organization_group};
 use fabric_channel::tree::APPLICATION;
 use fabric_channel::update::{compute_update, review, unsigned};
 use fabric_proto::Message as _;
@@ -34,6 +34,7 @@ use crate::config::current::Source;
 use crate::config::membership::Membership;
 use crate::config::org_definition::OrgDefinition;
 use crate::config::pinned;
+use crate::config::veto;
 use crate::config::waits::{self, Until};
 use crate::files::missing_endorsements::Rule;
 use crate::files::receipts;
@@ -168,9 +169,12 @@ pub async fn add(
         Some(_) => Ok(unsigned(update)),
     });
     let mut outcome = outcome.await?;
+    let veto =
+        msp_of(&org.group).and_then(|msp| veto::of_new_member(context, channel, &after, &msp.name));
+    let notes = unreachable.into_iter().chain(veto);
     match &mut outcome {
-        ChangeOutcome::Applied(summary) => summary.notes.extend(unreachable),
-        ChangeOutcome::Pending(pending) => pending.summary.notes.extend(unreachable),
+        ChangeOutcome::Applied(summary) => summary.notes.extend(notes),
+        ChangeOutcome::Pending(pending) => pending.summary.notes.extend(notes),
         ChangeOutcome::Unchanged => {}
     }
     Ok(outcome)

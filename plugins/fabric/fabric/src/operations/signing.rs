@@ -17,6 +17,7 @@ use crate::config::change::{self, Signatures, indented, submit};
 use crate::config::consenters::listed;
 use crate::config::describe;
 use crate::config::quorum::RemovalCheck;
+use crate::config::veto;
 use crate::files::proposed::{FileKind, file_kind};
 use crate::files::update::{UpdateFile, next_step};
 use crate::names::comma_separated;
@@ -124,6 +125,19 @@ pub async fn submit_files(
     if size(&seen.result) < size(&block.group) {
         let quorum = RemovalCheck::new(context, args).await?;
         quorum.check(context, channel, &block.group, &seen.result)?;
+    }
+    // This party cannot read the block that removes it.
+    if veto::leaves(context, channel, &block.group, &seen.result) {
+        change::send_update(context, channel, &envelope, &block.group).await?;
+        let last = Some(veto::version(&block.group));
+        crate::config::votes::update(context, channel, |votes| votes.left_after = last).await?;
+        let table =
+            json!({"channel": channel.name, "changed": true, "done": true, "changes": seen.lines});
+        let text = format!(
+            "the orderers accepted the update with which this party leaves channel {}",
+            channel.name
+        );
+        return Ok(report(text, &table));
     }
     for _ in 0..3 {
         submit(context, channel, &envelope, &block).await?;

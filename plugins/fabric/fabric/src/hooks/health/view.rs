@@ -42,6 +42,8 @@ pub struct Remote {
     pub tip: Option<BlockId>,
     /// Whether an orderer reports that its consensus is unavailable.
     pub is_leaderless: bool,
+    /// Whether an orderer refuses to deliver blocks to this party, which is then not a member of the channel.
+    pub denies_access: bool,
     /// Set if the node has blocks that this party does not have.
     pub problem: Option<Problem>,
 }
@@ -251,6 +253,10 @@ async fn ask_orderer(
             (orderer.state, orderer.height) =
                 (Liveness::Alive, Some(header.number.saturating_add(1)));
             orderer.tip = Some((header.number, block_header_hash(&header).to_vec()));
+        }
+        OrdererAnswer::Forbidden => {
+            orderer.denies_access = true;
+            "it answers FORBIDDEN to this party's peer".clone_into(&mut orderer.reason);
         }
         OrdererAnswer::NoLeader => orderer.state = Liveness::Alive,
         // Otherwise, the orderer may have left the channel since the record was written.
