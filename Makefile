@@ -66,11 +66,11 @@ test-integration: setup-go plugins
 test-all:
 	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26,35,1000000-1000005 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory --keep-going test test-integration
 
-## test-api            Check that the Rust libraries are compatible with the last release (requires cargo-semver-checks)
+## test-api            Check that the Rust libraries are compatible with earlier releases (requires cargo-semver-checks)
 .PHONY: test-api
-test-api: RELEASE ?= c61bde3
+test-api: RELEASE ?= c61bde3 98c5b31
 test-api:
-	@packaging/test-api $(RELEASE)
+	@for release in $(RELEASE); do packaging/test-api "$$release"; done
 
 ## test-real           Run both test suites with real nodes; see docs/contributing/testing.md
 .PHONY: test-real

@@ -55,7 +55,7 @@ fn add_keys(keys: &mut Map<String, Value>, stacks: &[&Descriptor], catalog: &Cat
         for kind in stack.kinds.iter().filter(|it| !it.key.is_empty()) {
             let summary = format!("{} ({})", kind.summary, stack.stack);
             let added = || json!({"description": summary.trim()});
-            if shared_keys::KEYS.contains(&kind.key.as_str())
+            if shared_keys::is_shared(&kind.key)
                 && let Some(of_host) = keys.remove(&kind.key)
             {
                 keys.entry(shared_keys::qualified(&kind.key))

@@ -166,7 +166,7 @@ pub struct ChainSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(example = json!([{"target": {"kind": "StatefulSet"}, "patch": {"metadata": {"annotations": {"example.com/tier": "gold"}}}}]))]
     pub patches: Vec<Patch>,
-    /// Which keys belong to the stack although the host has them too.
+    /// The newer settings, and which keys belong to the stack although the host has them too.
     #[serde(skip)]
     pub shared: super::shared_keys::SharedKeys,
     /// What the stack's kinds declare, each under its key.

@@ -59,7 +59,8 @@ pub(super) fn example(pointer: &str) -> Option<&'static str> {
 pub(super) fn belongs_under_spec(fault: &DeserializeError) -> Option<String> {
     let mut quoted = fault.message.split('`');
     let field = quoted.nth(1)?;
-    let known = EXAMPLES.into_iter().any(|(name, _)| name == field);
+    let known =
+        EXAMPLES.into_iter().any(|(name, _)| name == field) || super::shared_keys::is_shared(field);
     (fault.pointer.is_empty() && known).then(|| format!("`{field}` belongs under `spec`"))
 }
 

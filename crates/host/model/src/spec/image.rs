@@ -135,6 +135,27 @@ fn is_digest(digest: &str) -> bool {
     })
 }
 
+/// Returns the version numbers in the tags of two images of one program. The registries may differ, and a suffix such as `-amd64` is
+/// ignored. A tag such as `1.2` follows the newest patch release. Returns `None` if a tag is not a version.
+pub fn versions(first: &str, second: &str) -> Option<([u32; 3], [u32; 3])> {
+    fn parse(image: &str) -> Option<(&str, [u32; 3])> {
+        let (program, tag) = image
+            .split('@')
+            .next()?
+            .rsplit('/')
+            .next()?
+            .split_once(':')?;
+        let version = tag.strip_prefix('v').unwrap_or(tag).split('-').next()?;
+        let mut numbers = [u32::MAX; 3];
+        for (number, part) in numbers.iter_mut().zip(version.split('.')) {
+            *number = part.parse().ok()?;
+        }
+        version.contains('.').then_some((program, numbers))
+    }
+    let (first, second) = parse(first).zip(parse(second))?;
+    (first.0 == second.0).then_some((first.1, second.1))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -193,6 +214,27 @@ mod tests {
                     .ends_with(said),
                 "{wrong}"
             );
+        }
+    }
+
+    #[test]
+    fn only_versions_of_one_program_are_compared() {
+        let compare =
+            |other| versions("maker/node:26.8.0", other).map(|(own, other)| own.cmp(&other));
+        for newer in [
+            "maker/node:26.11.2",
+            "mirror:5000/node:v26.8.1-amd64@sha256:00",
+            "node:26.8",
+        ] {
+            assert_eq!(compare(newer), Some(std::cmp::Ordering::Less), "{newer}");
+        }
+        for unrelated in [
+            "maker/other:26.11.2",
+            "maker/node:latest",
+            "maker/node:1234",
+            "mirror:5000/node",
+        ] {
+            assert_eq!(compare(unrelated), None, "{unrelated}");
         }
     }
 }

@@ -64,6 +64,13 @@ pub struct LoadedSpec {
     pub accepted_plugins: BTreeSet<String>,
 }
 
+/// A chain file of which only the [`Settings`](super::Settings) are checked.
+#[derive(serde::Deserialize)]
+struct SettingsFile {
+    #[serde(rename = "spec")]
+    _spec: super::Settings,
+}
+
 impl LoadedSpec {
     /// Parses a chain.yaml.
     ///
@@ -77,7 +84,7 @@ impl LoadedSpec {
                 cause: "the file is empty".to_owned(),
             });
         }
-        let short = shared_keys::KEYS.into_iter().filter_map(|key| {
+        let short = shared_keys::keys().filter_map(|key| {
             let entries = tree.get("spec")?.entries();
             let value = entries.iter().find(|entry| entry.key == key)?.value.words();
             let has_both = entries.iter().any(|entry| entry.key == qualified(key));
@@ -170,8 +177,10 @@ impl LoadedSpec {
                 path,
                 text: self.text.clone(),
             };
-            raw.tree()?
-                .read::<ChainFile>()
+            // `ChainSpec` reads the newer settings without their positions.
+            let tree = raw.tree()?;
+            tree.read::<SettingsFile>()
+                .and_then(|_| tree.read::<ChainFile>())
                 .map_err(|fault| schema_error(&raw, &fault))?;
         }
         if let Some(name) = &self.file.metadata.name

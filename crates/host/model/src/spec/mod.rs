@@ -24,6 +24,7 @@ pub mod redact;
 mod scalars;
 pub mod schedule;
 pub mod schema;
+mod settings;
 pub mod shared_keys;
 #[cfg(test)]
 mod spellings;
@@ -39,3 +40,4 @@ pub use locate::Source;
 pub use origin::UserInput;
 pub use platform::{Platform, RouteType, Routes};
 pub use raw::RawFile;
+pub use settings::Settings;

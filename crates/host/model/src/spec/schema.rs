@@ -12,7 +12,11 @@ use crate::object::set;
 
 /// The schema of the file, without plugins: `options` and `services` take anything, and keys of stacks are unknown.
 pub fn host_schema() -> Value {
-    derive::<ChainFile>()
+    let mut schema = derive::<ChainFile>();
+    if let Some(Value::Object(keys)) = schema.pointer_mut("/properties/spec/properties") {
+        keys.extend(super::Settings::properties().clone());
+    }
+    schema
 }
 
 /// One plugin for a role by its name, one with settings, or several.
@@ -64,7 +68,7 @@ pub(super) fn by_kind(example: Value) -> impl FnMut(&mut Schema) {
     }
 }
 
-fn derive<T: JsonSchema>() -> Value {
+pub(super) fn derive<T: JsonSchema>() -> Value {
     let mut schema = chain_plugin_sdk::schema::of::<T>();
     if let Ok(schema) = (&mut schema).try_into() {
         simplify(schema);

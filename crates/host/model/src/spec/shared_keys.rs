@@ -10,10 +10,10 @@ use plugin_yaml::{Kind, Node};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
-use super::ChainSpec;
 use super::origin::ForeignTexts;
+use super::{ChainSpec, Settings};
 
-/// The keys. Every new key of the host belongs here.
+/// The keys that are fields of [`ChainSpec`]. New keys belong in [`Settings`].
 pub const KEYS: [&str; 6] = [
     "addons",
     "connectSecrets",
@@ -25,9 +25,22 @@ pub const KEYS: [&str; 6] = [
 /// The prefix of the names that always belong to the host.
 pub const PREFIX: &str = "chain.dev/";
 
-/// What is known about the owner of each key, and about the origin of each value.
+/// Returns [`KEYS`] and the keys of [`Settings`].
+pub fn keys() -> impl Iterator<Item = &'static str> {
+    KEYS.into_iter()
+        .chain(Settings::properties().keys().map(String::as_str))
+}
+
+/// Returns whether a stack may use a key of the host.
+pub fn is_shared(key: &str) -> bool {
+    keys().any(|shared| shared == key)
+}
+
+/// The newer settings, the owner of each key, and the origin of each value.
 #[derive(Debug, Clone, Default)]
 pub struct SharedKeys {
+    /// The keys that have no field in [`ChainSpec`].
+    pub settings: Settings,
     /// The values that were read as the host's settings, as they were written.
     undecided: BTreeMap<String, Value>,
     of_stack: BTreeSet<String>,
@@ -36,8 +49,8 @@ pub struct SharedKeys {
 
 /// Two specs with the same settings are equal, however they were written.
 impl PartialEq for SharedKeys {
-    fn eq(&self, _: &Self) -> bool {
-        true
+    fn eq(&self, other: &Self) -> bool {
+        self.settings == other.settings
     }
 }
 
@@ -71,7 +84,7 @@ impl ChainSpec {
         let foreign = ForeignTexts::of(&spec);
         let mut short = Vec::new();
         if let Some(fields) = spec.as_object_mut() {
-            for key in KEYS {
+            for key in keys() {
                 let has_both = fields.contains_key(&qualified(key));
                 fields.retain(|name, value| !value.is_null() || *name != qualified(key));
                 let Some(value) = fields.get(key).cloned() else {
@@ -105,7 +118,7 @@ impl ChainSpec {
 
     /// Leaves these keys to the stack.
     pub fn yield_keys<'a>(&mut self, of_stack: impl Iterator<Item = &'a str>) {
-        for key in of_stack.filter(|key| KEYS.contains(key)) {
+        for key in of_stack.filter(|key| is_shared(key)) {
             self.shared.of_stack.insert(key.to_owned());
             let Some(value) = self.shared.undecided.remove(key) else {
                 continue;
@@ -117,21 +130,24 @@ impl ChainSpec {
                 "platform" => self.platform = None,
                 "plugins" => self.plugins.clear(),
                 "routes" => self.routes = super::Routes::default(),
-                _ => self.schedules.clear(),
+                "schedules" => self.schedules.clear(),
+                _ => self.shared.settings.unset(key),
             }
         }
     }
 
     /// Returns whether a key has a value that is not the host's setting, although the stack does not use the key.
     pub(super) fn has_stray_key(&self) -> bool {
-        KEYS.iter()
-            .any(|key| self.kinds.contains_key(*key) && !self.shared.of_stack.contains(*key))
+        keys().any(|key| self.kinds.contains_key(key) && !self.shared.of_stack.contains(key))
     }
 }
 
 impl<'de> Deserialize<'de> for ChainSpec {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        Self::deserialize(from)
+        let mut spec = Self::deserialize(from)?;
+        spec.shared.settings =
+            Settings::take_from(&mut spec.kinds).map_err(serde::de::Error::custom)?;
+        Ok(spec)
     }
 }
 
@@ -140,7 +156,8 @@ impl Serialize for ChainSpec {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let is_of_stack =
             |key: &&str| self.kinds.contains_key(*key) || self.shared.of_stack.contains(*key);
-        if !KEYS.iter().any(is_of_stack) {
+        let settings = self.shared.settings.fields();
+        if settings.is_empty() && !keys().any(|key| is_of_stack(&key)) {
             return Self::serialize(self, to);
         }
         let of_host = Self {
@@ -150,7 +167,8 @@ impl Serialize for ChainSpec {
         let mut spec = Self::serialize(&of_host, serde_json::value::Serializer)
             .map_err(serde::ser::Error::custom)?;
         if let Some(fields) = spec.as_object_mut() {
-            for key in KEYS.into_iter().filter(is_of_stack) {
+            fields.extend(settings);
+            for key in keys().filter(is_of_stack) {
                 let value = fields.remove(key).unwrap_or_default();
                 fields.insert(qualified(key), value);
             }
@@ -175,7 +193,7 @@ mod tests {
 
     #[test]
     fn a_stack_gets_its_key_whether_or_not_the_host_could_read_the_value() {
-        for key in KEYS {
+        for key in keys() {
             for value in [
                 json!(2),
                 json!(["a"]),
@@ -220,8 +238,9 @@ mod tests {
             .keys();
         assert_eq!(
             keys.filter(|key| first.split(' ').all(|old| old != *key))
-                .collect::<Vec<_>>(),
-            KEYS
+                .map(String::as_str)
+                .collect::<BTreeSet<_>>(),
+            super::keys().collect()
         );
     }
 }
