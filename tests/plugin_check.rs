@@ -11,6 +11,7 @@ mod mistakes;
 mod oci_registry;
 mod projects;
 mod registry;
+mod release_images;
 mod replacement;
 mod scaffolds;
 mod schema;

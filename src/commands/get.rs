@@ -21,6 +21,7 @@ use chain_engine::stored::stored_spec::metadata_of;
 use chain_model::state::{Activity, Head, HomeReference, Store as _};
 use chain_process::suggestion::suggest;
 use chain_render::holder::expire;
+use chain_render::release_images;
 
 /// List chains, or show one
 ///
@@ -71,7 +72,7 @@ impl Get {
             );
         }
         if self.watch {
-            return Box::pin(watch::run(&self, &connection, &found, printer)).await;
+            return Box::pin(watch::run(&self, &connection, &found, context)).await;
         }
         match &self.output {
             Some(Format::Name) => {
@@ -82,7 +83,7 @@ impl Get {
             Some(format) if format.is_document() => {
                 let mut documents = Vec::new();
                 for row in &found {
-                    let result = document(&connection, row, printer).await;
+                    let result = document(&connection, row, context).await;
                     documents.extend(self.skip_unreachable(result, printer)?);
                 }
                 let whole = match (&self.chain, documents.pop()) {
@@ -305,14 +306,14 @@ pub(super) fn state(head: &Head, now_ms: u64) -> String {
 }
 
 /// The chain's file, from its current revision in its home namespace.
-async fn document(connection: &Connection, row: &Row, printer: &Printer) -> anyhow::Result<Value> {
+async fn document(connection: &Connection, row: &Row, context: &Context) -> anyhow::Result<Value> {
     let found;
     let (namespace, head) = match &row.source {
         Source::Home(head) => (&row.namespace, &**head),
         Source::Reference(home_reference) => {
             let here = connection.in_namespace(&row.namespace);
             found = home_of(&here, home_reference).await?;
-            note_home(home_reference, &events::to(printer));
+            note_home(home_reference, &events::to(&context.printer));
             (&found.0.namespace, &found.1)
         }
     };
@@ -320,7 +321,10 @@ async fn document(connection: &Connection, row: &Row, printer: &Printer) -> anyh
     let mut spec = json!({});
     if head.revision > 0 {
         let store = ClusterStore::new(connection, &head.chain, &head.uid, namespace);
-        let revision = store.read_revision(head.revision).await?;
+        let mut revision = store.read_revision(head.revision).await?;
+        release_images::migrate(&mut revision, |name| {
+            context.engine.catalog.known(name).ok()
+        });
         let home = connection.in_namespace(namespace);
         let of_objects = json!(metadata_of(&home, head, &revision).await?);
         if let (Value::Object(metadata), Value::Object(more)) = (&mut metadata, of_objects) {

@@ -105,8 +105,9 @@ fn fault_lines(chain: &ChainStatus) -> Vec<String> {
     lines.extend(chain.faults.iter().map(|it| it.message.clone()));
     let of_faults = chain.faults.iter().map(|it| &it.hint);
     let of_nodes = chain.nodes.iter().map(|node| &node.hint);
-    let mut hints: Vec<&String> = Vec::new();
-    for hint in of_faults.chain(of_nodes).flatten() {
+    let mut hints: Vec<&str> = Vec::new();
+    let all = of_faults.chain(of_nodes).flatten();
+    for hint in all.flat_map(|hints| hints.split("\nhint: ")) {
         if !hints.contains(&hint) {
             hints.push(hint);
         }

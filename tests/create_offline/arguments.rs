@@ -43,6 +43,10 @@ fn a_new_use_of_a_reserved_argument_is_refused() {
         write_spec(&place, &with_arguments(stack, arguments));
         place.refused(CREATE, 1).assert_contains(expected);
     }
+    let mut spec = with_arguments("evm", "");
+    spec["services"]["client"]["options"]["extraArgs"] = json!(["--data-path /x"]);
+    write_spec(&place, &spec);
+    place.refused(CREATE, 1).assert_contains("--data-path");
     let mut spec = with_arguments("evm", "--nat-method=NONE");
     spec["nodes"] = json!([{"services": with_arguments("evm", "--p2p-port=1")["services"]}]);
     write_spec(&place, &spec);

@@ -128,6 +128,31 @@ fn only_a_new_node_can_have_another_data_format_without_confirmation() {
 }
 
 #[test]
+fn a_plugin_on_one_node_is_no_consent_for_the_data_of_other_nodes() {
+    let user = with_chain("--release 6.7 --nodes 1");
+    write_plugin(&user, "dataFormat: mine");
+    let file = "spec: {release: '6.7', nodes: [node0, {services: {storage: ./mine}}]}";
+    user.write("chain.yaml", file.as_bytes());
+    apply(&user, "-f chain.yaml");
+    let before = objects(&user);
+    user.fails(&format!("{APPLY} --storage ./mine"), 1)
+        .assert_contains("its data and keys have another format");
+    assert_eq!(objects(&user), before);
+    // A removed node returns to its volume.
+    let nodes = |nodes: &str| {
+        let file = format!("spec: {{release: '6.7', nodes: {nodes}}}");
+        user.write("chain.yaml", file.as_bytes());
+    };
+    nodes("[node0]");
+    apply(&user, "-f chain.yaml");
+    nodes("2");
+    user.fails(&format!("{APPLY} -f chain.yaml"), 1)
+        .assert_contains("cannot replace mine");
+    apply(&user, "--storage ./mine --accept-plugin mine");
+    objects(&user).assert_lacks("image: citacloud/storage");
+}
+
+#[test]
 fn an_entry_without_a_name_keeps_the_data_format_of_its_node() {
     let user = User::new();
     let write = |nodes: &str| {

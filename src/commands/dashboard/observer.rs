@@ -146,7 +146,9 @@ impl<'a> Observer<'a> {
     /// Goes on for ever.
     pub async fn run(self) {
         // The probes are local tasks.
-        tokio::task::LocalSet::new().run_until(self.observe()).await;
+        tokio::task::LocalSet::new()
+            .run_until(Box::pin(self.observe()))
+            .await;
     }
 
     async fn observe(mut self) {

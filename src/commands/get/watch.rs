@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use super::{Get, Row, document};
 use crate::cli::format::Format;
-use crate::ui::{Printer, is_broken_pipe};
+use crate::commands::Context;
+use crate::ui::is_broken_pipe;
 use chain_cluster::Connection;
 use chain_cluster::error::one_line;
 use chain_engine::run_inputs::now_ms;
@@ -18,7 +19,7 @@ type Printed = BTreeMap<(String, String), Vec<String>>;
 struct Watch<'a> {
     command: &'a Get,
     connection: &'a Connection,
-    printer: &'a Printer,
+    context: &'a Context,
     printed: Printed,
     needs_headers: bool,
 }
@@ -28,12 +29,12 @@ pub(super) async fn run(
     command: &Get,
     connection: &Connection,
     rows: &[Row],
-    printer: &Printer,
+    context: &Context,
 ) -> anyhow::Result<bool> {
     let mut watch = Watch {
         command,
         connection,
-        printer,
+        context,
         printed: Printed::new(),
         needs_headers: !command.no_headers,
     };
@@ -47,7 +48,7 @@ pub(super) async fn run(
             Err(error) => {
                 let message = one_line(error.as_ref());
                 if last_error.as_ref() != Some(&message) {
-                    printer.warning(&message);
+                    context.printer.warning(&message);
                 }
                 last_error = Some(message);
             }
@@ -57,12 +58,15 @@ pub(super) async fn run(
 
 impl Watch<'_> {
     async fn poll(&mut self) -> anyhow::Result<()> {
-        let rows = self.command.read(self.connection, self.printer).await?;
+        let rows = self
+            .command
+            .read(self.connection, &self.context.printer)
+            .await?;
         self.print_changes(&rows).await
     }
 
     async fn print_changes(&mut self, rows: &[Row]) -> anyhow::Result<()> {
-        let (printer, now_ms) = (self.printer, now_ms()?);
+        let (printer, now_ms) = (&self.context.printer, now_ms()?);
         let output = self.command.output.as_ref();
         // The whole table is rendered, so that the lines of changed chains stay aligned with the earlier ones.
         let table = self.command.table(rows, now_ms);
@@ -105,7 +109,7 @@ impl Watch<'_> {
     }
 
     async fn document(&self, row: &Row) -> anyhow::Result<Option<serde_json::Value>> {
-        let result = document(self.connection, row, self.printer).await;
-        self.command.skip_unreachable(result, self.printer)
+        let result = document(self.connection, row, self.context).await;
+        self.command.skip_unreachable(result, &self.context.printer)
     }
 }

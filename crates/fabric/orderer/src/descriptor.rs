@@ -13,7 +13,10 @@ use crate::{CONTAINER, LEDGER, REPOSITORY};
 /// The descriptor of an orderer: facts about the chain, a pod for each orderer. `options` is the schema of its own options.
 pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value) -> Descriptor {
     Descriptor {
-        options: schema::merge([schema::of::<PodOptions>(), options]),
+        options: image::by_release(
+            schema::merge([schema::of::<PodOptions>(), options]),
+            REPOSITORY,
+        ),
         on: [
             (Phase::Provision, kinds(&[CHAIN])),
             (Phase::Render, kinds(&[kind::ORDERER])),
@@ -29,7 +32,7 @@ pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value)
         takes: takes_identity(),
         container: CONTAINER.to_owned(),
         // The same for all: orderers of a chain can change their consensus, and keep the images that the user set.
-        images: image::images(CONTAINER, REPOSITORY, &Release::ALL),
+        images: image::images(CONTAINER, REPOSITORY),
         ports: listeners(series),
         volumes: vec![disk(LEDGER, "10Gi", kind::ORDERER)],
         resources: requests("50m", "128Mi"),

@@ -3,14 +3,12 @@
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, RenderedBuilder, reference};
 use fabric_service::container::{self, IDENTITY, environment, probe};
 use fabric_service::facts::OrgIdentity;
-use fabric_service::{
-    CHAIN, Network, Release, extra, image, item, kind, lifecycle, port as ports, role,
-};
+use fabric_service::{CHAIN, Network, Release, extra, item, kind, lifecycle, port as ports, role};
 use serde_json::json;
 
 use crate::descriptor::listeners;
 use crate::options::PodOptions;
-use crate::{CONTAINER, LEDGER, REPOSITORY};
+use crate::{CONTAINER, LEDGER};
 
 /// Where the volume of the ledger is mounted; the programs make the folders below it.
 const DATA: &str = "/var/hyperledger/production";
@@ -75,7 +73,7 @@ impl Pod<'_> {
         let mut grace_seconds = 30;
         let mut own = json!({
             "name": CONTAINER,
-            "image": image::image(at, CONTAINER, REPOSITORY, &Release::ALL, release),
+            "image": at.image(CONTAINER),
             "env": environment(&self.environment(release, &identity.msp_id, logging)),
             "ports": container::ports(&reached),
             "startupProbe": startup,

@@ -59,6 +59,10 @@ fn check_machines(
 ) -> Vec<Finding> {
     let is_open = |node: &&Value| node.pointer("/spec/unschedulable") != Some(&Value::Bool(true));
     let open: Vec<&Value> = nodes.iter().filter(is_open).collect();
+    // An autoscaler may have removed all Kubernetes nodes, which says nothing about their size.
+    if open.is_empty() {
+        return Vec::new();
+    }
     let workloads = objects.iter().filter_map(|object| {
         let spec = object.pointer("/spec/template/spec")?;
         let replicas = object.pointer("/spec/replicas").and_then(Value::as_f64);

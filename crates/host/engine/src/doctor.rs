@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 
 use crate::change::{self, Options};
 use crate::guard::off_volume;
+use crate::guard::one_way;
 use crate::status::{
     ChainStatus, Commits, NodeStatus, Probe, Selection, StatusEvent, Survey, can_be_probed,
     certificates,
@@ -130,6 +131,13 @@ impl Engine {
             findings.retain(|finding| finding.code != Code::Drift);
         }
         causes::put_first(&mut findings);
+        if let Some(stored) = &stored
+            && let Some(advice) = one_way::instead_of_rollback(stored).await
+        {
+            for Finding { hint, remedy, .. } in &mut findings {
+                one_way::replace_rollback(&advice, hint, remedy);
+            }
+        }
         for hint in findings
             .iter_mut()
             .filter_map(|finding| finding.hint.as_mut())
@@ -353,6 +361,11 @@ fn of_status(chain: &ChainStatus, explained: &BTreeSet<String>) -> Vec<Finding> 
         let Some(example) = group.min_by_key(|node| node.hint.is_none()) else {
             continue;
         };
+        let is_cause =
+            |fault: &Finding| fault.code == Code::VolumeUnreachable && fault.hint == example.hint;
+        if chain.faults.iter().any(is_cause) {
+            continue;
+        }
         let hint = example.hint.clone().unwrap_or_else(|| {
             let logs = suggest!("logs", example.name, "--chain", chain.name, "--tail", "20");
             let events = suggest!("events", "--chain", chain.name);

@@ -5,6 +5,7 @@
 
 mod copies;
 pub(crate) mod off_volume;
+pub(crate) mod one_way;
 #[cfg(test)]
 mod tests;
 

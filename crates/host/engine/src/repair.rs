@@ -130,7 +130,7 @@ impl Engine {
             } else {
                 self.own(chain, "repair", progress).await?
             };
-            repair_each(self, &chain, request, progress).await
+            Box::pin(repair_each(self, &chain, request, progress)).await
         })
         .await
     }

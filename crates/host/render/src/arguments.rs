@@ -60,13 +60,13 @@ fn declared(service: &ResolvedService) -> impl Iterator<Item = (&str, BTreeMap<S
     })
 }
 
-/// Returns each value of a flag. The value follows `=` or is the next argument, and one dash is as good as two.
+/// Returns each value of a flag. The value follows `=` or a space, or is the next argument, and one dash is as good as two.
 fn values<'a>(arguments: &'a [Value], flag: &str) -> Vec<&'a str> {
     let mut words = arguments.iter().filter_map(Value::as_str).peekable();
     let mut found = Vec::new();
     while let Some(word) = words.next() {
         let (name, value) = word
-            .split_once('=')
+            .split_once(['=', ' '])
             .map_or((word, None), |(name, value)| (name, Some(value)));
         if name.starts_with('-') && name.trim_start_matches('-') == flag.trim_start_matches('-') {
             let value = value.or_else(|| words.next_if(|next| !next.starts_with('-')));
@@ -190,9 +190,9 @@ pub(crate) fn check(
     subjects: &[Subject],
 ) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
     let (patches, stored) = (json!(resolved.spec.patches), stored.unwrap_or(&Value::Null));
-    let patched = objects_with(&patches, "args");
+    let replacements = objects_with(&patches, "args");
     let patched_before = objects_with(stored.get("patches").unwrap_or(&Value::Null), "args");
-    let new = patched.iter().filter(|container| {
+    let new = replacements.iter().filter(|container| {
         container.get("image").is_none() && !patched_before.contains(container)
     });
     let mut warnings: Vec<_> = new
@@ -228,7 +228,7 @@ pub(crate) fn check(
                 .filter(is_own)
                 .map(|patch| list(patch, &["args"]))
                 .collect();
-            let of_patches = patched.iter().filter(is_own);
+            let of_patches = replacements.iter().filter(is_own);
             let of_patches = of_patches.flat_map(|patch| {
                 conflicts(&rules, (list(patch, &["args"]), true), &options, &before)
             });

@@ -41,7 +41,7 @@ use super::resolve::Resolved;
 use super::resolve::outside::check_record;
 use super::run::{Known, Outcome, PipelineError, RunInputs, run};
 use super::shape::{Identity, shape};
-use super::{addons, cluster_addresses, stopped};
+use super::{addons, cluster_addresses, release_images, stopped};
 use crate::connect::secret as connect_secret;
 use crate::manifest::{self, Finished};
 use chain_model::spec::Stopped;
@@ -157,12 +157,17 @@ pub async fn prepare_from<S: Store>(
         .clone()
         .unwrap_or_else(|| new_head(resolved, settings));
     let (last, mut public) = load_last_revision(store, &head).await?;
+    let last = last.map(|last| release_images::migrated(last, resolved));
     public.init_limits |= super::init_limits::can_enable(&resolved.spec, last.as_ref());
     public.architecture_affinity |= last.is_none();
     head::forget_purged(&head, &mut public);
     let is_from_git = stored
         .as_ref()
         .is_some_and(|stored| stored.version.is_from_git());
+    let upgraded = last
+        .as_ref()
+        .and_then(|last| release_images::follow_release(resolved, last));
+    let resolved = upgraded.as_ref().unwrap_or(resolved);
     let with_kept = last
         .as_ref()
         .and_then(|last| crate::settings::keep_defaults(resolved, last));
@@ -186,6 +191,7 @@ pub async fn prepare_from<S: Store>(
         resolved, &public,
     )?);
     check_verb(verb, resolved, before.as_ref(), last.as_ref())?;
+    release_images::check(resolved, last.as_ref())?;
     volume_sizes::check(&resolved.spec, last.as_ref().map(|last| &last.spec))?;
     let replacements = replacement::check(resolved, last.as_ref(), |resolved| {
         let foreign = parties::subjects(&public.parties);
@@ -238,6 +244,13 @@ pub async fn prepare_from<S: Store>(
         };
         parties::guard::check(bundle, &without_bundle, &subjects)?;
     }
+    Box::pin(replacement::check_returning(
+        store,
+        resolved,
+        before.as_ref(),
+        &subjects,
+    ))
+    .await?;
     if settings.placeholder_addresses {
         cluster_addresses::add_placeholders(&mut subjects, resolved.all());
     }

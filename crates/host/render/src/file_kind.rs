@@ -8,7 +8,7 @@ use plugin_yaml::Node;
 use serde_json::Value;
 
 use super::convert::{Reader, layout, readers, recognizers};
-use super::resolve::HOST_KEYS;
+use super::resolve::host_keys;
 use chain_model::spec::{RawFile, SpecError};
 use chain_model::state::bundle;
 use chain_runtime::Catalog;
@@ -87,7 +87,7 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
         return FileKind::Other(reader);
     }
     // A chain's file with keys in the wrong place counts as one, since its errors then say where they belong.
-    let own = |key: &&str| ["kind", "metadata"].contains(key) || HOST_KEYS.contains(key);
+    let own = |key: &&str| ["kind", "metadata"].contains(key) || host_keys().any(|own| own == *key);
     let most = ["metadata", "stack", "nodes"].into_iter().any(has) && keys.iter().all(own);
     if tree.is_null() || most {
         return FileKind::Chain;

@@ -21,6 +21,7 @@ use self::kinds::check_kinds;
 use self::roles::{check_roles, instances, plugin_for};
 use self::service::{merged, service, stack_overrides};
 use super::exclusive::ChosenValues;
+use super::release_images;
 use chain_model::spec::ascii_names::names_to_ascii;
 use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Service, Source, SpecError};
 use chain_model::state::{ClusterRecord, PluginPin};
@@ -32,7 +33,7 @@ pub use chain_operate::service::{ResolvedService, service_key, split_key};
 pub use paths::SpecFolders;
 pub use selected::SELECTS;
 
-/// Keys under `spec` that the host defines. All others are those of the stack's kinds.
+/// The keys under `spec` that are fields of [`ChainSpec`]. See [`host_keys`].
 pub const HOST_KEYS: [&str; 18] = [
     "stack",
     "release",
@@ -53,6 +54,13 @@ pub const HOST_KEYS: [&str; 18] = [
     "schedules",
     "patches",
 ];
+
+/// Returns the keys under `spec` that the host defines, some of them twice. All other keys belong to the stack's kinds.
+pub fn host_keys() -> impl Iterator<Item = &'static str> {
+    HOST_KEYS
+        .into_iter()
+        .chain(chain_model::spec::shared_keys::keys())
+}
 
 /// Name of a chain when the user gives none.
 pub const DEFAULT_NAME: &str = "test-chain";
@@ -102,7 +110,7 @@ pub struct Resolved {
     pub chosen: ChosenValues,
     /// The file as it was read, so that a stack's errors can point into it.
     pub source: Source,
-    /// Plugins of which the user takes another build than the chain has.
+    /// The values of `--accept-plugin`, and the builds that the spec pins. Only [`outside`] interprets them.
     pub accepted_plugins: BTreeSet<String>,
 }
 
@@ -242,7 +250,13 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         ..stack_overrides(&loaded, &spec)?
     };
     let mut stack_service = service(
-        &loaded, "/spec", STACK_ROLE, STACK_ROLE, &stack, &of_stack, &spec,
+        &loaded,
+        "/spec",
+        STACK_ROLE,
+        STACK_ROLE,
+        &stack,
+        &of_stack,
+        (&spec, &release_name),
     )?;
     let mut services = Vec::new();
     let mut chain_wide = BTreeMap::from([(STACK_ROLE.to_owned(), of_stack)]);
@@ -265,8 +279,16 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
             )?;
             let schema = &plugin.descriptor.options;
             folders.replace_in_options(&loaded, schema, &mut given.options, &pointer)?;
+            let is_flag = loaded.flags.contains_key(&format!("{pointer}/image"));
+            release_images::merge_keys(&mut given, &plugin.descriptor, &release_name, is_flag);
             let resolved = service(
-                &loaded, &pointer, &role.name, &instance, &plugin, &given, &spec,
+                &loaded,
+                &pointer,
+                &role.name,
+                &instance,
+                &plugin,
+                &given,
+                (&spec, &release_name),
             )?;
             // Nodes with their own options do not read and store a large file again.
             given.options.extend(resolved.options.abridged.clone());
@@ -314,6 +336,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
             };
             let mut given = given.clone();
             let schema = &plugin.descriptor.options;
+            release_images::merge_keys(&mut given, &plugin.descriptor, &release_name, false);
             crate::options::rename(schema, &mut given.options);
             crate::options::remove_stored_paths(schema, &mut given.options, &loaded);
             let mut merged = merged(
@@ -329,7 +352,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
                 &base.instance,
                 &plugin,
                 &merged,
-                &spec,
+                (&spec, &release_name),
             )?;
             overrides.insert((index, key.clone()), one);
         }

@@ -3,7 +3,7 @@
 //! A stored spec has every default written out. Its revision records which values those are, so that an accepted upgrade can take
 //! the new defaults, and a new binary can keep the old images.
 
-mod entries;
+pub(crate) mod entries;
 mod reset;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 use crate::chain_update::recorded_entry;
 use crate::chain_update::replacement::{declared_formats, replaced_plugin};
 use crate::options::{aliases, is_fixed, properties};
+use crate::release_images;
 use crate::resolve::{Resolved, ResolvedService, STACK_ROLE};
 
 pub use entries::unset;
@@ -44,7 +45,12 @@ pub(crate) fn place(key: &str, plugin: &str, path: &str) -> String {
 }
 
 /// Returns the default of a setting.
-fn default_of(plugin: &Descriptor, path: &str, image_prefix: &str) -> Option<Value> {
+pub(crate) fn default_of(
+    plugin: &Descriptor,
+    path: &str,
+    image_prefix: &str,
+    release: &str,
+) -> Option<Value> {
     if let Some(option) = path.strip_prefix("options/") {
         return plugin
             .options
@@ -57,7 +63,8 @@ fn default_of(plugin: &Descriptor, path: &str, image_prefix: &str) -> Option<Val
         .images
         .iter()
         .find(|image| image_path(plugin, &image.name) == path)?;
-    Some(json!(format!("{image_prefix}{}", image.default)))
+    let default = release_images::default(plugin, image, release);
+    Some(json!(format!("{image_prefix}{default}")))
 }
 
 /// Returns whether a value of a stored spec is a default. Without a record of that value, `build` decides.
@@ -80,6 +87,7 @@ pub(crate) fn was_default(
                 &build.descriptor,
                 path,
                 text(&last.spec, &["images", "prefix"]),
+                text(&last.spec, &["release"]),
             )
             .unwrap_or_default();
             // The built-in plugins of an older host are not available.
@@ -162,7 +170,7 @@ fn fields(resolved: &Resolved) -> Vec<Field<'_>> {
     {
         let plugin = &service.plugin.descriptor;
         let mut add = |path: String, value: &Value| {
-            let Some(default) = default_of(plugin, &path, prefix) else {
+            let Some(default) = default_of(plugin, &path, prefix, &resolved.release) else {
                 return;
             };
             let field = Field {
@@ -310,7 +318,7 @@ pub(crate) fn keep_defaults(resolved: &Resolved, last: &Revision) -> Option<Reso
     {
         let plugin = &field.service.plugin;
         let is_pinned = plugin.is_built_in()
-            && !resolved.accepted_plugins.contains(plugin.name())
+            && !resolved.takes_new_images(plugin.name())
             && text(&last.spec, &["release"]) == resolved.release;
         if let Some(old) = field
             .previous(last)
@@ -396,6 +404,7 @@ pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<Stri
 
 /// Returns each default image for which a built-in plugin now has another default: the plugin, the image, and the new default.
 pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, String, String)> {
+    let last = &release_images::migrated(last.clone(), resolved);
     let images = fields(resolved)
         .into_iter()
         .filter(|field| field.service.plugin.is_built_in() && is_image(&field.path));
@@ -405,7 +414,9 @@ pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, S
             .filter(|old| field.was_default(last, old))?
             .as_str()?;
         let plugin = &field.service.plugin.descriptor;
-        let new = default_of(plugin, &field.path, "")?.as_str()?.to_owned();
+        let new = default_of(plugin, &field.path, "", &resolved.release)?
+            .as_str()?
+            .to_owned();
         (!old.ends_with(&new)).then(|| (plugin.name.clone(), old.to_owned(), new))
     });
     outdated.collect()

@@ -54,7 +54,7 @@ impl Plugin for FabricCli {
             default: default.to_owned(),
         };
         Descriptor {
-            options: schema::of::<Options>(),
+            options: image::by_release(schema::of::<Options>(), TOOLS),
             on: [(Phase::Render, descriptor::kinds(&[kind::CLI]))].into(),
             needs: vec![descriptor::need(
                 Phase::Render,
@@ -106,7 +106,7 @@ impl Plugin for FabricCli {
                 "terminationGracePeriodSeconds": 5,
                 "containers": [{
                     "name": CONTAINER,
-                    "image": image::image(at, CONTAINER, TOOLS, &SERIES, self.network.release),
+                    "image": at.image(CONTAINER),
                     "command": ["sh", "-c", SLEEP],
                     "workingDir": HOME,
                     "env": container::environment(&environment),

@@ -85,47 +85,6 @@ fn the_programs_find_identity_peer_and_orderer() {
 }
 
 #[test]
-fn each_release_has_its_image_and_the_users_word_is_for_all() {
-    let declared: Vec<(String, String)> = FabricCli::descriptor()
-        .images
-        .into_iter()
-        .map(|it| (it.name, format!("mirror.example/{}", it.default)))
-        .collect();
-    let images: Vec<(&str, &str)> = declared
-        .iter()
-        .map(|(a, b)| (a.as_str(), b.as_str()))
-        .collect();
-    for (release, expected) in [
-        (
-            Release::V1_4,
-            "mirror.example/hyperledger/fabric-tools:1.4.12",
-        ),
-        (
-            Release::V2_5,
-            "mirror.example/hyperledger/fabric-tools:2.5.16",
-        ),
-        (
-            Release::V3_1,
-            "mirror.example/hyperledger/fabric-peer:3.1.5",
-        ),
-    ] {
-        assert_eq!(
-            container(&render(release, true, &images))["image"],
-            expected
-        );
-        let own = [
-            ("cli", "own/tools:9"),
-            ("cli-1.4", "a:1"),
-            ("cli-3.1", "b:1"),
-        ];
-        assert_eq!(
-            container(&render(release, true, &own))["image"],
-            "own/tools:9"
-        );
-    }
-}
-
-#[test]
 fn it_has_the_keys_of_its_user_and_asks_for_them() {
     let all = bound(&render(Release::V2_5, true, &[]));
     let at = |path: &str, from: &str| (format!("/etc/hyperledger/id/{path}"), from.to_owned());

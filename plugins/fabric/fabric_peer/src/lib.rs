@@ -81,7 +81,7 @@ impl Plugin for Peer {
             phases: Vec::new(),
         });
         Descriptor {
-            options: schema::of::<Options>(),
+            options: image::by_release(schema::of::<Options>(), REPOSITORY),
             on: [(Phase::Render, kinds(&[kind::PEER]))].into(),
             needs: vec![
                 after(role::MSP, kind::ORG, false),
@@ -94,7 +94,7 @@ impl Plugin for Peer {
             ],
             takes,
             container: CONTAINER.to_owned(),
-            images: image::images(CONTAINER, REPOSITORY, &Release::ALL),
+            images: image::images(CONTAINER, REPOSITORY),
             ports: listeners,
             volumes: vec![
                 disk(LEDGER, "10Gi", kind::PEER),
@@ -129,7 +129,6 @@ impl Plugin for Peer {
         let state: Option<StateDatabase> = facts::optional(at, &peer.id, role::STATE_DB)?;
         let node: Option<NodeIdentity> = facts::optional(at, &peer.id, role::MSP)?;
         let runtime = ChaincodeRuntime::of(at, network, peer, org)?;
-        let from = image::image(at, CONTAINER, REPOSITORY, &Release::ALL, network.release);
         let environment = Environment {
             network,
             peer,
@@ -153,7 +152,7 @@ impl Plugin for Peer {
         let (startup, readiness) = probes(&environment);
         let mut own = json!({
             "name": CONTAINER,
-            "image": from,
+            "image": at.image(CONTAINER),
             "env": container::environment(&variables),
             "ports": container::ports(&open),
             "startupProbe": startup,

@@ -126,6 +126,10 @@ pub fn schema() -> Value {
     let mut options = schema::of::<Options>();
     if let Some(keywords) = options.as_object_mut() {
         keywords.insert("x-chain-advisories".to_owned(), advisories());
+        // Besu records its version in the data folder, and exits if a newer version has opened that folder.
+        let argument = "--version-compatibility-protection=false";
+        let one_way = json!({"option": "extraArgs", "argument": argument});
+        keywords.insert("x-chain-one-way".to_owned(), one_way);
     }
     schema::merge([
         options,

@@ -277,10 +277,10 @@ async fn attempt(
         archive: RefCell::new(&mut archive),
         order,
     };
-    let paused: Vec<&Node> = nodes.iter().filter(|node| node.is_paused()).collect();
-    if !paused.is_empty() && !request.is_consistent() {
-        Box::pin(pauses.check_quorum(&paused, &copier.order.view)).await?;
-        let ids = paused.iter().map(|node| &node.own.id);
+    let stopping: Vec<&Node> = nodes.iter().filter(|node| node.is_paused()).collect();
+    if !stopping.is_empty() && !request.is_consistent() {
+        Box::pin(pauses.check_quorum(&stopping, &copier.order.view)).await?;
+        let ids = stopping.iter().map(|node| &node.own.id);
         Box::pin(report_pauses(chain, ids, progress)).await?;
     }
     for node in nodes {

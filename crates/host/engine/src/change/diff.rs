@@ -95,6 +95,7 @@ impl Plan {
             return Ok(Vec::new());
         };
         let last = self.chain.store.read_revision(head.revision).await?;
+        let last = chain_render::release_images::migrated(last, self.resolved());
         Ok(changes::changes(&last.spec, &self.prepared.revision.spec))
     }
 

@@ -116,6 +116,9 @@ pub enum ChangeError {
         /// The option.
         option: String,
     },
+    /// A program would refuse the data of its newer version. The text has the remedies.
+    #[error("{0}")]
+    Downgrade(String),
     /// The rollout failed, and a rollback can undo it.
     #[error("{revision}")]
     RevisionFailed {

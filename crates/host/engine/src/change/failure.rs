@@ -3,14 +3,15 @@
 use std::fmt;
 
 use chain_cluster::ClusterError;
-use chain_model::state::{Store as _, StoreError};
+use chain_model::state::{Head, Store as _, StoreError};
 use chain_process::suggestion::{Suggestion, suggest};
 
 use super::error::wrapped;
 use super::{ChangeError, Plan};
-use crate::Result;
+use crate::guard::one_way::Versions;
 use crate::revision::previous_configuration;
 use crate::transaction::edit_head;
+use crate::{Result, with_causes};
 
 /// Commands whose failure a rollback can undo. An operation may have changed the ledger too, so it must be run again instead.
 const REVERSIBLE: [&str; 5] = ["apply", "doctor", "rollback", "scale", "set"];
@@ -85,6 +86,24 @@ impl Plan {
         // If the failure cannot be recorded, the original error is still the one to report.
         match self.mark_failed(applied).await {
             Ok(Some(revision)) => {
+                let head = Head {
+                    applied,
+                    revision: number,
+                    ..self.prepared.head.clone()
+                };
+                let versions = Versions {
+                    resolved: &self.request.resolved,
+                    head: &head,
+                    subjects: &self.prepared.outcome.subjects,
+                    store: &self.chain.store,
+                    clusters: Some(&self.chain.clusters),
+                };
+                if let Some(advice) =
+                    Box::pin(versions.refusal_of_rollback(revision.rollback_to)).await
+                {
+                    let message = format!("{revision}: {}\nhint: {advice}", with_causes(&error));
+                    return Err(ChangeError::Downgrade(message).into());
+                }
                 let source = Box::new(error);
                 Err(ChangeError::RevisionFailed { revision, source }.into())
             }

@@ -9,7 +9,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 
 use super::{ChangeError, Plan};
-use crate::guard::Step;
+use crate::guard::{Step, one_way};
 use crate::{Error, Progress, Result};
 use chain_cluster::live::LiveObjects;
 use chain_cluster::object_api::ApiKind;
@@ -22,16 +22,38 @@ impl Plan {
         tracing::info!(target: STEP, "checking quorum and changed options");
         self.check_predecessors().await?;
         Box::pin(self.check_exported_ports()).await?;
+        let upgrade = Box::pin(self.check_versions()).await?;
         Box::pin(self.check_quorum(progress)).await?;
         Box::pin(self.check_planned_restarts(progress)).await?;
         let ledger = Box::pin(self.check_ledger(progress)).await?;
         Box::pin(self.check_changed_options(progress)).await?;
         // The guard may ask the user, so it follows all other refusals.
         let lost = Box::pin(self.lost_ledgers()).await?;
-        for step in lost.into_iter().chain(ledger) {
+        for step in lost.into_iter().chain(ledger).chain(upgrade) {
             self.guard(step, progress).await?;
         }
         Ok(())
+    }
+
+    /// Refuses an older version for data that a newer version has opened. Returns the step of an upgrade.
+    async fn check_versions(&self) -> Result<Option<Step>> {
+        if self.request.options.only_stops || self.request.scaled.is_some() {
+            return Ok(None);
+        }
+        let (chain, resolved) = (&self.chain, &self.request.resolved);
+        let moves = one_way::of_change(
+            resolved,
+            &self.prepared,
+            &chain.store,
+            Some(&chain.clusters),
+        )
+        .await?;
+        match moves.downgrade {
+            Some((message, hints)) => {
+                Err(ChangeError::Downgrade(format!("{message}\nhint: {hints}")).into())
+            }
+            None => Ok(moves.upgrade),
+        }
     }
 
     /// Passes a step of this plan to the guard. A dry run asks nothing.
@@ -48,6 +70,7 @@ impl Plan {
         let results = [
             self.prepared.check_not_from_git().map_err(Error::from),
             Box::pin(self.check_exported_ports()).await,
+            Box::pin(self.check_versions()).await.map(drop),
             Box::pin(self.check_quorum(progress)).await,
             Box::pin(self.check_planned_restarts(progress)).await,
             Box::pin(self.check_ledger(progress)).await.map(drop),

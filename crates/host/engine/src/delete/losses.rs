@@ -33,7 +33,7 @@ pub struct KeptFolders {
 
 impl fmt::Display for KeptFolders {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let folders = Vec::from_iter(self.folders.iter().map(String::as_str));
+        let folders: Vec<&str> = self.folders.iter().map(String::as_str).collect();
         write!(f, "{} on PVC {}", folders.join(", "), self.claim)
     }
 }

@@ -49,16 +49,23 @@ pub(super) async fn advise(
             .values()
             .any(|record| record.due.contains("after-ready"));
         let nodes = blocking_nodes(chain, needs_all).await?;
+        // `start` needs a workload, which `apply` or `rollback` may have to create first.
+        let lacks_workload = |node: &chain_cluster::status::NodeStatus| {
+            node.replicas.is_none() && nodes.contains(&node.name)
+        };
+        let starts_first = !matches!(finding.remedy, Remedy::Repair { .. })
+            && !status.nodes.iter().any(lacks_workload);
         if !nodes.is_empty()
             && let Some(start) = (Remedy::Start { nodes }).command(name, home)
         {
-            let lead = if needs_all {
-                "\nthat command may wait for the stopped nodes; to start them first, run: "
+            let hint = finding.hint.take().unwrap_or_default();
+            finding.hint = Some(if starts_first {
+                format!(
+                    "the next command may need the stopped nodes, so first run: {start}\n{hint}"
+                )
             } else {
-                "\nif that command would break quorum, first run: "
-            };
-            let advice = [lead, &start.to_string()];
-            finding.hint.get_or_insert_default().extend(advice);
+                format!("{hint}\nif that command needs the stopped nodes, first run: {start}")
+            });
         }
     }
     Ok(())

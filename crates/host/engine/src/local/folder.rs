@@ -17,6 +17,7 @@ use serde_json::json;
 
 use super::{FolderError, gitops, key_secret};
 use crate::change::{PrepareOptions, ResolvedRequest};
+use crate::guard::one_way;
 use crate::{Event, Progress, Result};
 
 /// A folder that stores chains instead of a cluster.
@@ -86,6 +87,9 @@ impl Folder {
                 progress.emit(Event::FolderBreaksQuorum { chain, problem });
             }
         }
+        // A downgrade is no error either, because the folder's newer image may never have run.
+        let moves = Box::pin(one_way::of_change(resolved, &prepared, store, None)).await?;
+        moves.warn(progress);
         let lock_request = request.entropy.lock_request("create");
         // `.gitignore` comes before the first key.
         let gitignore = output.ignore_secrets(&[])?;

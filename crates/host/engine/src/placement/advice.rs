@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use chain_cluster::labels::meta;
 use chain_cluster::reasons::list;
 use chain_cluster::status::repair_command;
-use chain_model::finding::{Code, Finding, Remedy};
+use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_model::state::head::name_of_id;
 use chain_process::suggestion::Suggestion;
 use chain_render::quorum::{Need, Needs};
@@ -26,7 +26,7 @@ fn names(needs: &[Need<'_>]) -> String {
     list(&names.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-/// Warns if stopped nodes have used up the fault tolerance. A lost quorum has its own error.
+/// Reports stopped nodes that have used up the fault tolerance, or without which no transaction commits. A lost quorum has its own error.
 pub fn stopped_nodes(
     layout: &Layout,
     needs: &Needs,
@@ -50,17 +50,22 @@ pub fn stopped_nodes(
         .filter(is_involved)
         .map(|id| name_of_id(id))
         .collect();
-    let effect = if weakened.iter().copied().any(is_lost) {
+    let halts = weakened.iter().copied().any(is_lost);
+    let effect = if halts {
         "too few nodes run for"
     } else {
         "one more failure would break"
     };
-    let warning = Code::FaultTolerance.warning(
+    let mut finding = Code::FaultTolerance.warning(
         format!("{effect} {}; stopped: {}", names(&weakened), list(&nodes)),
         None,
     );
+    // A chain that is completely stopped is not expected to commit.
+    if halts && layout.members.keys().any(|id| !stopped.contains(id)) {
+        finding.severity = Severity::Error;
+    }
     let nodes: Vec<String> = nodes.into_iter().map(str::to_owned).collect();
-    (!nodes.is_empty()).then(|| warning.resolved_by(Remedy::Start { nodes }, chain, home))
+    (!nodes.is_empty()).then(|| finding.resolved_by(Remedy::Start { nodes }, chain, home))
 }
 
 /// Returns the needs that the loss of one domain breaks. A cluster with one domain offers no choice. A need that has lost its

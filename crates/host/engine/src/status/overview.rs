@@ -9,6 +9,7 @@ use futures::{StreamExt as _, stream};
 
 use super::survey::Observation;
 use super::{Programs, SeenChains, Selection, Survey};
+use crate::guard::one_way;
 use crate::network_view::{NetworkView, PartiesByChain};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::placement::Layout;
@@ -76,6 +77,7 @@ impl Engine {
             let (home, head) = seen.head_of(status)?;
             let early = early.take_if(|(chain, ..)| chain.head == *head);
             Some(async move {
+                Box::pin(self.correct_rollback_hints(home, head, status)).await;
                 let found = match early {
                     None if status.ready > 0 || !head.journal().rotations.is_empty() => {
                         Box::pin(self.stored_view(home, head.clone())).await
@@ -100,6 +102,31 @@ impl Engine {
             SeenChains { chains, ..seen },
             details.into_iter().flatten().collect(),
         ))
+    }
+
+    /// Replaces the advice to roll back an upgrade that cannot be undone.
+    async fn correct_rollback_hints(
+        &self,
+        home: &Connection,
+        head: &Head,
+        status: &mut chain_cluster::status::ChainStatus,
+    ) {
+        if head.rollback_target().is_some()
+            && let Ok(chain) = ChainContext::quietly(self, home, head.clone()).await
+            && let Some(advice) = one_way::instead_of_rollback(&chain).await
+        {
+            let of_nodes = status
+                .nodes
+                .iter_mut()
+                .map(|node| (&mut node.hint, &mut node.remedy));
+            let of_faults = status
+                .faults
+                .iter_mut()
+                .map(|fault| (&mut fault.hint, &mut fault.remedy));
+            for (hint, remedy) in of_nodes.chain(of_faults) {
+                one_way::replace_rollback(&advice, hint, remedy);
+            }
+        }
     }
 
     async fn stored_view(

@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 
 use chain_model::object::text;
 use chain_model::state::revision::Setting;
-use chain_model::state::{PublicData, Revision};
+use chain_model::state::{Head, PublicData, Revision, Store};
 use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use chain_runtime::recorded::was_built_in;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{ChainUpdateError, recorded_entry};
+use crate::node_history::NodeSpecs;
 use crate::resolve::{Resolved, ResolvedService};
 use crate::run::{Outcome, node_of};
 use crate::run_state::kept_spec;
@@ -114,13 +115,49 @@ pub(super) fn check<'a>(
         }
     }
     let replacements = found.into_iter().map(|((_, old, _), service)| {
-        let replacement = Replacement::new(resolved, last, service, old);
-        if replacement.changes_format() && !replacement.is_accepted {
-            return Err(replacement.refusal("its data and keys have another format"));
-        }
-        Ok(replacement)
+        Replacement::new(resolved, last, service, old).check_format()
     });
     replacements.collect()
+}
+
+/// Like [`check`] for the removed nodes that return to their volumes.
+pub(super) async fn check_returning<S: Store>(
+    store: &S,
+    resolved: &Resolved,
+    before: Option<&Head>,
+    subjects: &[Subject],
+) -> Result<(), ChainUpdateError> {
+    let is_retired = |node: &&Subject| {
+        before
+            .and_then(|head| head.subjects.get(&node.id))
+            .is_some_and(|record| record.retired && record.pod)
+    };
+    let returning: Vec<&Subject> = subjects.iter().filter(is_retired).collect();
+    let Some(head) = before.filter(|_| !returning.is_empty()) else {
+        return Ok(());
+    };
+    let history = NodeSpecs::read_all(store, head.revision).await?;
+    for (node, index) in returning
+        .into_iter()
+        .filter_map(|node| Some((node, node_of(node, subjects)?)))
+    {
+        for shared in &resolved.services {
+            let service = resolved
+                .overrides
+                .get(&(index, shared.key()))
+                .unwrap_or(shared);
+            let earlier = history.iter().find_map(|specs| {
+                let old = specs
+                    .service(node, index, service)?
+                    .get(|entry| entry.plugin.as_deref())?;
+                Some((&specs.revision, old))
+            });
+            if let Some((revision, old)) = earlier.filter(|(_, old)| !is_named(service, old)) {
+                Replacement::new(resolved, revision, service, old).check_format()?;
+            }
+        }
+    }
+    Ok(())
 }
 
 impl<'a> Replacement<'a> {
@@ -142,8 +179,15 @@ impl<'a> Replacement<'a> {
             old_format: format(old, recorded),
             new_format: format(new.name(), new.descriptor.options.get(FORMAT)),
             has_third_party: !new.is_built_in() || !was_built_in(last, old),
-            is_accepted: resolved.accepted_plugins.contains(new.name()),
+            is_accepted: resolved.has_converted_data(new.name()),
         }
+    }
+
+    fn check_format(self) -> Result<Self, ChainUpdateError> {
+        if self.changes_format() && !self.is_accepted {
+            return Err(self.refusal("its data and keys have another format"));
+        }
+        Ok(self)
     }
 
     fn are_formats_known(&self) -> bool {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Comparison, Rule};
 use crate::options::{PREVIOUS_DEFAULT, is_secret, rename};
-use crate::resolve::{HOST_KEYS, Resolved, STACK_ROLE};
+use crate::resolve::{Resolved, STACK_ROLE, host_keys};
 
 /// The longest path whose parents are created.
 const MAX_DEPTH: usize = 16;
@@ -207,7 +207,7 @@ impl SpecTree {
             | ["expose", "type"]
             | ["services", _, "resources"] => true,
             ["nodes"] => is_plain,
-            [key, ..] => is_plain && !HOST_KEYS.contains(&key) && !path.contains('~'),
+            [key, ..] => is_plain && host_keys().all(|own| own != key) && !path.contains('~'),
             [] => false,
         }
     }

@@ -59,7 +59,7 @@ pub(super) fn resolve(
         let schema = &plugin.descriptor.options;
         folders.replace_in_options(loaded, schema, &mut entry.options, &pointer)?;
         let given = entry.service();
-        let resolved = service(loaded, &pointer, ROLE, &name, &plugin, &given, spec)?;
+        let resolved = service(loaded, &pointer, ROLE, &name, &plugin, &given, (spec, ""))?;
         fill_in(entry, &resolved);
         services.push(ResolvedService {
             is_addon: true,

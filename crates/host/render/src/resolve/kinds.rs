@@ -1,6 +1,6 @@
 //! Checks the keys of a stack's kinds, and the settings under `byKind`.
 
-use super::{HOST_KEYS, ResolveError};
+use super::{ResolveError, host_keys};
 use chain_model::spec::{ChainSpec, LoadedSpec};
 use chain_runtime::{Catalog, nearest};
 
@@ -12,10 +12,8 @@ pub(super) fn check_kinds(
 ) -> Result<(), ResolveError> {
     for key in spec.kinds.keys() {
         if !kinds.iter().any(|kind| kind.key == *key) {
-            let known = HOST_KEYS
-                .iter()
-                .copied()
-                .chain(kinds.iter().map(|kind| kind.key.as_str()));
+            let known = kinds.iter().map(|kind| kind.key.as_str());
+            let known = host_keys().collect::<Vec<&str>>().into_iter().chain(known);
             // Without `stack` the default one is used, but the key may belong to another.
             let hint = if loaded.file.spec.stack.is_none() {
                 stack_with(catalog, key)

@@ -57,10 +57,37 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
     resolved.accepted_plugins.extend(versions);
     if file_pins.is_none() {
         // The pins come from a revision of this chain. A rollback returns to the builds of that revision.
-        let names = pins.into_iter().map(|pin| pin.name);
-        resolved.accepted_plugins.extend(names);
+        // That trusts the builds, but is no consent to their images or data formats, which needs the plain name.
+        let builds = pins.iter().map(|pin| stored_build(&pin.name));
+        resolved.accepted_plugins.extend(builds);
     }
     Ok(resolved)
+}
+
+/// Returns the entry of `accepted_plugins` for a plugin that a revision of the chain pins.
+fn stored_build(name: &str) -> String {
+    format!("{name} (stored)")
+}
+
+/// The three consents that `--accept-plugin NAME` gives.
+impl Resolved {
+    /// Returns the values with which the chain may switch to the build that this request has of a plugin.
+    fn trusted_builds(&self, name: &str) -> BTreeSet<String> {
+        let stored = self.accepted_plugins.contains(&stored_build(name));
+        let mut trusted = self.accepted_plugins.clone();
+        trusted.extend(stored.then(|| name.to_owned()));
+        trusted
+    }
+
+    /// Returns whether a built-in plugin's new default images replace the chain's images.
+    pub(crate) fn takes_new_images(&self, name: &str) -> bool {
+        self.accepted_plugins.contains(name)
+    }
+
+    /// Returns whether the user, or an operation of the stack, has converted the data and keys for a plugin.
+    pub(crate) fn has_converted_data(&self, name: &str) -> bool {
+        self.accepted_plugins.contains(name)
+    }
 }
 
 /// Refuses other builds of plugins than the last revision of a chain has. For a revision of the first release, which lists no
@@ -71,7 +98,7 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
 pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginError> {
     let (listed, all) = (listed_builds(last), builds_of(last));
     for plugin in plugins(resolved) {
-        let (name, accepted) = (plugin.name(), &resolved.accepted_plugins);
+        let (name, accepted) = (plugin.name(), &resolved.trusted_builds(plugin.name()));
         let has_built_in_name = plugin.is_built_in() || plugin.replaces.is_some();
         let recorded = if has_built_in_name { &all } else { &listed };
         if let Some(build) = recorded.iter().find(|build| build.name == name) {

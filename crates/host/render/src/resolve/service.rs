@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Map;
 
 use super::{ResolveError, ResolvedService, STACK_ROLE};
-use crate::options::{self};
+use crate::{options, release_images};
 use chain_model::spec::{ChainSpec, LoadedSpec, Service, Services};
 use chain_runtime::SharedPlugin;
 
@@ -43,7 +43,7 @@ pub(super) fn service(
     instance: &str,
     plugin: &SharedPlugin,
     given: &Service,
-    spec: &ChainSpec,
+    (spec, release): (&ChainSpec, &str),
 ) -> Result<ResolvedService, ResolveError> {
     let descriptor = &plugin.descriptor;
     let unchanged = options::unchanged_defaults(&descriptor.options, &given.options);
@@ -108,10 +108,13 @@ pub(super) fn service(
         options.listed.insert(path, is_flag);
     }
     let prefix = spec.images.prefix.as_deref().unwrap_or_default();
+    let variant = release_images::variant(descriptor, release).map(|image| &image.name);
     let images = descriptor
         .images
         .iter()
+        .filter(|image| variant != Some(&image.name))
         .map(|image| {
+            let default = release_images::default(descriptor, image, release);
             let main = image.name == descriptor.container;
             let chosen = given
                 .images
@@ -121,7 +124,7 @@ pub(super) fn service(
                 image.name.clone(),
                 chosen
                     .cloned()
-                    .unwrap_or_else(|| format!("{prefix}{}", image.default)),
+                    .unwrap_or_else(|| format!("{prefix}{default}")),
             )
         })
         .collect();

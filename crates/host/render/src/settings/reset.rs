@@ -24,6 +24,10 @@ pub fn reset_replaced(
         before.insert(entry.key, entry.plugin.map(str::to_owned));
     });
     let prefix = stored.images.prefix.unwrap_or_default();
+    let images = (
+        prefix.as_str(),
+        stored.release.as_deref().unwrap_or_default(),
+    );
     let (mut replaced, mut warnings) = (BTreeMap::new(), Vec::new());
     let requested = spec.clone();
     entries::edit(spec, |entry| {
@@ -40,7 +44,7 @@ pub fn reset_replaced(
                 .map(|old| old.descriptor.clone())
                 .unwrap_or_default();
             let key = entry.key.clone();
-            warnings.extend(reset(entry, &old, &new.descriptor, &prefix));
+            warnings.extend(reset(entry, &old, &new.descriptor, images));
             replaced.insert(key, (old, new));
         }
     });
@@ -54,7 +58,7 @@ pub fn reset_replaced(
                     image: &mut service.image,
                     images: &mut service.images,
                 };
-                warnings.extend(reset(entry, old, &new.descriptor, &prefix));
+                warnings.extend(reset(entry, old, &new.descriptor, images));
             }
         }
     }
@@ -74,12 +78,15 @@ fn reset(
     mut entry: Entry<'_>,
     old: &Descriptor,
     new: &Descriptor,
-    image_prefix: &str,
+    (image_prefix, release): (&str, &str),
 ) -> Vec<String> {
     let (name, mut warnings) = (split_key(&entry.key).1.to_owned(), Vec::new());
     entry.remove_if(|path, value| {
         let old_schema = option_schema(old, path).unwrap_or_default();
-        let is_default = default_of(old, path, image_prefix).as_ref() == Some(value)
+        // Older specs have the default of the main image in every release.
+        let is_default = [release, ""]
+            .iter()
+            .any(|release| default_of(old, path, image_prefix, release).as_ref() == Some(value))
             || old_schema.get(PREVIOUS_DEFAULT) == Some(value);
         if let Some(schema) = option_schema(new, path) {
             return is_default && !is_fixed(schema) && !is_fixed(old_schema);

@@ -1,0 +1,343 @@
+//! Upgrades of a program that refuses the data of its newer versions. A plugin declares such a program with `x-chain-one-way`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_cluster::live::LiveObjects;
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::{Clusters, readiness};
+use chain_model::finding::{Code, Remedy};
+use chain_model::object::{list, text};
+use chain_model::reasons;
+use chain_model::spec::image::versions;
+use chain_model::state::{Head, Revision, Store};
+use chain_process::suggestion::suggest;
+use chain_render::chain_update::Prepared;
+use chain_render::node_history::{NodeService, NodeSpecs};
+use chain_render::run::node_of;
+use chain_render::{Resolved, ResolvedService};
+use chain_runtime::contract::Subject;
+use chain_runtime::flags::{image_flag, kebab};
+use serde_json::Value;
+
+use super::Step;
+use crate::backup::volumes::workload_id;
+use crate::change::ChangeEvent;
+use crate::stored::ChainContext;
+use crate::{Progress, Result};
+
+/// The keyword at the top level of `options`. Its `argument` lets an older version start, and its `option` lists extra arguments.
+const KEYWORD: &str = "x-chain-one-way";
+
+/// What a revision does to the versions that have opened the nodes' data.
+#[derive(Default)]
+pub(crate) struct Moves {
+    pub upgrade: Option<Step>,
+    /// The message and the hints of a downgrade.
+    pub downgrade: Option<(String, String)>,
+}
+
+impl Moves {
+    /// Reports both directions as warnings.
+    pub fn warn(self, progress: &Progress) {
+        if let Some(step) = self.upgrade {
+            step.report(progress);
+        }
+        if let Some((message, hints)) = self.downgrade {
+            let message = format!("if the last output was applied, {message}");
+            progress.emit(ChangeEvent::PreflightWarning(
+                &Code::Irreversible.warning(message, hints),
+            ));
+        }
+    }
+}
+
+/// A chain whose revisions are compared.
+pub(crate) struct Versions<'a, S> {
+    pub resolved: &'a Resolved,
+    pub head: &'a Head,
+    pub subjects: &'a [Subject],
+    pub store: &'a S,
+    /// Without clusters, each stored revision counts as rolled out.
+    pub clusters: Option<&'a Clusters>,
+}
+
+fn is_older(image: &str, other: &str) -> bool {
+    versions(image, other).is_some_and(|(own, other)| {
+        // A tag without a patch number may be any version of its line.
+        let length = if own.contains(&u32::MAX) || other.contains(&u32::MAX) {
+            2
+        } else {
+            3
+        };
+        own.iter().take(length).lt(other.iter().take(length))
+    })
+}
+
+fn rule<'a>(service: &'a ResolvedService, field: &str) -> &'a str {
+    text(&service.plugin.descriptor.options, &[KEYWORD, field])
+}
+
+fn services(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
+    let all = resolved.services.iter();
+    all.filter(|service| service.plugin.descriptor.options.get(KEYWORD).is_some())
+}
+
+fn image_of(entry: NodeService<'_>) -> Option<&str> {
+    entry.get(|entry| entry.image.as_deref())
+}
+
+fn arguments<'a>(
+    entry: NodeService<'a>,
+    service: &ResolvedService,
+) -> impl Iterator<Item = &'a str> {
+    let list = entry.get(|entry| entry.options.get(rule(service, "option"))?.as_array());
+    list.into_iter().flatten().filter_map(Value::as_str)
+}
+
+/// The main container of a service in a node's pod.
+struct Container<'a> {
+    image: &'a str,
+    has_started: bool,
+    is_unpulled: bool,
+}
+
+impl<'a> Container<'a> {
+    fn of(pod: &'a Value, service: &ResolvedService) -> Option<Self> {
+        let is_main =
+            |entry: &&Value| text(entry, &["name"]) == service.plugin.descriptor.container;
+        let status = list(pod, &["status", "containerStatuses"])
+            .iter()
+            .find(is_main)
+            .unwrap_or_default();
+        let signs = [
+            "/state/running",
+            "/state/terminated",
+            "/lastState/terminated",
+        ];
+        Some(Self {
+            image: text(
+                list(pod, &["spec", "containers"]).iter().find(is_main)?,
+                &["image"],
+            ),
+            has_started: signs.iter().any(|state| status.pointer(state).is_some()),
+            is_unpulled: readiness::is_image_pull_error(text(
+                status,
+                &["state", "waiting", "reason"],
+            )),
+        })
+    }
+}
+
+/// Compares a prepared change with the stored revisions. Reads only the last revision unless an image changes or a node is added.
+pub(crate) async fn of_change<S: Store>(
+    resolved: &Resolved,
+    prepared: &Prepared,
+    store: &S,
+    clusters: Option<&Clusters>,
+) -> Result<Moves> {
+    let stored = prepared.stored.as_ref().map(|stored| &stored.head);
+    let Some(head) = stored.filter(|head| {
+        head.revision > 0 && prepared.changed && services(resolved).next().is_some()
+    }) else {
+        return Ok(Moves::default());
+    };
+    let (last, planned) = (
+        store.read_revision(head.revision).await?,
+        &prepared.revision,
+    );
+    if ["services", "nodes"]
+        .iter()
+        .all(|key| last.spec.get(key) == planned.spec.get(key))
+    {
+        return Ok(Moves::default());
+    }
+    let subjects = &prepared.outcome.subjects;
+    Versions {
+        resolved,
+        head,
+        subjects,
+        store,
+        clusters,
+    }
+    .compare(planned.clone())
+    .await
+}
+
+/// Returns the advice that replaces [`Remedy::Rollback`] if the failed revision has already upgraded a node.
+pub(crate) async fn instead_of_rollback(chain: &ChainContext) -> Option<String> {
+    let versions = Versions {
+        resolved: &chain.resolved,
+        head: &chain.head,
+        subjects: &chain.topology.subjects,
+        store: &chain.store,
+        clusters: Some(&chain.clusters),
+    };
+    Box::pin(versions.refusal_of_rollback(chain.head.rollback_target()?)).await
+}
+
+/// Replaces a hint if it suggests a rollback.
+pub(crate) fn replace_rollback(advice: &str, hint: &mut Option<String>, remedy: &mut Remedy) {
+    if matches!(remedy, Remedy::Rollback { .. }) {
+        (*hint, *remedy) = (Some(advice.to_owned()), Remedy::Manual);
+    }
+}
+
+impl<S: Store> Versions<'_, S> {
+    /// Returns the hints for a rollback to a revision that would be refused. If the cluster cannot be read, the rollback decides.
+    pub(crate) async fn refusal_of_rollback(&self, target: u32) -> Option<String> {
+        services(self.resolved).next()?;
+        let target = self.store.read_revision(target).await.ok()?;
+        let (message, hints) = self.compare(target).await.ok()?.downgrade?;
+        Some(format!(
+            "a rollback is not possible: {message}\nhint: {hints}"
+        ))
+    }
+
+    async fn compare(&self, planned: Revision) -> Result<Moves> {
+        let planned = NodeSpecs::new(planned);
+        let history = NodeSpecs::read_all(self.store, self.head.revision).await?;
+        let is_known = |node: &&Subject| {
+            !node.foreign && node.workload.is_some() && self.head.subjects.contains_key(&node.id)
+        };
+        let nodes: Vec<&Subject> = self.subjects.iter().filter(is_known).collect();
+        let pods = self.pods(&nodes).await?;
+        let (mut effects, mut refused, mut first) = (BTreeSet::new(), Vec::new(), None);
+        for service in services(self.resolved) {
+            for node in &nodes {
+                let Some(index) = node_of(node, self.subjects) else {
+                    continue;
+                };
+                let entry = planned.service(node, index, service);
+                let Some((entry, to)) = entry.zip(entry.and_then(image_of)) else {
+                    continue;
+                };
+                let container = pods
+                    .get(&node.id)
+                    .and_then(|pod| Container::of(pod, service));
+                let earlier = history.iter().filter(|specs| !specs.stops(node));
+                let mut earlier = earlier.filter_map(|specs| {
+                    let entry = specs.service(node, index, service)?;
+                    let image = image_of(entry).filter(|image| versions(image, to).is_some())?;
+                    self.has_run(&specs.revision, image, container.as_ref())
+                        .then_some((image, entry.has_own_image()))
+                });
+                let Some((from, was_own)) = earlier.next() else {
+                    continue;
+                };
+                if is_older(from, to) {
+                    effects.insert(format!(
+                        "{from} refuses a node's data once {to} has opened it"
+                    ));
+                } else if is_older(to, from)
+                    && arguments(entry, service)
+                        .all(|argument| argument != rule(service, "argument"))
+                {
+                    let is_own = was_own || entry.has_own_image();
+                    first.get_or_insert_with(|| {
+                        (from, to, self.hints(service, entry, [from, to], is_own))
+                    });
+                    refused.push(node.name.as_str());
+                }
+            }
+        }
+        let remedy = "a rollback is then refused; keep a backup from before the upgrade";
+        Ok(Moves {
+            upgrade: (!effects.is_empty()).then(|| {
+                Step::one_way("this upgrade", Vec::from_iter(effects)).with_remedy(remedy)
+            }),
+            downgrade: first.map(|(from, to, hints)| {
+                let nodes = reasons::list(&refused);
+                (
+                    format!("{to} would not start on {nodes}, because {from} has opened the data"),
+                    hints,
+                )
+            }),
+        })
+    }
+
+    /// Returns whether a node has run the image of a revision. Its pod is the better evidence.
+    fn has_run(&self, revision: &Revision, image: &str, container: Option<&Container<'_>>) -> bool {
+        let has_worked =
+            revision.number <= self.head.applied && !self.head.has_failed(revision.number);
+        match container {
+            Some(container) if container.image == image => {
+                container.has_started || (has_worked && !container.is_unpulled)
+            }
+            Some(container)
+                if container.has_started && versions(container.image, image).is_some() =>
+            {
+                false
+            }
+            _ => has_worked,
+        }
+    }
+
+    /// Returns the pods of nodes by the nodes' IDs.
+    async fn pods(&self, nodes: &[&Subject]) -> Result<BTreeMap<String, Value>> {
+        let mut found = BTreeMap::new();
+        for (cluster, connection) in self.clusters.into_iter().flat_map(Clusters::all) {
+            let here = || nodes.iter().filter(|node| node.cluster == cluster);
+            let wanted = here()
+                .filter_map(|node| Some((ApiKind::known("", "Pod")?, node.namespace.clone())))
+                .collect();
+            let pods = LiveObjects::list(connection, cluster, &self.head.chain, &wanted).await?;
+            found.extend(here().filter_map(|node| {
+                Some((node.id.clone(), pods.pod_of(&workload_id(node)?)?.clone()))
+            }));
+        }
+        Ok(found)
+    }
+
+    /// Lists the harmless remedy first. Flags cannot change the image that a node sets itself.
+    fn hints(
+        &self,
+        service: &ResolvedService,
+        entry: NodeService<'_>,
+        [newer, older]: [&str; 2],
+        is_own: bool,
+    ) -> String {
+        let (role, option, argument) = (
+            &service.role,
+            rule(service, "option"),
+            rule(service, "argument"),
+        );
+        let apply = |image: &str| {
+            suggest!(
+                "apply",
+                self.head.chain,
+                format!("--{}", image_flag(role)),
+                image
+            )
+            .in_namespace(&self.resolved.namespace)
+        };
+        let (keep, allow) = if is_own {
+            (
+                format!(
+                    "set `nodes[].services.{role}.image` of these nodes to {newer} in the chain file"
+                ),
+                format!(
+                    "add {argument} to `nodes[].services.{role}.options.{option}` of these nodes"
+                ),
+            )
+        } else {
+            // The flag replaces the list.
+            let all = arguments(entry, service).chain([argument]);
+            let flags =
+                all.map(|argument| format!("--{}-{}={argument}", kebab(role), kebab(option)));
+            (
+                format!("run: {}", apply(newer)),
+                format!("run: {}", apply(older).with(flags)),
+            )
+        };
+        let keep = format!("to keep the newer version, fix the cause of any failure, and {keep}");
+        if option.is_empty() {
+            return format!(
+                "{keep}\nhint: to return to the older version, restore a backup from before the upgrade"
+            );
+        }
+        format!(
+            "{keep}\nhint: to run the older version on the newer data, back up the chain, and {allow}\n\
+             hint: if a node then cannot read its data, `repair` downloads its blocks from the other nodes"
+        )
+    }
+}

@@ -1,0 +1,110 @@
+//! What the stored revisions say about each node. A node's volume outlives the revision that wrote it, so the last revision is not
+//! enough to know which plugin and version have opened the data.
+
+use std::collections::BTreeMap;
+
+use chain_model::spec::{ChainSpec, NodeEntry, Service, Stopped};
+use chain_model::state::{Revision, Store, StoreError};
+use chain_runtime::contract::Subject;
+
+use crate::resolve::{ResolvedService, service_key};
+
+/// The nodes of one revision.
+#[derive(Debug)]
+pub struct NodeSpecs {
+    /// The revision.
+    pub revision: Revision,
+    stopped: Option<Stopped>,
+    /// The services of the chain, by key.
+    services: BTreeMap<String, Service>,
+    entries: Vec<NodeEntry>,
+    indexes: BTreeMap<String, usize>,
+}
+
+/// One service of one node in one revision.
+#[derive(Debug, Clone, Copy)]
+pub struct NodeService<'a> {
+    shared: &'a Service,
+    own: Option<&'a Service>,
+}
+
+impl NodeSpecs {
+    /// Indexes a revision. A spec that cannot be read has no services.
+    pub fn new(revision: Revision) -> Self {
+        let spec = ChainSpec::from_json(revision.spec.clone()).unwrap_or_default();
+        let entries = spec.node_entries();
+        let names = entries.iter().enumerate();
+        let indexes = names
+            .filter_map(|(index, entry)| Some((entry.name.clone()?, index)))
+            .collect();
+        let services = spec.services.iter().flat_map(|(role, services)| {
+            let instances = services.instances().into_iter();
+            instances.map(move |service| {
+                (
+                    service_key(role, service.name.as_ref().unwrap_or(role)),
+                    service,
+                )
+            })
+        });
+        Self {
+            revision,
+            services: services.collect(),
+            stopped: spec.stopped,
+            entries,
+            indexes,
+        }
+    }
+
+    /// Reads the revisions up to `current`, the newest first.
+    pub async fn read_all<S: Store>(store: &S, current: u32) -> Result<Vec<Self>, StoreError> {
+        let mut all = Vec::new();
+        for &number in store.list_revisions().await?.range(..=current).rev() {
+            all.push(Self::new(store.read_revision(number).await?));
+        }
+        Ok(all)
+    }
+
+    /// Returns a service of a node, if the revision has that node. An entry without a name is found by the node's present `index`.
+    pub fn service(
+        &self,
+        node: &Subject,
+        index: usize,
+        service: &ResolvedService,
+    ) -> Option<NodeService<'_>> {
+        let entry = match self.indexes.get(&node.name) {
+            Some(index) => self.entries.get(*index),
+            None => self.entries.get(index).filter(|entry| entry.name.is_none()),
+        }?;
+        let shared = self.services.get(&service.key())?;
+        Some(NodeService {
+            shared,
+            own: entry.services.get(&service.key()),
+        })
+    }
+
+    /// Returns whether the revision keeps a node stopped.
+    pub fn stops(&self, node: &Subject) -> bool {
+        match &self.stopped {
+            Some(Stopped::All(all)) => *all,
+            Some(Stopped::Some(names)) => names.contains(&node.id) || names.contains(&node.name),
+            None => false,
+        }
+    }
+}
+
+impl<'a> NodeService<'a> {
+    /// Returns a setting of the node, or else of the chain. A node with another plugin inherits nothing.
+    pub fn get<T>(self, setting: impl Fn(&'a Service) -> Option<T>) -> Option<T> {
+        let inherits = self
+            .own
+            .is_none_or(|own| own.plugin.is_none() || own.plugin == self.shared.plugin);
+        self.own
+            .and_then(&setting)
+            .or_else(|| setting(self.shared).filter(|_| inherits))
+    }
+
+    /// Returns whether the node sets its own main image.
+    pub fn has_own_image(self) -> bool {
+        self.own.is_some_and(|own| own.image.is_some())
+    }
+}

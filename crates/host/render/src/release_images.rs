@@ -1,0 +1,235 @@
+//! Main images whose default depends on the stack's release.
+//!
+//! A plugin declares the default for a release as the image `CONTAINER-RELEASE`. The host makes it the default of the main image, so
+//! the key `image` always shows what runs. Specs of 0.3.0 and earlier have both keys, and are converted when they are read.
+
+use chain_model::object::text;
+use chain_model::spec::{Service, image};
+use chain_model::state::Revision;
+use chain_model::state::revision::Setting;
+use chain_plugin_sdk::descriptor::{Descriptor, Image};
+use chain_process::suggestion::suggest;
+use chain_runtime::SharedPlugin;
+use serde_json::{Value, json};
+
+use crate::arguments::objects_with;
+use crate::chain_update::{ChainUpdateError, recorded_entry};
+use crate::resolve::{Resolved, ResolvedService, service_key};
+use crate::settings::{default_of, place, was_default};
+
+/// The keyword at the top level of `options` that turns this on.
+const KEYWORD: &str = "x-chain-release-images";
+
+/// Returns the declared image that replaces the default of the main image in a release.
+pub(crate) fn variant<'a>(plugin: &'a Descriptor, release: &str) -> Option<&'a Image> {
+    plugin.options.get(KEYWORD)?;
+    let name = format!("{}-{release}", plugin.container);
+    plugin.images.iter().find(|image| image.name == name)
+}
+
+/// Returns the default of one of a plugin's images.
+pub(crate) fn default<'a>(plugin: &'a Descriptor, image: &'a Image, release: &str) -> &'a str {
+    let variant = variant(plugin, release).filter(|_| image.name == plugin.container);
+    &variant.unwrap_or(image).default
+}
+
+/// Returns whether older specs have this main image without running it. A mirror only adds a prefix.
+fn is_former_default(plugin: &Descriptor, image: &str) -> bool {
+    let former = text(&plugin.options, &[KEYWORD, "formerDefault"]);
+    !former.is_empty() && image.ends_with(former)
+}
+
+/// Removes the key `images.CONTAINER-RELEASE`, and moves its value to `image` unless the user has chosen the main image. `is_flag`
+/// says that a flag has just set the main image. Returns whether the value has moved.
+pub(crate) fn merge_keys(
+    entry: &mut Service,
+    plugin: &Descriptor,
+    release: &str,
+    is_flag: bool,
+) -> bool {
+    let Some(variant) = variant(plugin, release) else {
+        return false;
+    };
+    let Some(of_release) = entry.images.remove(&variant.name) else {
+        return false;
+    };
+    let main = entry.images.get(&plugin.container).or(entry.image.as_ref());
+    let is_default =
+        |main: &String| is_former_default(plugin, main) || main.ends_with(&variant.default);
+    let moves = main.is_none_or(|main| !is_flag && is_default(main));
+    if moves {
+        entry.images.remove(&plugin.container);
+        entry.image = Some(of_release);
+    }
+    moves
+}
+
+/// Converts a revision that has both keys. `find` returns a plugin by its name.
+pub fn migrate(revision: &mut Revision, find: impl Fn(&str) -> Option<SharedPlugin>) {
+    let release = text(&revision.spec, &["release"]).to_owned();
+    let roles = revision
+        .spec
+        .get_mut("services")
+        .and_then(Value::as_object_mut);
+    for (role, entries) in roles.into_iter().flatten() {
+        let entries = match entries {
+            Value::Array(entries) => entries.as_mut_slice(),
+            entry => std::slice::from_mut(entry),
+        };
+        for stored in entries
+            .iter_mut()
+            .filter(|entry| entry.get("images").is_some())
+        {
+            let Some(plugin) = find(text(stored, &["plugin"])) else {
+                continue;
+            };
+            let plugin = &plugin.descriptor;
+            let (Some(variant), Ok(mut entry)) =
+                (variant(plugin, &release), Service::deserialize(&*stored))
+            else {
+                continue;
+            };
+            let has_moved = merge_keys(&mut entry, plugin, &release, false);
+            *stored = json!(entry);
+            let key = service_key(role, entry.name.as_ref().unwrap_or(role));
+            let place = |path: &str| place(&key, &plugin.name, path);
+            if let Some(settings) = &mut revision.settings
+                && let Some(setting) = settings.remove(&place(&format!("images/{}", variant.name)))
+                && has_moved
+            {
+                settings.insert(place("image"), setting);
+            }
+        }
+    }
+}
+
+/// Like [`migrate`], with the plugins of a request.
+pub fn migrated(mut revision: Revision, resolved: &Resolved) -> Revision {
+    migrate(&mut revision, |name| {
+        let mut plugins = resolved.services.iter().map(|service| &service.plugin);
+        plugins.find(|plugin| plugin.name() == name).cloned()
+    });
+    revision
+}
+
+fn main_image(service: &ResolvedService) -> Option<&str> {
+    let container = &service.plugin.descriptor.container;
+    let main = service.images.iter().find(|(name, _)| name == container);
+    main.map(|(_, image)| image.as_str())
+}
+
+/// Returns the request with the images of its release in place of the last release's defaults, or `None` if the release stays.
+pub(crate) fn follow_release(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
+    let release = &resolved.release;
+    let mut upgraded = (text(&last.spec, &["release"]) != release).then(|| resolved.clone())?;
+    let prefix = resolved.spec.images.prefix.as_deref().unwrap_or_default();
+    for service in &resolved.services {
+        let (key, plugin) = (service.key(), &service.plugin.descriptor);
+        let Some(entry) =
+            recorded_entry(last, service).filter(|_| plugin.options.get(KEYWORD).is_some())
+        else {
+            continue;
+        };
+        let (old, current) = (
+            text(entry, &["image"]),
+            main_image(service).unwrap_or_default(),
+        );
+        let place = |path: &str| place(&key, &plugin.name, path);
+        let default = default_of(plugin, "image", prefix, release).unwrap_or_default();
+        let name = format!("{}-{release}", plugin.container);
+        let new = entry.get("images").and_then(|images| images.get(&name));
+        let new = text(new.unwrap_or(&default), &[]);
+        let mut settings = last.settings.iter();
+        let is_chosen = settings.any(|all| {
+            matches!(
+                all.get(&place(&format!("images/{name}"))),
+                Some(Setting::User(_))
+            )
+        });
+        if service.options.listed.get("image") != Some(&false)
+            || ![old, new].contains(&current)
+            || !was_default(
+                last,
+                &place("image"),
+                "image",
+                &json!(old),
+                Some(&service.plugin),
+            )
+        {
+            continue;
+        }
+        for other in upgraded
+            .services
+            .iter_mut()
+            .chain(upgraded.overrides.values_mut())
+        {
+            if other.key() == key && main_image(other) == Some(current) {
+                other
+                    .options
+                    .listed
+                    .retain(|path, _| is_chosen || path != "image");
+                for (_, image) in other
+                    .images
+                    .iter_mut()
+                    .filter(|(name, _)| *name == plugin.container)
+                {
+                    new.clone_into(image);
+                }
+            }
+        }
+        crate::settings::entries::edit(&mut upgraded.spec, |entry| {
+            if entry.key == key {
+                *entry.image = Some(new.to_owned());
+            }
+        });
+    }
+    Some(upgraded)
+}
+
+/// Refuses a main image of an older release line than the chain's release, unless the chain already runs that image.
+pub(crate) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), ChainUpdateError> {
+    let release = &resolved.release;
+    let shared = resolved.services.iter().map(|service| (service, true));
+    let of_nodes = resolved.overrides.values().map(|service| (service, false));
+    for (service, is_shared) in shared.chain(of_nodes) {
+        let plugin = &service.plugin.descriptor;
+        let Some(image) = main_image(service).filter(|_| plugin.options.get(KEYWORD).is_some())
+        else {
+            continue;
+        };
+        let default = default_of(plugin, "image", "", release).unwrap_or_default();
+        let versions = image::versions(image, text(&default, &[]));
+        let is_older =
+            versions.is_some_and(|(own, default)| own.iter().take(2).lt(default.iter().take(2)));
+        // A new chain may take over nodes of an older line.
+        let is_running = || {
+            last.is_none_or(|last| {
+                objects_with(&last.spec, "image")
+                    .iter()
+                    .any(|entry| text(entry, &["image"]) == image)
+            })
+        };
+        if is_older && (is_former_default(plugin, image) || !is_running()) {
+            let name = &service.instance;
+            let remedy = if is_shared
+                && resolved.source.path.is_none()
+                && service.options.listed.get("image") == Some(&false)
+            {
+                let unset = suggest!("apply", resolved.chain, "--unset", format!("{name}.image"));
+                format!("run: {}", unset.in_namespace(&resolved.namespace))
+            } else {
+                format!("do not set the image of {name}")
+            };
+            return Err(ChainUpdateError::Fixed {
+                message: format!(
+                    "the image {image} of {name} belongs to an older release line than the chain's release {release}"
+                ),
+                hint: format!(
+                    "use an image of release {release}; for the default {}, {remedy}",
+                    text(&default, &[])
+                ),
+            });
+        }
+    }
+    Ok(())
+}
