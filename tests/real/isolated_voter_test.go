@@ -20,6 +20,7 @@ func init() {
 
 // stopBesideIsolatedVoter checks that a validator with a ready pod and without peers does not count toward the quorum.
 func stopBesideIsolatedVoter(r *run) {
+	r.discardChainAfterwards()
 	isolated, other := r.voter(2), r.voter(1)
 	// The chain's own policy would still admit the peers.
 	r.must("apply", chainName, "--network-policy=false", "--wait", timeoutFlag())

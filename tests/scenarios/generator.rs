@@ -49,6 +49,7 @@ const STEPS: &[Choice] = &[
     (3, CREATED, "drain {node}"),
     (2, CREATED, "drain {node}; kill {point} restart --rebalance"),
     (3, CREATED, "power-off {point} {node}"),
+    (2, CREATED, "scale-down"),
     (8, Chain::has_addon, "teammate {operation}"),
     (2, ALL, "migrate create"),
     (2, ALL, "recreate {1-80}"),

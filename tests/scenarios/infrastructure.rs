@@ -188,6 +188,23 @@ fn restore_spreads_local_volumes_and_repair_replaces_a_lost_one() {
 }
 
 #[test]
+fn after_a_scale_down_the_hint_is_to_wait_and_no_pvc_is_deleted() {
+    let mut world = World::new(&LOCAL);
+    let before = world.now.claims.clone();
+    let views = world.expect("scale-down", &[1, 1]);
+    views.assert_contains("the data is probably intact; wait for a Kubernetes node");
+    views.assert_contains(": 1 error, ");
+    for noise in ["--delete-unreachable-volumes", "themselves hint: "] {
+        views.assert_lacks(noise);
+    }
+    world
+        .log
+        .assert_contains("would destroy the last known copy");
+    assert_eq!(world.now.claims, before);
+    world.expect("heal", &[]);
+}
+
+#[test]
 fn doctor_leads_from_a_full_volume_to_an_expanded_one() {
     let mut world = World::new(&LOCAL);
     let df = plane_folder("pods")

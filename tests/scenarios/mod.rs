@@ -15,6 +15,7 @@ mod regressions;
 mod servers;
 mod snapshot;
 mod unfinished;
+mod upgrades;
 mod verdict;
 mod world;
 
@@ -37,7 +38,7 @@ const SHELL: &str = r#"#!/bin/sh
 for claim; do :; done
 store=${0%/exec/sh}/store/$POD_NAMESPACE
 mkdir -p "$store/$claim" && cd "$store" || exit
-case $2 in *'discard()'*) (shift 3; echo "$@" >>"$claim.discarded") ;; esac
+case $2 in *'discard()'*) (shift 3; echo "$@" >>"$claim.discarded"; echo "$@" >>"$claim.discards") ;; esac
 exec /bin/sh "$@"
 "#;
 

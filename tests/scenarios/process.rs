@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use rustix::fs::OFlags;
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::PLANE;
 use super::command::Command;
 use super::snapshot::BAD_IMAGE;
 use super::world::World;
-use super::{PLANE, TIMEOUT};
 
 /// The result of a command.
 #[derive(Clone)]
@@ -136,7 +136,7 @@ impl Process {
             limit: if is_doomed && !["doctor", "repair", "status"].contains(&command.verb()) {
                 Duration::from_secs(20)
             } else {
-                TIMEOUT
+                world.time_limit()
             },
             command,
             child: program.spawn().unwrap(),

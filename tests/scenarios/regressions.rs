@@ -398,6 +398,11 @@ fn a_peer_that_is_added_to_a_stopped_chain_joins_its_channel_at_the_start() {
 }
 
 #[test]
+fn doctor_fails_while_stopped_peers_prevent_endorsement() {
+    replay("fabric", "stop peer0.org1; stop peer1.org1; heal");
+}
+
+#[test]
 fn plans_say_when_they_interrupt_commits() {
     let mut world = start("fabric");
     assert!(!world.expect("stop peer1.org1", &[0]).contains("interrupts"));

@@ -225,7 +225,11 @@ impl Snapshot {
         let spec = &self.revision["spec"];
         let mut settings = BTreeMap::new();
         for (role, service) in entries(&spec["services"]) {
-            settings.insert(format!("image {role}"), text(&service["image"]).to_owned());
+            // Older Fabric 3.1 chains store the image that runs under another key.
+            let of_release =
+                service["images"][format!("{role}-{}", text(&spec["release"]))].as_str();
+            let image = of_release.unwrap_or(text(&service["image"]));
+            settings.insert(format!("image {role}"), image.to_owned());
         }
         for kind in ["nodes", "peers"] {
             settings.insert(format!("count {kind}"), spec[kind].to_string());

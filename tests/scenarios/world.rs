@@ -3,12 +3,13 @@
 mod faults;
 pub mod hosts;
 pub mod parties;
+mod remedies;
 mod views;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use chain_cluster::Connection;
 use rustix::process::Signal;
@@ -21,12 +22,10 @@ use super::nodes::{self, Nodes};
 use super::process::{Outcome, Process};
 use super::servers::Server;
 use super::snapshot::{BAD_IMAGE, Snapshot, is_ready, text};
-use super::{PLANE, RUNTIME, wait_until};
+use super::{PLANE, RUNTIME, TIMEOUT, wait_until};
 use crate::support::guests;
 use crate::support::hints::suggested;
 use crate::support::operator::Operator;
-
-const MAX_REMEDIES: usize = 5;
 
 /// The node of another party, for `join`. Its private key is 1.
 const EXTERNAL_NODES: &str = "external_nodes:
@@ -179,6 +178,7 @@ impl World {
             "migrate" => self.migrate(rest),
             "isolate" | "hold-back" => self.break_node(rest, kind == "isolate"),
             "drain" => self.drain(rest),
+            "scale-down" => return self.scale_down(),
             "power-off" => self.lose_host(point, line)?,
             "lose-volume" => self.lose_volume(rest),
             "recreate" | "purge-restore" => {
@@ -273,6 +273,12 @@ impl World {
             || !self.network().lock().unwrap().broken().is_empty()
     }
 
+    /// How long one command may run. The health check of each BFT orderer has a fixed pause.
+    pub fn time_limit(&self) -> Duration {
+        let has_pauses = self.chain.is_fabric() && self.chain.is_bft();
+        TIMEOUT * if has_pauses { 3 } else { 1 }
+    }
+
     fn count(&mut self, event: &str) {
         *self.counts.entry(event.to_owned()).or_default() += 1;
     }
@@ -365,75 +371,6 @@ impl World {
             self.unfinished.clear();
         }
         Ok(())
-    }
-
-    /// Runs `doctor`, which may be clean only if the chain has no defects.
-    fn diagnose(&mut self) -> Checked<Outcome> {
-        let (doctor, defects) = (self.run("doctor"), self.defects());
-        require!(
-            "diagnosis",
-            !doctor.succeeded() || defects.is_empty(),
-            "doctor is clean, but: {defects:?}"
-        );
-        Ok(doctor)
-    }
-
-    /// Follows the remedies of `doctor` until it is clean. Of several remedies, it takes the first that it has tried least.
-    fn heal(&mut self) -> Checked<Vec<Outcome>> {
-        let mut tried: Vec<Outcome> = Vec::new();
-        loop {
-            let doctor = self.diagnose()?;
-            if doctor.succeeded() {
-                self.count(&format!("healed with {} remedies", tried.len()));
-                self.lost.clear();
-                require!(
-                    "diagnosis",
-                    self.run("test --timeout 60s").succeeded(),
-                    "doctor is clean, but the test transaction fails"
-                );
-                return Ok(tried);
-            }
-            require!(
-                "remedies",
-                tried.len() < MAX_REMEDIES,
-                "doctor still fails after {MAX_REMEDIES} remedies"
-            );
-            let implied = [
-                "--chain",
-                &self.name,
-                "-n",
-                &self.user.admin.namespace,
-                "-y",
-            ];
-            let errors = doctor.output.split_once("error: ").unwrap_or_default().1;
-            let errors = errors.split("\nwarning: ").next().unwrap();
-            let remedies = suggested(errors).into_iter().map(|line| {
-                let words: Vec<&str> = line
-                    .split(' ')
-                    .filter(|word| !implied.contains(word))
-                    .collect();
-                (Command(words.join(" ")), line)
-            });
-            let remedies = remedies.filter(|(remedy, _)| remedy.scope() != Scope::Query);
-            let remedy = remedies.min_by_key(|(remedy, _)| {
-                tried
-                    .iter()
-                    .filter(|earlier| earlier.command == *remedy)
-                    .count()
-            });
-            require!(
-                "remedies",
-                remedy.is_some(),
-                "doctor fails, and prints no command that changes anything"
-            );
-            let (command, line) = remedy.unwrap();
-            let outcome = Outcome {
-                command,
-                ..self.run(line)
-            };
-            self.check(std::slice::from_ref(&outcome))?;
-            tried.push(outcome);
-        }
     }
 }
 

@@ -234,6 +234,11 @@ impl World {
             .values()
             .flat_map(claims_of)
             .filter(|_| purges);
+        // BFT orderers are all restored from the newest copy.
+        let is_replaced = |claim: &String| {
+            self.chain.is_fabric() && self.chain.is_bft() && claim.contains("orderer")
+        };
+        let claims = claims.filter(|claim| !is_replaced(claim));
         let files: Vec<PathBuf> = claims
             .map(|claim| {
                 plane_folder("store").join(&claim).join(if is_minimal {

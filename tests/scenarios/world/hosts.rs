@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::{World, suggested};
 use crate::scenarios::chains::kubectl;
+use crate::scenarios::command::Command;
 use crate::scenarios::invariants::{Checked, require};
 use crate::scenarios::process::Outcome;
 use crate::scenarios::snapshot::{items, text};
@@ -129,6 +130,46 @@ impl World {
             self.count("drain");
         }
         Vec::new()
+    }
+
+    /// Stops the chain, removes its idle Kubernetes nodes as an autoscaler does, and starts the chain. Runs the first hint of each
+    /// view before new Kubernetes nodes arrive. Returns the results of those views.
+    pub(super) fn scale_down(&mut self) -> Checked<Vec<Outcome>> {
+        self.heal()?;
+        self.step("stop --all")?;
+        kubectl(
+            &format!("delete nodes -l scenario={}", self.name),
+            String::new(),
+        );
+        self.succeed("start --all")?;
+        wait_until("the pods are unschedulable", || {
+            let chain = self.read();
+            let is_waiting = |pod: &serde_json::Value| {
+                pod["status"]["conditions"]
+                    .to_string()
+                    .contains("Unschedulable")
+            };
+            chain.pods.len() == chain.workloads.len() && chain.pods.values().all(is_waiting)
+        });
+        let views = vec![self.run("status"), self.run("doctor")];
+        for view in &views {
+            require!(
+                "diagnosis",
+                !view.succeeded(),
+                "`{}` is clean without Kubernetes nodes",
+                view.command.0
+            );
+            if let Some((command, line)) = self.first_remedy(&view.output) {
+                self.run_remedy(command, line)?;
+            }
+        }
+        let all = self.now.nodes().collect::<Vec<_>>().join(" ");
+        let repair = format!("repair {all} --delete-unreachable-volumes --timeout 2s");
+        self.run_remedy(Command(repair.clone()), &repair)?;
+        self.create_hosts();
+        self.count("scale-down");
+        self.settle();
+        Ok(views)
     }
 
     /// Powers off the Kubernetes node of a node if `status` promises to survive that, and follows `doctor`. The first attempt

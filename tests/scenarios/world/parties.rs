@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::{MAX_REMEDIES, World};
+use super::World;
+use super::remedies::MAX_REMEDIES;
 use crate::scenarios::chains::{Chain, Origin, kubectl_output};
 use crate::scenarios::invariants::{Checked, require};
 use crate::scenarios::process::Process;
@@ -399,4 +400,30 @@ impl World {
         );
         Ok(())
     }
+}
+
+#[test]
+fn a_fabric_party_keeps_its_keys_until_it_has_left_the_channel() {
+    use chain_rehearsal::TextAssertions as _;
+
+    let mut parties = Parties::new(Chain::find("fabric-parties"));
+    let purge = |parties: &mut Parties| parties.party("beta").run("delete --purge");
+    let refusal = purge(&mut parties).output;
+    refusal.assert_contains("the Admins policy of channel ch needs Org3MSP");
+    refusal.assert_contains("`kubectl chain run channel-remove-org ch org=Org3MSP -n NAMESPACE`");
+    // Without running nodes, the recorded members decide.
+    parties.party("beta").succeed("delete").unwrap();
+    purge(&mut parties).output.assert_contains("needs Org3MSP");
+    parties.party("beta").succeed("create --wait").unwrap();
+
+    let alpha = parties.party("alpha");
+    alpha.run("run channel-remove-org ch org=Org3MSP");
+    let files = std::fs::read_dir(alpha.user.home.path()).unwrap();
+    let mut files = files.map(|entry| entry.unwrap().path());
+    let update = files
+        .find(|path| path.extension().is_some_and(|extension| extension == "tx"))
+        .unwrap();
+    let submit = format!("run channel-submit ch --file {}", update.display());
+    parties.party("beta").succeed(&submit).unwrap();
+    assert!(purge(&mut parties).succeeded());
 }

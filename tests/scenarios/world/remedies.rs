@@ -1,0 +1,111 @@
+//! Runs the hints of `doctor` as an operator would paste them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{World, suggested};
+use crate::scenarios::command::{Command, Scope};
+use crate::scenarios::invariants::{Checked, require};
+use crate::scenarios::plane_folder;
+use crate::scenarios::process::Outcome;
+use crate::scenarios::snapshot::label;
+
+pub(super) const MAX_REMEDIES: usize = 5;
+
+impl World {
+    /// Runs `doctor`, which may be clean only if the chain has no defects.
+    pub(super) fn diagnose(&mut self) -> Checked<Outcome> {
+        let (doctor, defects) = (self.run("doctor"), self.defects());
+        require!(
+            "diagnosis",
+            !doctor.succeeded() || defects.is_empty(),
+            "doctor is clean, but: {defects:?}"
+        );
+        Ok(doctor)
+    }
+
+    /// Follows the first remedy of `doctor` until it is clean. No remedy may lead back to an earlier state.
+    pub(super) fn heal(&mut self) -> Checked<Vec<Outcome>> {
+        let (mut tried, mut states) = (Vec::new(), BTreeSet::new());
+        loop {
+            let doctor = self.diagnose()?;
+            if doctor.succeeded() {
+                self.count(&format!("healed with {} remedies", tried.len()));
+                self.lost.clear();
+                require!(
+                    "diagnosis",
+                    self.run("test --timeout 60s").succeeded(),
+                    "doctor is clean, but the test transaction fails"
+                );
+                return Ok(tried);
+            }
+            require!(
+                "remedies",
+                tried.len() < MAX_REMEDIES,
+                "doctor still fails after {MAX_REMEDIES} remedies"
+            );
+            let remedy = self.first_remedy(&doctor.output);
+            require!(
+                "remedies",
+                remedy.is_some(),
+                "doctor fails, and prints no command that changes anything"
+            );
+            let (command, line) = remedy.unwrap();
+            require!(
+                "circle",
+                states.insert((command.0.clone(), self.defects(), self.now.settings())),
+                "doctor suggests `{}` again in the same state",
+                command.0
+            );
+            let outcome = self.run_remedy(command, line)?;
+            self.check(std::slice::from_ref(&outcome))?;
+            tried.push(outcome);
+        }
+    }
+
+    /// Returns the first command that an error suggests and that changes anything: without the implied flags, and as printed.
+    pub(super) fn first_remedy<'a>(&self, output: &'a str) -> Option<(Command, &'a str)> {
+        let implied = [
+            "--chain",
+            &self.name,
+            "-n",
+            &self.user.admin.namespace,
+            "-y",
+        ];
+        let errors = output.split_once("error: ")?.1;
+        let errors = errors.split("\nwarning: ").next().unwrap();
+        let mut remedies = suggested(errors).into_iter().map(|line| {
+            let words = line.split(' ').filter(|word| !implied.contains(word));
+            (Command(words.collect::<Vec<_>>().join(" ")), line)
+        });
+        remedies.find(|(remedy, _)| remedy.scope() != Scope::Query)
+    }
+
+    /// Runs a remedy, which must leave the data of at least one node.
+    pub(super) fn run_remedy(&mut self, command: Command, line: &str) -> Checked<Outcome> {
+        let before = self.copies();
+        let outcome = self.run(line);
+        let after = self.copies();
+        require!(
+            "copies",
+            before.is_empty()
+                || before
+                    .iter()
+                    .any(|(node, data)| after.get(node) == Some(data)),
+            "`{line}` has deleted the data of every node"
+        );
+        Ok(Outcome { command, ..outcome })
+    }
+
+    /// Identifies the data of each node that has not lost it: the UIDs of its PVCs, and what `repair` has discarded on them.
+    fn copies(&self) -> BTreeMap<String, String> {
+        let mut copies = BTreeMap::<String, String>::new();
+        for (name, claim) in self.read().claims {
+            let log = plane_folder("store").join(format!("{name}.discards"));
+            let discards = std::fs::read_to_string(log).unwrap_or_default();
+            let data = copies.entry(label(&claim, "node").to_owned()).or_default();
+            *data += &format!("{} {discards}", claim["metadata"]["uid"]);
+        }
+        copies.retain(|node, _| !self.lost.contains(node));
+        copies
+    }
+}
