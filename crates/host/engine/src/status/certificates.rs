@@ -41,7 +41,7 @@ fn own_expiries(chain: &ChainContext) -> Vec<Expiry<'_>> {
 /// Returns the IDs of the nodes and CAs that have an expired certificate.
 pub(crate) fn expired(chain: &ChainContext) -> BTreeSet<String> {
     let (now, mut all) = (chain_cluster::clock::now(), own_expiries(chain));
-    all.retain(|expiry| expiry.end <= now && is_essential(chain, expiry.subject));
+    all.retain(|expiry| !expiry.is_valid(now) && is_essential(chain, expiry.subject));
     all.iter().map(|expiry| expiry.subject.to_owned()).collect()
 }
 
@@ -86,6 +86,13 @@ struct Expiry<'a> {
     end: Timestamp,
 }
 
+impl Expiry<'_> {
+    /// A certificate is valid throughout its last second (RFC 5280, section 4.1.2.5).
+    fn is_valid(&self, now: Timestamp) -> bool {
+        now.as_second() <= self.end.as_second()
+    }
+}
+
 fn expiries(public: &PublicData, is_own: impl Fn(&str) -> bool) -> Vec<Expiry<'_>> {
     let mut all = Vec::new();
     for (subject, roles) in public.items.iter().filter(|(id, _)| is_own(id)) {
@@ -111,7 +118,7 @@ fn findings(
         .iter()
         .filter(|expiry| expiry.end.duration_since(now) < SOON)
     {
-        ending.entry(expiry.end > now).or_default().push(expiry);
+        ending.entry(expiry.is_valid(now)).or_default().push(expiry);
     }
     let findings = ending.into_iter().filter_map(|(is_valid, group)| {
         let names = |name: for<'a> fn(&Expiry<'a>) -> &'a str| {
@@ -179,8 +186,8 @@ mod tests {
         };
         assert_eq!(told("2030-01-01T00:00:00Z"), []);
         let soon = "certificate tls of peer/a, peer/b expires on 2030-03-10".to_owned();
-        assert_eq!(told("2030-03-01T00:00:00Z"), [(Severity::Warning, soon)]);
+        assert_eq!(told("2030-03-10T00:00:00.9Z"), [(Severity::Warning, soon)]);
         let over = "certificate tls of peer/a, peer/b expired on 2030-03-10".to_owned();
-        assert_eq!(told("2030-03-11T00:00:00Z"), [(Severity::Error, over)]);
+        assert_eq!(told("2030-03-10T00:00:01Z"), [(Severity::Error, over)]);
     }
 }
