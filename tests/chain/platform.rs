@@ -25,7 +25,16 @@ fn install_crd(user: &Operator, module: &str, path: &str) {
     let module: Value = serde_json::from_slice(&download.unwrap().stdout).unwrap();
     let file = format!("{}/{path}", module["Dir"].as_str().unwrap());
     user.kubectl(&["create", "-f"], &file);
-    user.kubectl(&["wait", "--for=condition=Established", "-f"], &file);
+    // `kubectl wait` fails if the CRD has no conditions yet, and discovery follows only after the CRD is established.
+    let name = user.kubectl(&["get", "-ojsonpath={.metadata.name}", "-f"], &file);
+    let is_served = || {
+        let mut get = Command::new("kubectl");
+        get.args(["get", &name]).env("KUBECONFIG", &user.kubeconfig);
+        let is_served = get.env("HOME", user.home.path()).ok().is_ok();
+        std::thread::sleep(std::time::Duration::from_millis(200));
+        is_served
+    };
+    assert!((0..150).any(|_| is_served()), "{name} is not served");
 }
 
 fn fields(user: &Operator, kind: &str, path: &str) -> String {
