@@ -157,7 +157,8 @@ fn removal(head: &Head, claim: &str) -> Suggestion {
     let name = format!("{}-purge", head.chain);
     let pod = json!({"spec": {
         "containers": [{
-            "name": name, "image": "busybox", "command": ["sh", "-c", REMOVE_FOLDERS, "/volume", head.uid],
+            "name": name, "image": "busybox", "imagePullPolicy": "IfNotPresent",
+            "command": ["sh", "-c", REMOVE_FOLDERS, "/volume", head.uid],
             "volumeMounts": [{"name": "volume", "mountPath": "/volume"}],
         }],
         "volumes": [{"name": "volume", "persistentVolumeClaim": {"claimName": claim}}],
