@@ -16,6 +16,8 @@ func init() {
 		scenario{name: "orderer-down", create: createParties, steps: reportForeignOrderer},
 		scenario{name: "restore-older", create: createParties, steps: restoreBehindPartner},
 		scenario{name: "restore-current", create: createParties, steps: restoreLevelWithPartner},
+		scenario{name: "leave", create: createParties, steps: leaveChannel},
+		scenario{name: "lift-veto", create: createParties, steps: liftVeto},
 	))
 	registerNetwork(fabricParties("fabric-shared-ordering", 2, 1,
 		scenario{name: "absent-orderer", create: createSharedOrdering, steps: refuseWithAbsentOrderer},
@@ -93,17 +95,50 @@ func restoreLevelWithPartner(r *run) {
 var updateFile = regexp.MustCompile(`--file (\S+\.(?:pb|tx))`)
 
 // signForBeta runs a command of beta that writes a channel update, which alpha signs and submits.
-func (r *run) signForBeta(args ...string) {
-	beta := r.party("beta")
-	o := beta.try(args...)
-	beta.succeed(o)
+func (r *run) signForBeta(args ...string) { r.signFor(r.party("beta"), args...) }
+
+// signFor runs a command of another party that writes a channel update, and then signs and submits the update.
+func (r *run) signFor(author *run, args ...string) {
+	o := author.try(args...)
+	author.succeed(o)
 	match := updateFile.FindStringSubmatch(o.output)
 	if match == nil {
 		r.check(fmt.Errorf("`%s` names no update file", o.command))
 	}
-	update, err := os.ReadFile(filepath.Join(beta.cluster.Home, match[1]))
+	update, err := os.ReadFile(filepath.Join(author.cluster.Home, match[1]))
 	r.check(err)
 	r.must("run", "channel-submit", client.FabricChannel, "--file", r.writeFile(string(update)))
+}
+
+// leaveChannel follows the hint of a refused purge. Afterward, alpha can change the channel alone.
+func leaveChannel(r *run) {
+	r.discardChainAfterwards()
+	beta, purge := r.party("beta"), []string{"delete", chainName, "--purge", "-y", timeoutFlag()}
+	refusal := beta.try(purge...)
+	beta.expectFailure(refusal, "the channel needs beta's keys", "channel-submit")
+	removal := finding{Remedy: refusal.output}.commandMatching(regexp.MustCompile("kubectl chain (run channel-remove-org [^`]*)"))
+	beta.signFor(r, removal...)
+	beta.must(purge...)
+	r.forgetParty(beta)
+	r.expectOutput("updated channel", "run", "channel-update", client.FabricChannel, "maxMessageCount=17")
+}
+
+// liftVeto follows the hint of the admission. Afterward, alpha can remove beta without its signature.
+func liftVeto(r *run) {
+	r.discardChainAfterwards()
+	beta := r.party("beta")
+	beta.signFor(r, "run", "channel-update", client.FabricChannel, `policies={"Admins": "ANY Admins"}`)
+	r.expectOutput("updated channel", "run", "channel-update", client.FabricChannel, "maxMessageCount=17")
+	r.must("run", "channel-remove-org", client.FabricChannel, "org=Org3MSP")
+	beta.must("delete", chainName, "--purge", "-y", timeoutFlag())
+	r.forgetParty(beta)
+}
+
+// forgetParty removes the only partner, which has deleted its chain.
+func (r *run) forgetParty(partner *run) {
+	r.must("join", "--remove", partner.partyName, "--chain", chainName, timeoutFlag())
+	r.partners = nil
+	partner.remove()
 }
 
 // createSharedOrdering gives beta one of three consenters.
