@@ -25,6 +25,15 @@ pub fn print_written(folder: &Path, written: &Written, printer: &Printer) -> io:
     for path in &written.paths {
         printer.line(&format!("{} written", path.display()))?;
     }
+    if let Some(owner) = &written.gitops_owner {
+        let path = folder.join("gitops");
+        let text = format!(
+            "{} describes chain `{owner}`, and is unchanged",
+            path.display()
+        );
+        let hint = "to manage both chains with Argo CD or Flux, give each its own --output-dir";
+        printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+    }
     if written.paths.is_empty() {
         printer.line(&format!("{} unchanged", folder.display()))?;
     }

@@ -9,10 +9,11 @@ use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
 use serde_json::{Value, json};
 
 use super::cluster_addresses;
+use super::output_dir::is_own_folder;
 use super::resolve::Resolved;
 use chain_model::addon::is_addon_kind;
 use chain_model::spec::Source;
-use chain_model::spec::names::{invalid_label, is_system_namespace};
+use chain_model::spec::names::{invalid_label, invalid_namespace, is_system_namespace};
 use chain_model::state::{ClusterNamespace, Head, SubjectRecord};
 use chain_operate::service::service_spec;
 use chain_runtime::contract::{Subject, Topology};
@@ -216,6 +217,9 @@ fn check(
     let mut folders: BTreeMap<&str, &str> = BTreeMap::new();
     let mut ordinals: BTreeMap<(&str, u32), &str> = BTreeMap::new();
     for subject in subjects {
+        if let Some(why) = invalid_place(resolved, head, subject) {
+            return Err(refuse(subject, why));
+        }
         if !seen.insert(subject.id.as_str()) {
             return Err(refuse(subject, "its ID is not unique".to_owned()));
         }
@@ -327,6 +331,43 @@ fn check(
         }
     }
     Ok(())
+}
+
+/// Checks the texts of a subject that become parts of paths and messages.
+fn invalid_place(resolved: &Resolved, head: Option<&Head>, subject: &Subject) -> Option<String> {
+    let Subject {
+        cluster, namespace, ..
+    } = subject;
+    let texts = [&subject.id, &subject.kind, &subject.name, &subject.folder];
+    let endpoints = subject.endpoints.iter();
+    let endpoints = endpoints.flat_map(|it| [&it.port, &it.service].into_iter().chain(&it.outside));
+    let mut texts = texts
+        .into_iter()
+        .chain([cluster, namespace])
+        .chain(subject.parent.iter().chain(&subject.workload))
+        .chain(endpoints);
+    if let Some(text) = texts.find(|text| text.contains(char::is_control)) {
+        return Some(format!("{text:?} contains a control character"));
+    }
+    if head.is_some_and(|head| head.subjects.contains_key(&subject.id)) {
+        return None;
+    }
+    if !cluster.is_empty() && !resolved.spec.clusters.contains_key(cluster) {
+        return Some(format!("its cluster `{cluster}` is not in `clusters`"));
+    }
+    if let Some(why) = invalid_namespace(namespace) {
+        return Some(format!("its namespace `{namespace}` is invalid: {why}"));
+    }
+    // The nodes of an existing chain must keep the layout that they have on the volume.
+    let is_on_shared_volume =
+        head.is_none() && resolved.spec.storage.claim.is_some() && subject.workload.is_some();
+    let (stack, chain) = (&resolved.stack.plugin.descriptor.stack, &resolved.chain);
+    (is_on_shared_volume && !is_own_folder(stack, chain, &subject.folder)).then(|| {
+        format!(
+            "its folder `{}` on the shared PVC must be below {chain}/ or {stack}/{chain}/",
+            subject.folder
+        )
+    })
 }
 
 fn in_system_namespace(resolved: &Resolved, subject: &Subject) -> PluginError {

@@ -6,6 +6,7 @@
 //! when their content changed; secrets have mode 0600, and a `.gitignore` keeps them out of Git. With `--no-secrets` all secret
 //! material, and the state with the vaults, goes to the sibling `<dir>.secrets` instead.
 
+mod confine;
 mod ignored;
 mod write;
 
@@ -18,6 +19,8 @@ use super::run::Outcome;
 use super::run_state::address_of;
 use chain_model::state::{ItemAddress, Vault};
 use chain_runtime::contract::{Content, File, Ref, Source};
+
+pub(crate) use self::confine::is_own_folder;
 
 /// A public file above this size is stored once. The folders of the nodes that mount it get hard links.
 const MAX_COPIED_BYTES: usize = 1 << 20;
@@ -217,13 +220,12 @@ pub fn subject_files<'a>(
     vaults: impl Iterator<Item = &'a Vault>,
 ) -> Vec<OutputFile> {
     // Subjects that were removed are not listed here: their files stay as they are.
-    let folders: HashMap<&str, &str> = prepared
-        .outcome
-        .subjects
-        .iter()
-        .map(|it| (it.id.as_str(), it.folder.as_str()))
+    let (stack, chain) = (&prepared.head.stack, &prepared.head.chain);
+    let subjects = prepared.outcome.subjects.iter();
+    let folders: HashMap<&str, String> = subjects
+        .map(|it| (it.id.as_str(), confine::folder(stack, chain, it)))
         .collect();
-    let folder = |subject: &str| folders.get(subject).copied();
+    let folder = |subject: &str| folders.get(subject);
     let vaults: Vec<&Vault> = vaults.collect();
     let mut by_subject: HashMap<&str, Vec<&Vault>> = HashMap::new();
     for vault in &vaults {
@@ -237,7 +239,7 @@ pub fn subject_files<'a>(
             continue;
         };
         for file in all {
-            let path = format!("{folder}/{}", file.name);
+            let path = confine::join(folder, &file.name);
             match &file.content {
                 Content::Bytes(bytes) => {
                     files.push(OutputFile {
@@ -256,7 +258,7 @@ pub fn subject_files<'a>(
                 Content::Kept(from) => {
                     let is_shared = large.contains(&(&*from.subject, &*from.name)) && !file.secret;
                     if let Some(home) = folders.get(&*from.subject).filter(|_| is_shared) {
-                        let target = format!("{home}/{}", from.name);
+                        let target = confine::join(home, &from.name);
                         files.extend((target != path).then(|| OutputFile {
                             path,
                             link: Some(Link::Hard(target)),
@@ -286,17 +288,17 @@ pub fn subject_files<'a>(
 /// The configured files and kept items of each subject, in the subject's folder.
 fn stored_files(
     prepared: &Prepared,
-    folders: &HashMap<&str, &str>,
+    folders: &HashMap<&str, String>,
     vaults: &[&Vault],
 ) -> Vec<OutputFile> {
-    let folder = |subject: &str| folders.get(subject).copied();
+    let folder = |subject: &str| folders.get(subject);
     let mut files = Vec::new();
     for (ItemAddress { subject, name, .. }, bytes) in &prepared.outcome.configured {
         let Some(folder) = folder(subject) else {
             continue;
         };
         files.push(OutputFile {
-            path: format!("{folder}/{name}"),
+            path: confine::join(folder, name),
             bytes: Some(bytes.clone()),
             secret: false,
             ..OutputFile::default()
@@ -304,7 +306,7 @@ fn stored_files(
     }
     for (ItemAddress { subject, name, .. }, item) in &prepared.outcome.items {
         if let (false, Some(bytes), Some(folder)) = (item.secret, &item.bytes, folder(subject)) {
-            let path = format!("{folder}/{name}");
+            let path = confine::join(folder, name);
             files.push(OutputFile {
                 path,
                 bytes: Some(bytes.clone()),
@@ -318,7 +320,7 @@ fn stored_files(
             continue;
         };
         for ((_, _, name), item) in vault.items.iter().filter(|(_, item)| item.secret) {
-            let path = format!("{folder}/{name}");
+            let path = confine::join(folder, name);
             files.push(OutputFile {
                 path,
                 bytes: Some(item.bytes.clone()),

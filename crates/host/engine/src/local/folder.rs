@@ -8,6 +8,7 @@ use chain_model::state::{Store, SubjectRecord, Vault};
 use chain_process::parallel;
 use chain_render::Resolved;
 use chain_render::chain_update::{Prepared, Verb};
+use chain_render::gitops::PreviousFolder;
 use chain_render::gitops::vault_files;
 use chain_render::manifest::{Finished, Object, yaml};
 use chain_render::output_dir::{Link, OutputDir, OutputFile, manifests_of, subject_files};
@@ -35,6 +36,8 @@ pub struct Written {
     pub gitignore: Option<PathBuf>,
     /// The other files that changed.
     pub paths: Vec<PathBuf>,
+    /// The folder's other chain that `gitops/` describes. This chain then gets no such folder.
+    pub gitops_owner: Option<String>,
     /// The rendered data. Freeing it takes a twentieth of a run, which a program that exits next can skip.
     _rendered: (Prepared, Vec<Object>, Vec<OutputFile>),
 }
@@ -121,6 +124,7 @@ impl Folder {
         files.extend(vault_files(&secrets)?);
         let namespaces = namespaces(resolved, objects.iter().chain(&secrets));
         files.extend(namespace_files(resolved, &namespaces)?);
+        output.claim(chain, &files)?;
         let gitignore = output.ignore_secrets(&files)?.or(gitignore);
         let mut paths = output.write(&files)?;
         if let Some(transaction) = transaction {
@@ -130,14 +134,30 @@ impl Folder {
         *transaction = None;
         // The GitOps files contain the final state records, so they come last.
         let applied = namespaces.iter().chain(&objects).collect();
-        paths.extend(
-            gitops::write(&self.path, store, resolved, &prepared, applied, &secrets).await?,
-        );
+        let gitops_owner = self.gitops_owner(chain);
+        if gitops_owner.is_none() {
+            paths.extend(
+                gitops::write(&self.path, store, resolved, &prepared, applied, &secrets).await?,
+            );
+        }
         Ok(Written {
             gitignore,
+            gitops_owner,
             paths,
             _rendered: (prepared, objects, files),
         })
+    }
+
+    /// Returns the other chain that `gitops/` describes. Argo CD and Flux would prune that chain if its objects were replaced.
+    fn gitops_owner(&self, chain: &str) -> Option<String> {
+        let mut others = [false, true]
+            .into_iter()
+            .flat_map(|is_separate| OutputDir::new(&self.path, is_separate).chains())
+            .filter(|other| other != chain)
+            .peekable();
+        others.peek()?;
+        let previous = PreviousFolder::read(&self.path, &[""].into()).ok()?;
+        others.find(|other| previous.describes(other))
     }
 
     /// Refuses a chain whose keys are not where this run would look for them.

@@ -14,6 +14,7 @@ use serde_json::Value;
 use super::{Place, SYNC_WAVE, is_workload, place, set_annotation};
 use crate::manifest::Object;
 use chain_model::object::{get, list, text};
+use chain_model::state::labels::CHAIN;
 use chain_model::state::store::KEPT_REVISIONS;
 
 /// Annotation of a `ConfigMap` that only earlier revisions mount: the first revision that does not mount it.
@@ -61,6 +62,12 @@ impl PreviousFolder {
             }
         }
         Ok(Self { objects })
+    }
+
+    /// Whether the folders have a workload of a chain.
+    pub fn describes(&self, chain: &str) -> bool {
+        let mut workloads = self.objects.iter().filter(|object| is_workload(object));
+        workloads.any(|object| text(&object.value, &["metadata", "labels", CHAIN]) == chain)
     }
 
     /// Pairs each earlier workload that `current` still has with its current form.

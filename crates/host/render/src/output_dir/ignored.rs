@@ -27,9 +27,16 @@ impl OutputDir {
             // Nothing else is there.
             BTreeSet::from(["*".to_owned()])
         };
+        // Releases up to 0.3.0 wrote only the name.
+        let has_name = |line: &str| {
+            line.split_once("/**/")
+                .is_some_and(|it| known.contains(it.1))
+        };
         let missing: Vec<&String> = wanted
             .iter()
-            .filter(|line| !known.contains(line.as_str()) && !known.contains("*"))
+            .filter(|line| {
+                !known.contains(line.as_str()) && !known.contains("*") && !has_name(line)
+            })
             .collect();
         if missing.is_empty() {
             return Ok(None);
@@ -54,8 +61,8 @@ impl OutputDir {
     }
 }
 
-/// What `.gitignore` must say: the folders that hold nothing else, and each other secret file by its name, wherever it lies.
-/// One whose name a public file has too is named by its path.
+/// What `.gitignore` must say: the folders that hold nothing else, and each other secret file by its name, below its top folder.
+/// A plugin chooses the name, so the pattern must not match the user's files. A name that a public file has too needs the whole path.
 fn patterns(files: &[OutputFile]) -> BTreeSet<String> {
     let name = |file: &OutputFile| {
         let (_, name) = file.path.rsplit_once('/').unwrap_or(("", &file.path));
@@ -69,10 +76,11 @@ fn patterns(files: &[OutputFile]) -> BTreeSet<String> {
         .filter(|it| it.secret && !it.path.starts_with(&vaults));
     let secret = secret.map(|file| {
         let name = name(file);
-        if public.contains(&name) {
-            format!("/{}", escaped(&file.path))
-        } else {
-            escaped(&name)
+        match file.path.split_once('/') {
+            Some((top, _)) if !public.contains(&name) => {
+                format!("/{}/**/{}", escaped(top), escaped(&name))
+            }
+            _ => format!("/{}", escaped(&file.path)),
         }
     });
     // An interrupted run leaves keys in temporary files.
@@ -111,19 +119,21 @@ mod tests {
     fn secrets_are_named_once_and_never_forgotten() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join(NAME);
-        std::fs::write(&path, "*.log").unwrap();
+        std::fs::write(&path, "*.log\nold").unwrap();
         let output = OutputDir::new(folder.path(), false);
         let files = [
             file("a/node0/key", true),
             file("a/node1/key", true),
             file("a/node0/config #1", true),
+            file("a/node0/old", true),
             file("a/token", true),
             file("vaults/team/one.yaml", true),
             file("b/token", false),
         ];
         let text = |path: &Path| std::fs::read_to_string(path).unwrap();
         assert_eq!(output.ignore_secrets(&files).unwrap().as_ref(), Some(&path));
-        let all = "*.log\n.*.tmp\n/a/token\n/state/\n/vaults/\nconfig\\ \\#1\nkey\n";
+        let all =
+            "*.log\nold\n.*.tmp\n/a/**/config\\ \\#1\n/a/**/key\n/a/token\n/state/\n/vaults/\n";
         assert_eq!(text(&path), all);
         assert_eq!(output.ignore_secrets(&files[..1]).unwrap(), None);
         assert_eq!(
