@@ -92,14 +92,15 @@ impl Candidates {
         self
     }
 
-    /// The answer for kubectl: the candidates that begin with what is typed. A value that a terminal would not show as it is
-    /// is left out, since nobody could tell what it is.
+    /// The answer for kubectl: the candidates that begin with what is typed. Only plain words are offered, because
+    /// the Bash completion of kubectl before 1.34 expands `$(...)` in a candidate.
     pub(super) fn answer(&self, typed: &str) -> String {
         if self.files == Files::Plugins {
             return format!("wasm\n:{FILES_BY_ENDING}\n");
         }
+        let is_plain = |c: char| c.is_alphanumeric() || "-_.,:=/@+%".contains(c);
         let fits = |value: &str| {
-            value.starts_with(typed) && !value.is_empty() && sanitize::one_line(value) == value
+            value.starts_with(typed) && !value.is_empty() && value.chars().all(is_plain)
         };
         let mut text = String::new();
         let mut is_unfinished = true;
@@ -165,6 +166,11 @@ mod tests {
             ("c\td", ""),
             ("e\u{1b}[2Jf", ""),
             ("", ""),
+            ("$(touch)", ""),
+            ("`touch`", ""),
+            ("h;i", ""),
+            ("j k", ""),
+            ("*", ""),
             ("g", "\u{1b}]0;title\u{7}node"),
         ]);
         assert_eq!(all.answer(""), "g\tnode\n:4\n");
