@@ -7,8 +7,8 @@ use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use crate::connect;
 use crate::keys::Key;
+use crate::{Failure, connect, stack};
 
 /// Memory that is reserved for the bundle. The host finds it by the marker and adds a data segment that fills the rest. The
 /// layout must match `chain_plugin_toolchain::template`.
@@ -35,6 +35,8 @@ pub struct Bundle {
     /// Facts by phase and subject kind.
     pub facts: BTreeMap<Phase, BTreeMap<String, Json>>,
     pub connect: connect::Settings,
+    /// The settings of a plugin with `role: stack`.
+    pub stack: Option<stack::Settings>,
     /// Files that are rendered for other plugins, even if no container mounts them.
     pub exports: Vec<String>,
     /// Templates by their path in the folder.
@@ -50,8 +52,10 @@ impl Bundle {
         serde_json::from_slice(slot.bundle.get(..length)?).ok()
     }
 
-    /// Requests the bundle from a host that runs its own precompiled engine instead of the plugin's component.
-    pub fn from_host() -> Option<Self> {
-        serde_json::from_str(&host::state(":template")?).ok()
+    /// Returns the embedded bundle. A host that runs its own precompiled engine provides the bundle instead.
+    pub fn load() -> Result<Self, Failure> {
+        let from_host = || serde_json::from_str(&host::state(":template")?).ok();
+        let bundle = Self::embedded().or_else(from_host);
+        bundle.ok_or_else(|| "no templates are attached".to_owned())
     }
 }

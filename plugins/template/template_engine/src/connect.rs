@@ -2,17 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::CallContext;
 use chain_plugin_sdk::connect::{Answer, Arguments, Endpoint, Variable};
-use chain_plugin_sdk::{
-    Call, CallContext, Diagnostics, Host, Operate, Outcome, Plugin as _, Report, Request, Topology,
-    Turn,
-};
 use minijinja::Value;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use crate::convert::to_text;
-use crate::{Failure, TemplatePlugin, diagnostics};
+use crate::{Failure, TemplatePlugin, stack};
 
 /// The section `connect`.
 #[derive(Default, Deserialize)]
@@ -32,34 +29,7 @@ struct DeclaredEndpoint {
     local_port: Option<u16>,
 }
 
-/// A run of the hook. It has no steps.
-pub struct Connect(Answer);
-
-impl Operate for Connect {
-    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let plugin = TemplatePlugin::open(topology)?;
-        let arguments = serde_json::from_str(&request.args).unwrap_or_default();
-        let call = Call {
-            subject: request.subject,
-            role: request.role,
-            instance: request.instance,
-            options: request.options,
-            images: Vec::new(),
-            now_ms: 0,
-            renew: Vec::new(),
-        };
-        let context = CallContext { call: &call, host };
-        answer(&plugin, &context, &arguments)
-            .map(Self)
-            .map_err(diagnostics)
-    }
-
-    fn next(&mut self, _: Vec<Outcome>, _: &dyn Host) -> Turn {
-        Turn::Done(Report::from_table(&self.0))
-    }
-}
-
-fn answer(
+pub fn answer(
     plugin: &TemplatePlugin,
     context: &CallContext<'_>,
     arguments: &Arguments,
@@ -70,10 +40,7 @@ fn answer(
         .iter()
         .map(|(name, declared)| endpoint(plugin, name, declared));
     let endpoints = endpoints.collect::<Result<Vec<_>, _>>()?;
-    let public_keys = plugin.public_keys(context);
-    let mut scope = plugin
-        .variables
-        .of_call(context, &plugin.bundle, &public_keys)?;
+    let mut scope = plugin.scope(context)?;
     let urls = endpoints.iter().map(|it| (&it.name, arguments.url(it)));
     scope.insert("urls", Value::from_pairs(urls));
     let addresses = endpoints.iter().map(|it| (&it.name, arguments.address(it)));
@@ -122,20 +89,20 @@ fn endpoint(
         )
     })?;
     let ports = &plugin.bundle.descriptor.ports;
-    let port = ports
-        .iter()
-        .find(|it| it.name == declared.port)
-        .map_or(first.number, |it| it.number);
+    let own = ports.iter().find(|it| it.name == declared.port);
+    let port = own.map_or(first.number, |it| it.number);
+    let service = if plugin.bundle.stack.is_some() && own.is_some_and(stack::is_for_clients) {
+        &stack::client_service(plugin.variables.chain())
+    } else {
+        &first.service
+    };
     Ok(Endpoint {
         name: name.to_owned(),
         scheme: declared.scheme.clone(),
         port,
         local_port: declared.local_port.unwrap_or(port),
         nodes: serving.iter().map(|(it, _)| it.id.clone()).collect(),
-        service: format!(
-            "{}.{}.svc:{}",
-            first.service, subject.namespace, first.number
-        ),
+        service: format!("{service}.{}.svc:{}", subject.namespace, first.number),
         outside: first.outside.clone().unwrap_or_default(),
     })
 }

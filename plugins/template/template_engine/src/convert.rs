@@ -64,6 +64,9 @@ fn to_json_at(value: &Value, depth: usize) -> Result<Json, Error> {
             }
             Ok(Json::Object(entries))
         }
+        ValueKind::Bytes => Err(invalid(
+            "cannot print bytes; add `| hexencode`, `| b64encode`, `| b58encode` or `| list`",
+        )),
         kind => Err(invalid(format!("cannot print a value of type {kind}"))),
     }
 }

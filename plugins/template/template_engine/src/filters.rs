@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use chain_plugin_sdk::bindings::chain::plugin::host;
-use minijinja::value::Rest;
+use minijinja::value::{Rest, ValueKind};
 use minijinja::{Environment, Error, ErrorKind, State, Value};
 use plugin_ethereum::address::Address;
 use sha2::{Digest as _, Sha256};
@@ -14,7 +14,13 @@ pub fn add_to(environment: &mut Environment<'_>) {
     environment.add_filter("tojson", tojson);
     environment.add_filter("shellquote", shellquote);
     environment.add_filter("b64encode", b64encode);
+    environment.add_filter("b64decode", b64decode);
+    environment.add_filter("b58encode", b58encode);
+    environment.add_filter("hexencode", hexencode);
+    environment.add_filter("hexdecode", hexdecode);
     environment.add_filter("sha256", sha256);
+    environment.add_filter("list", list);
+    environment.add_filter("keccak256", keccak256);
     environment.add_filter("ethaddress", ethaddress);
     environment.add_function("facts", facts);
     environment.add_function("fail", fail);
@@ -31,6 +37,21 @@ fn bytes(value: &Value) -> Result<Vec<u8>, Error> {
     }
 }
 
+/// Like [`bytes`], but refuses the replacement character, which `~` puts in place of bytes that are not UTF-8.
+fn exact_bytes(value: &Value) -> Result<Vec<u8>, Error> {
+    let is_text = value.kind() == ValueKind::String;
+    if is_text
+        && value
+            .as_str()
+            .is_some_and(|text| text.contains(char::REPLACEMENT_CHARACTER))
+    {
+        return Err(invalid(
+            "`~` cannot join bytes; join their digits, and then use `hexdecode`",
+        ));
+    }
+    bytes(value)
+}
+
 fn tojson(value: Value) -> Result<Value, Error> {
     Ok(Value::from_safe_string(to_json(&value)?.to_string()))
 }
@@ -41,11 +62,51 @@ fn shellquote(value: Value) -> Result<Value, Error> {
 }
 
 fn b64encode(value: Value) -> Result<String, Error> {
-    Ok(BASE64_STANDARD.encode(bytes(&value)?))
+    Ok(BASE64_STANDARD.encode(exact_bytes(&value)?))
+}
+
+// The errors of the decoders do not show the value, which may be a key.
+fn b64decode(value: Value) -> Result<Value, Error> {
+    let decoded = BASE64_STANDARD.decode(bytes(&value)?);
+    decoded
+        .map(Value::from_bytes)
+        .map_err(|_| invalid("b64decode: expected base64"))
+}
+
+fn b58encode(value: Value) -> Result<String, Error> {
+    Ok(bs58::encode(exact_bytes(&value)?).into_string())
+}
+
+fn hexencode(value: Value) -> Result<String, Error> {
+    Ok(hex::encode(exact_bytes(&value)?))
+}
+
+fn hexdecode(value: Value) -> Result<Value, Error> {
+    let digits = bytes(&value)?;
+    let decoded = hex::decode(digits.strip_prefix(b"0x").unwrap_or(&digits));
+    decoded
+        .map(Value::from_bytes)
+        .map_err(|_| invalid("hexdecode: expected an even number of hexadecimal digits"))
+}
+
+/// The built-in filter, which also turns bytes into numbers.
+fn list(state: &State<'_, '_>, value: Value) -> Result<Value, Error> {
+    match value
+        .as_bytes()
+        .filter(|_| value.kind() == ValueKind::Bytes)
+    {
+        Some(bytes) => Ok(bytes.iter().copied().map(Value::from).collect()),
+        None => minijinja::filters::list(state, value),
+    }
+}
+
+fn keccak256(value: Value) -> Result<String, Error> {
+    let hash = plugin_ethereum::keccak::keccak256(&exact_bytes(&value)?);
+    Ok(hex::encode(hash))
 }
 
 fn sha256(value: Value) -> Result<String, Error> {
-    Ok(hex::encode(Sha256::digest(bytes(&value)?)))
+    Ok(hex::encode(Sha256::digest(exact_bytes(&value)?)))
 }
 
 /// Returns the Ethereum address of an uncompressed secp256k1 public key, with or without its prefix `04`.

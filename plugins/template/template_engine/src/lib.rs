@@ -9,20 +9,24 @@ mod environment;
 mod filters;
 mod keys;
 mod objects;
+mod operations;
+mod stack;
 mod variables;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use chain_plugin_sdk::{
-    CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, error,
+    Blob, CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, error,
     export_plugin,
 };
 use minijinja::Value;
+use serde::de::IgnoredAny;
 use serde_json::{Map, Value as Json};
+use sha2::{Digest as _, Sha256};
 
 use crate::bundle::Bundle;
-pub use crate::connect::Connect;
 use crate::environment::Templates;
-use crate::variables::Variables;
+pub use crate::operations::Hook;
+use crate::variables::{Scope, Variables};
 
 /// An error message that starts with the template's file and line, if it has one.
 type Failure = String;
@@ -39,20 +43,31 @@ fn diagnostics(message: Failure) -> Diagnostics {
 }
 
 impl TemplatePlugin {
+    /// Returns the variables of a call after `provision`.
+    fn scope(&self, context: &CallContext<'_>) -> Result<Scope, Failure> {
+        let public_keys = self.public_keys(context);
+        let mut scope = self
+            .variables
+            .of_call(context, &self.bundle, &public_keys)?;
+        if self.bundle.stack.is_some() {
+            scope.insert("validators", self.variables.validators(context.host));
+        }
+        Ok(scope)
+    }
+
     /// Evaluates the facts that `plugin.yaml` declares for the subject of a call, if they belong to `phase`.
     fn facts(
         &self,
         context: &CallContext<'_>,
         phase: Phase,
-        public_keys: &keys::PublicKeys,
+        scope: impl FnOnce() -> Result<Scope, Failure>,
     ) -> Result<Map<String, Json>, Failure> {
         let kind = self.variables.kind(&context.call.subject);
         let declared = self.bundle.facts.get(&phase).and_then(|all| all.get(kind));
         let Some(declared) = declared else {
             return Ok(Map::new());
         };
-        let variables = self.variables.of_call(context, &self.bundle, public_keys)?;
-        match self.evaluate(declared, &Value::from_pairs(variables))? {
+        match self.evaluate(declared, &Value::from_pairs(scope()?))? {
             Json::Object(facts) => Ok(facts),
             _ => Err(format!("plugin.yaml: the facts of {kind} must be a map")),
         }
@@ -76,6 +91,51 @@ impl TemplatePlugin {
         }
     }
 
+    /// Renders a file. YAML is written in JSON syntax, which is valid YAML.
+    fn file(&self, path: &str, scope: Scope) -> Result<Vec<u8>, Failure> {
+        let variables = Value::from_pairs(scope);
+        if !environment::is_yaml(path) {
+            return Ok(self.templates.text(path, &variables)?.into_bytes());
+        }
+        let documents = documents::Documents::render(&self.templates, path, &variables)?;
+        let print = |node| Ok(format!("{:#}\n", documents.json(node)?));
+        let printed: Result<Vec<_>, Failure> = documents.nodes().iter().map(print).collect();
+        Ok(printed?.join("---\n").into_bytes())
+    }
+
+    /// Computes what the host stores once: the facts, and for the chain the files in `once/`.
+    fn configured(&self, context: &CallContext<'_>) -> Result<Configured, Failure> {
+        let mut facts = self.facts(context, Phase::Configure, || self.scope(context))?;
+        let is_chain = context.call.subject == stack::CHAIN;
+        let mut files = Vec::new();
+        for path in self.bundle.files.keys().filter(|_| is_chain) {
+            if let Some(name) = path.strip_prefix("once/") {
+                let (name, bytes) = (name.to_owned(), self.file(path, self.scope(context)?)?);
+                // No later version can correct the file.
+                let is_json = name.rsplit('.').next() == Some("json");
+                if is_json && let Err(error) = serde_json::from_slice::<IgnoredAny>(&bytes) {
+                    return Err(format!("{path}: the result is not JSON: {error}"));
+                }
+                files.push(Blob { name, bytes });
+            }
+        }
+        let mut fingerprint = None;
+        if is_chain && self.bundle.stack.is_some() {
+            let ids = self.variables.nodes().map(|node| node.id.as_str());
+            facts.insert(stack::VALIDATORS.to_owned(), ids.collect());
+            let digest = files
+                .iter()
+                .fold(Sha256::new(), |hash, file| hash.chain_update(&file.bytes));
+            fingerprint = (!files.is_empty()).then(|| hex::encode(digest.finalize()));
+        }
+        Ok(Configured {
+            files,
+            facts: Json::Object(facts).to_string(),
+            fingerprint,
+            notes: Vec::new(),
+        })
+    }
+
     fn public_keys(&self, context: &CallContext<'_>) -> keys::PublicKeys {
         keys::public_keys(&self.bundle.keys, &self.variables, context)
     }
@@ -87,8 +147,7 @@ impl Plugin for TemplatePlugin {
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
-        let bundle = Bundle::embedded().or_else(Bundle::from_host);
-        let bundle = bundle.ok_or_else(|| diagnostics("no templates are attached".to_owned()))?;
+        let bundle = Bundle::load().map_err(diagnostics)?;
         Ok(Self {
             templates: Templates::compile(&bundle.files).map_err(diagnostics)?,
             variables: Variables::new(topology),
@@ -101,7 +160,8 @@ impl Plugin for TemplatePlugin {
         let (keep, own) = keys::provision(&self.bundle.keys, kind, context).map_err(diagnostics)?;
         let mut visible = self.public_keys(context);
         visible.extend(own.clone());
-        let facts = self.facts(context, Phase::Provision, &visible);
+        let scope = || self.variables.of_call(context, &self.bundle, &visible);
+        let facts = self.facts(context, Phase::Provision, scope);
         let mut facts = facts.map_err(diagnostics)?;
         if !own.is_empty() {
             facts.insert("publicKeys".to_owned(), own.into_iter().collect());
@@ -114,13 +174,7 @@ impl Plugin for TemplatePlugin {
     }
 
     fn configure(&self, context: &CallContext<'_>) -> Result<Configured, Diagnostics> {
-        let facts = self.facts(context, Phase::Configure, &self.public_keys(context));
-        Ok(Configured {
-            files: Vec::new(),
-            facts: Json::Object(facts.map_err(diagnostics)?).to_string(),
-            fingerprint: None,
-            notes: Vec::new(),
-        })
+        self.configured(context).map_err(diagnostics)
     }
 
     fn render(&self, context: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
@@ -128,4 +182,4 @@ impl Plugin for TemplatePlugin {
     }
 }
 
-export_plugin!(TemplatePlugin, operate = Connect);
+export_plugin!(TemplatePlugin, stack = TemplatePlugin, operate = Hook);

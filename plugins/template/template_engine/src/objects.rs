@@ -12,9 +12,8 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use crate::documents::Documents;
-use crate::environment::is_yaml;
 use crate::variables::Scope;
-use crate::{Failure, TemplatePlugin};
+use crate::{Failure, TemplatePlugin, stack};
 
 /// An entry of a container's `mounts`.
 #[derive(Deserialize)]
@@ -65,9 +64,17 @@ struct Output<'a> {
 /// Renders all templates for the subject of a call.
 pub fn render(plugin: &TemplatePlugin, context: &CallContext<'_>) -> Result<Rendered, Failure> {
     let bundle = &plugin.bundle;
-    let scope = plugin
-        .variables
-        .of_call(context, bundle, &plugin.public_keys(context))?;
+    let kind = plugin.variables.kind(&context.call.subject);
+    let settings = bundle.stack.as_ref();
+    if let Some(settings) = settings.filter(|_| kind == stack::CHAIN) {
+        settings.requests.check(plugin, context)?;
+    }
+    if settings.is_some_and(|stack| stack.rendered_kinds.iter().all(|it| it != kind)) {
+        let mut rendered = RenderedBuilder::new().build();
+        stack::add_services(plugin, &context.call.subject, &mut rendered);
+        return Ok(rendered);
+    }
+    let scope = plugin.scope(context)?;
     let variables = Value::from_pairs(scope.clone());
     let exports = bundle.exports.iter();
     let mut output = Output {
@@ -85,6 +92,9 @@ pub fn render(plugin: &TemplatePlugin, context: &CallContext<'_>) -> Result<Rend
     }
     for (name, mode) in std::mem::take(&mut output.files) {
         output.add_file(name, mode, &scope)?;
+    }
+    if settings.is_some() {
+        stack::add_services(plugin, &context.call.subject, &mut output.rendered);
     }
     Ok(output.rendered)
 }
@@ -214,8 +224,16 @@ impl Output<'_> {
             let path = format!("{folder}/{name}");
             self.plugin.bundle.files.contains_key(&path)
         };
-        if !exists("files") && !exists("secrets") {
-            return Err(format!("`{name:.80}` is not in files/ or secrets/"));
+        // The chain's stored file is read-only, and a program must be able to change a file on its volume.
+        let is_seeded = matches!(
+            mount.delivery,
+            Some(MountDelivery::SeedOnce | MountDelivery::SeedStart)
+        );
+        if exists("once") && !is_seeded && mount.mode.is_none() {
+            return Ok(self.reference(name, mount, stack::CHAIN));
+        }
+        if !["files", "secrets", "once"].into_iter().any(exists) {
+            return Err(format!("`{name:.80}` is not in files/, secrets/ or once/"));
         }
         let mode = self.files.entry(name.to_owned()).or_insert(DEFAULT_MODE);
         if let Some(digits) = &mount.mode {
@@ -239,25 +257,22 @@ impl Output<'_> {
 
     fn add_file(&mut self, name: String, mode: u32, scope: &Scope) -> Result<(), Failure> {
         let mut scope = scope.clone();
-        let mut path = format!("files/{name}");
-        let secret = !self.plugin.bundle.files.contains_key(&path);
-        if secret {
-            path = format!("secrets/{name}");
+        let is_in = |folder: &str| {
+            let path = format!("{folder}/{name}");
+            self.plugin.bundle.files.contains_key(&path)
+        };
+        let secret = !is_in("files") && !is_in("once");
+        let content = if is_in("once") {
+            Content::Kept(self.context.own_of(stack::CHAIN, &name))
+        } else if secret {
             scope.insert("secrets", self.secrets());
-        }
-        let (templates, variables) = (&self.plugin.templates, Value::from_pairs(scope));
-        let text = if is_yaml(&path) {
-            let documents = Documents::render(templates, &path, &variables)?;
-            // JSON is valid YAML.
-            let print = |node| Ok(format!("{:#}\n", documents.json(node)?));
-            let printed: Result<Vec<_>, Failure> = documents.nodes().iter().map(print).collect();
-            printed?.join("---\n")
+            Content::Bytes(self.plugin.file(&format!("secrets/{name}"), scope)?)
         } else {
-            templates.text(&path, &variables)?
+            Content::Bytes(self.plugin.file(&format!("files/{name}"), scope)?)
         };
         self.rendered.files.push(File {
             name,
-            content: Content::Bytes(text.into_bytes()),
+            content,
             mode,
             secret,
         });

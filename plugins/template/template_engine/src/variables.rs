@@ -1,15 +1,16 @@
 //! The variables that templates can read.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::{CallContext, Subject, Topology};
+use chain_plugin_sdk::{CallContext, Host, Subject, Topology};
 use minijinja::Value;
 use serde_json::{Map, Value as Json};
 
-use crate::Failure;
 use crate::bundle::Bundle;
 use crate::convert::{from_json, parse};
 use crate::keys::{Key, PublicKeys};
+use crate::{Failure, stack};
 
 /// Variables by name.
 pub type Scope = BTreeMap<&'static str, Value>;
@@ -19,21 +20,31 @@ pub struct Variables {
     shared: Scope,
     /// Each subject and its variable, by ID.
     subjects: BTreeMap<String, (Subject, Value)>,
+    /// The IDs of the nodes, in the order of the spec.
+    nodes: Vec<String>,
+    chain: String,
+    validators: OnceCell<Value>,
 }
 
 impl Variables {
     pub fn new(topology: Topology) -> Self {
         let mut chain: Map<String, Json> =
             serde_json::from_str(&topology.extra).unwrap_or_default();
-        chain.insert("name".to_owned(), topology.chain.into());
+        chain.insert("name".to_owned(), topology.chain.clone().into());
         chain.insert("stack".to_owned(), topology.stack.into());
         chain.insert("release".to_owned(), topology.release.into());
         let (mut all, mut nodes, mut subjects) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut node_ids = Vec::new();
         for subject in topology.subjects {
+            if subject.id == stack::CHAIN {
+                chain.insert("created".to_owned(), timestamp(subject.born_ms).into());
+                chain.insert("createdMs".to_owned(), subject.born_ms.into());
+            }
             let value = subject_value(&subject);
             all.push(value.clone());
             if subject.kind == "node" {
                 nodes.push(value.clone());
+                node_ids.push(subject.id.clone());
             }
             subjects.insert(subject.id.clone(), (subject, value));
         }
@@ -44,7 +55,36 @@ impl Variables {
             ("nodes", Value::from(nodes)),
         ]);
         shared.extend(connect.map(|connect| ("connect", from_json(&connect))));
-        Self { shared, subjects }
+        Self {
+            shared,
+            subjects,
+            nodes: node_ids,
+            chain: topology.chain,
+            validators: OnceCell::new(),
+        }
+    }
+
+    pub fn chain(&self) -> &str {
+        &self.chain
+    }
+
+    pub fn get(&self, subject: &str) -> Option<&(Subject, Value)> {
+        self.subjects.get(subject)
+    }
+
+    pub fn nodes(&self) -> impl Iterator<Item = &Subject> {
+        self.nodes.iter().filter_map(|id| Some(&self.get(id)?.0))
+    }
+
+    /// Returns the nodes with which a stack's chain was created, without those that were removed.
+    pub fn validators(&self, host: &dyn Host) -> Value {
+        let find = || {
+            // The fact is missing only while the chain is created.
+            let ids = stack::validators(host).unwrap_or_else(|| self.nodes.clone());
+            let found = ids.iter().filter_map(|id| self.get(id));
+            found.map(|(_, value)| value.clone()).collect()
+        };
+        self.validators.get_or_init(find).clone()
     }
 
     pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
@@ -97,6 +137,13 @@ impl Variables {
         ]);
         Ok(scope)
     }
+}
+
+/// Formats milliseconds since the Unix epoch as RFC 3339, in UTC.
+fn timestamp(ms: u64) -> String {
+    let time = i64::try_from(ms).ok();
+    let time = time.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    time.unwrap_or_default().to_string()
 }
 
 fn subject_value(subject: &Subject) -> Value {
