@@ -2,8 +2,9 @@
 
 use chain_engine::acceptance::Offer;
 use chain_engine::grants;
+use chain_model::addon::is_addon_kind;
 use chain_render::chain_update::Prepared;
-use chain_render::undeclared;
+use chain_render::{local_inputs, undeclared};
 use chain_runtime::Plugin;
 
 use super::{Printer, question, sanitize};
@@ -15,23 +16,71 @@ pub fn show_line(label: &str, value: &str, printer: &Printer) {
     }
 }
 
+/// One thing that a plugin can do, as a line of the review.
+struct Access {
+    label: &'static str,
+    /// What must stay the same in a later build for the line not to count as new.
+    identity: String,
+    text: String,
+}
+
+/// Returns the images, keys, local files and permissions of a plugin.
+fn accesses(plugin: &Plugin) -> Vec<Access> {
+    let descriptor = &plugin.descriptor;
+    let mut all = Vec::new();
+    let mut add = |label, identity: &str, text: String| {
+        let identity = identity.to_owned();
+        all.push(Access {
+            label,
+            identity,
+            text,
+        });
+    };
+    for image in descriptor.images.iter().map(|image| &image.default) {
+        let name = image.split('@').next().unwrap_or(image);
+        let repository = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
+        add("image:", repository.map_or(name, |it| it.0), image.clone());
+    }
+    for item in descriptor.kept.iter().filter(|item| item.secret) {
+        let is_own = item.kinds.iter().all(|kind| is_addon_kind(kind));
+        let owners = item.kinds.join(", ");
+        let text = if is_own {
+            item.name.clone()
+        } else {
+            format!(
+                "{} (generates and holds this key of each {owners})",
+                item.name
+            )
+        };
+        add("secrets:", &item.name, text);
+    }
+    for key in local_inputs::path_keys(plugin).into_keys() {
+        let text = format!("{key} (receives the file or variable that you name here)");
+        add("reads:", &key, text);
+    }
+    for permission in grants::asked(plugin) {
+        add("requests:", &permission, grants::describe(&permission));
+    }
+    all
+}
+
 /// Prints the images, secrets and requested permissions of a plugin.
 pub fn show_access(plugin: &Plugin, printer: &Printer) {
-    for image in &plugin.descriptor.images {
-        show_line("image:", &image.default, printer);
+    show_changes(plugin, None, printer);
+}
+
+/// Like [`show_access`], and marks what an earlier build could not do. Returns whether anything is new.
+pub(crate) fn show_changes(plugin: &Plugin, before: Option<&Plugin>, printer: &Printer) -> bool {
+    let known = before.map(accesses);
+    let mut has_news = false;
+    for access in accesses(plugin) {
+        let is_same = |old: &Access| old.label == access.label && old.identity == access.identity;
+        let is_new = known.as_ref().is_some_and(|all| !all.iter().any(is_same));
+        let mark = if is_new { "NEW: " } else { "" };
+        show_line(access.label, &format!("{mark}{}", access.text), printer);
+        has_news |= is_new;
     }
-    let secrets = plugin.descriptor.kept.iter().filter(|item| item.secret);
-    show_line(
-        "secrets:",
-        &secrets
-            .map(|item| item.name.as_str())
-            .collect::<Vec<_>>()
-            .join(", "),
-        printer,
-    );
-    for permission in grants::asked(plugin) {
-        show_line("requests:", &grants::describe(&permission), printer);
-    }
+    has_news
 }
 
 /// Shows a stored build, and returns whether the user accepts it.

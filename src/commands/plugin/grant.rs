@@ -11,7 +11,7 @@ use chain_engine::grants;
   # Allow this build of a plugin to use hostPath volumes
   kubectl chain plugin grant ./storage_example.wasm hostPath")]
 pub struct Grant {
-    /// Plugin name or .wasm file; the grant applies to this build only
+    /// Plugin name or .wasm file; the grant applies to this build and its updates
     pub plugin: String,
     /// Permission to grant, as shown in the error message
     pub permission: String,

@@ -120,7 +120,9 @@ impl Info {
             .chain(&chain_render::connect::variables::of_template(plugin))
             .map(|name| chain_engine::grants::describe(name))
             .collect();
-        line("permissions:", &permissions.join(", "))?;
+        for permission in &permissions {
+            line("permissions:", permission)?;
+        }
         let secrets: Vec<&str> = descriptor
             .kept
             .iter()

@@ -7,13 +7,14 @@ use anyhow::bail;
 use clap::Args;
 
 use crate::commands::Context;
+use crate::ui::plugin_review::show_changes;
 use crate::ui::question;
 use crate::ui::{Printer, sanitize};
 use chain_engine::grants::{self, asked, granted_to};
 use chain_registry::FetchedPlugin;
+use chain_runtime::Plugin;
 use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
 use chain_runtime::recorded::Direction;
-use chain_runtime::{Plugin, SharedPlugin};
 
 /// Flags that answer the confirmation prompt.
 #[derive(Debug, Clone, Default, Args)]
@@ -51,6 +52,20 @@ impl<'c> Installer<'c> {
     /// # Errors
     /// The user does not want it, it cannot be compiled, or there is no space.
     pub fn install(&self, fetched: &FetchedPlugin, source: &str) -> anyhow::Result<()> {
+        self.replace(fetched, source, false)
+    }
+
+    /// Like [`Self::install`], for a build from the source of the installed build. It keeps the grants of that build.
+    pub(super) fn update(&self, fetched: &FetchedPlugin, source: &str) -> anyhow::Result<()> {
+        self.replace(fetched, source, true)
+    }
+
+    fn replace(
+        &self,
+        fetched: &FetchedPlugin,
+        source: &str,
+        is_update: bool,
+    ) -> anyhow::Result<()> {
         let FetchedPlugin {
             plugin, address, ..
         } = fetched;
@@ -66,6 +81,10 @@ impl<'c> Installer<'c> {
         let is_known = before.as_ref().is_some_and(|it| it.digest == plugin.digest);
         let asked = asked(plugin);
         let missing: BTreeSet<String> = asked.difference(&granted_to(plugin)?).cloned().collect();
+        let earlier = before
+            .as_ref()
+            .filter(|_| !is_known)
+            .and_then(|old| Plugin::installed(old.clone(), self.plugins.component(old)).ok());
         let key_before = before.as_ref().map_or("", |it| it.signed_by.as_str());
         let signed_by = match &fetched.signed_by {
             Some(key) => key.to_string(),
@@ -73,8 +92,16 @@ impl<'c> Installer<'c> {
             None if is_known => key_before.to_owned(),
             None => String::new(),
         };
-        if !is_known || !missing.is_empty() {
-            show(plugin, before.as_ref(), built_in.as_ref(), printer);
+        let mut has_news = false;
+        if !is_known || (!missing.is_empty() && !is_update) {
+            show(plugin, before.as_ref(), printer);
+            has_news = show_changes(plugin, earlier.as_ref(), printer) || !is_update;
+            if let Some(built_in) = &built_in {
+                printer.warning(&format!(
+                    "this plugin overrides the built-in plugin {} in all new chains",
+                    title(built_in)
+                ));
+            }
         }
         let is_told = is_known && signed_by == key_before;
         if !signed_by.is_empty() && !is_told {
@@ -87,7 +114,20 @@ impl<'c> Installer<'c> {
             ));
         }
         let takes_over = loses_signature || (built_in.is_some() && before.is_none());
-        let granted = self.granted(plugin, &asked, missing, takes_over)?;
+        let reviewed = is_known.then_some(plugin).or(earlier.as_ref());
+        let (mut granted, mut open) = (BTreeSet::new(), missing);
+        if let Some(reviewed) = reviewed.filter(|_| is_update && !loses_signature) {
+            granted = &open & &granted_to(reviewed)?;
+            let has_answer = self.consent.yes || !self.consent.grant.is_empty();
+            let declined = if has_answer {
+                BTreeSet::new()
+            } else {
+                grants::asked(reviewed)
+            };
+            open = &(&open - &granted) - &declined;
+        }
+        let is_notable = has_news && question::is_interactive(printer);
+        granted.extend(self.granted(plugin, &asked, open, takes_over || is_notable)?);
         if !is_known {
             printer.note(&format!("compiling {name}"));
         }
@@ -137,7 +177,7 @@ impl<'c> Installer<'c> {
         plugin: &Plugin,
         asked: &BTreeSet<String>,
         missing: BTreeSet<String>,
-        takes_over: bool,
+        must_ask: bool,
     ) -> anyhow::Result<BTreeSet<String>> {
         let name = plugin.name();
         let mut named = BTreeSet::new();
@@ -175,16 +215,16 @@ impl<'c> Installer<'c> {
             }
             return Ok(missing.intersection(&named).cloned().collect());
         }
-        if missing.is_empty() && !takes_over {
+        if missing.is_empty() && !must_ask {
             return Ok(missing);
         }
         // The plugin also works without its variables, so a script need not confirm them.
         let only_variables = missing
             .iter()
             .all(|permission| permission.starts_with(chain_render::connect::variables::PERMISSION));
-        if only_variables && !takes_over && !question::is_interactive(printer) {
+        if only_variables && !must_ask && !question::is_interactive(printer) {
             printer.note(&format!(
-                "the variables of {name} are not accepted; to accept them, add -y"
+                "the variables of {name} are not accepted; to accept them, install it at a terminal, or add --grant for each"
             ));
             return Ok(BTreeSet::new());
         }
@@ -216,13 +256,8 @@ fn title(plugin: &Plugin) -> String {
         .to_owned()
 }
 
-/// Shows what a plugin is, what it sees and what it asks for.
-fn show(
-    plugin: &Plugin,
-    before: Option<&InstalledPlugin>,
-    built_in: Option<&SharedPlugin>,
-    printer: &Printer,
-) {
+/// Shows what a plugin is, and which build it replaces.
+fn show(plugin: &Plugin, before: Option<&InstalledPlugin>, printer: &Printer) {
     let about = &plugin.descriptor;
     let line = |name: &str, value: &str| crate::ui::plugin_review::show_line(name, value, printer);
     line("plugin:", &title(plugin));
@@ -240,12 +275,5 @@ fn show(
             let from = sanitize::one_line(version);
             printer.warning(&format!("{} is a downgrade from {from}", title(plugin)));
         }
-    }
-    crate::ui::plugin_review::show_access(plugin, printer);
-    if let Some(built_in) = built_in {
-        printer.warning(&format!(
-            "this plugin overrides the built-in plugin {} in all new chains",
-            title(built_in)
-        ));
     }
 }

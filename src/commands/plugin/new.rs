@@ -23,8 +23,8 @@ use crate::ui::{Level, Message};
   # Create templates for one role of a stack
   kubectl chain plugin new geth --language template --stack evm --role client
 
-  # Create a stack that runs CometBFT
-  kubectl chain plugin new brook --kind stack --sdk ../chain
+  # Create a stack from templates; as generated, it runs CometBFT
+  kubectl chain plugin new brook --kind stack --language template
 
   # Create a Rust project that uses the SDK from a local checkout
   kubectl chain plugin new my_kms --stack cita-cloud --role kms --sdk ../chain
@@ -77,7 +77,7 @@ pub enum Kind {
     Role,
     /// A service that can be added to any chain, as templates
     Addon,
-    /// A whole blockchain stack, in Rust
+    /// A whole blockchain stack, as templates or in Rust
     Stack,
 }
 
@@ -121,11 +121,18 @@ impl New {
         if self.stack.is_some() || self.role.is_some() {
             bail!("--kind stack creates a new stack\nhint: remove --stack and --role");
         }
-        if self.language.is_some_and(|it| it != Language::Rust) {
-            bail!("--kind stack supports only Rust\nhint: remove --language");
-        }
         let catalog = &context.engine.catalog;
-        Ok(scaffold::generate_stack(&self.name, self.sdk(), catalog)?)
+        Ok(match self.language {
+            None | Some(Language::Rust) => {
+                scaffold::generate_stack(&self.name, self.sdk(), catalog)?
+            }
+            Some(Language::Template) => scaffold::generate_template_stack(&self.name, catalog)?,
+            Some(Language::JavaScript) => {
+                bail!(
+                    "--kind stack supports only templates and Rust\nhint: use --language template"
+                )
+            }
+        })
     }
 
     fn addon_files(&self, context: &mut Context) -> anyhow::Result<Files> {

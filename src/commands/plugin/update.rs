@@ -22,6 +22,9 @@ use chain_runtime::recorded::signer_flags;
 /// A plugin from a registry moves to the highest version tag, unless you installed
 /// it by digest or by another kind of tag, such as `stable`.
 ///
+/// The new build keeps your grants. The command marks new permissions, keys and image
+/// repositories, and asks only if there are any.
+///
 /// The command first updates the indexes. The previous build is kept, and existing
 /// chains use it until you apply them with --accept-plugin. A signed plugin is only
 /// replaced by a build that is signed by the same key or identity.
@@ -30,8 +33,8 @@ use chain_runtime::recorded::signer_flags;
   # Update all installed plugins
   kubectl chain plugin update
 
-  # Update one plugin and grant all permissions that the new build requests
-  kubectl chain plugin update storage_example -y")]
+  # Update one plugin in a script, and grant a permission that is new
+  kubectl chain plugin update storage_example --grant hostPath")]
 pub struct Update {
     /// Plugin to update (default: all)
     #[arg(value_name = "NAME")]
@@ -100,7 +103,7 @@ impl Update {
         }
         let root = self.trusted_root.file();
         fetched.signed_by = check_update(plugin, &fetched, root, &http).await?;
-        Installer::new(context, &self.consent)?.install(&fetched, &location)
+        Installer::new(context, &self.consent)?.update(&fetched, &location)
     }
 
     /// Reads the indexes again from which these plugins came.

@@ -23,7 +23,7 @@ pub use self::jinja::generate_addon;
 pub use self::project::Files;
 use self::project::Project;
 pub use self::sdk::Sdk;
-pub use self::stack::generate_stack;
+pub use self::stack::{generate_stack, generate_template_stack};
 use crate::error::{Error, Result, cannot};
 use crate::role_example::{RoleExample, RoleOfStack};
 use crate::sample_chain::{SEED, SampleChain, SampleChainError};

@@ -1,8 +1,10 @@
 //! What the user granted to plugins: permissions, and the sharing of secrets between roles.
 //!
 //! Grants are stored on the user's machine (`grants.json` in the config folder, by digest; or `--grant`, for one run),
-//! never in a cluster. A built-in plugin has every permission that its descriptor asks for, and two built-in plugins
-//! may share secrets as their descriptors say.
+//! never in a cluster. A built-in plugin has every permission that its descriptor asks for, and may read
+//! the secrets that another plugin offers to its role.
+
+mod effects;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -97,25 +99,30 @@ pub fn asked(plugin: &Plugin) -> BTreeSet<String> {
     descriptor
         .permissions
         .iter()
+        // Only the user names local files.
+        .filter(|permission| !permission.starts_with(chain_render::local_inputs::PERMISSION))
         .cloned()
         .chain(takes)
         .chain(chain_render::connect::variables::of_template(plugin))
         .collect()
 }
 
-/// Returns a permission with its effect, if the host cannot limit that effect.
+/// Returns a permission with one line that says what it allows, and whether it is dangerous.
 pub fn describe(permission: &str) -> String {
-    let effect = chain_render::manifest::unchecked_effect(permission);
-    effect.map_or_else(
-        || permission.to_owned(),
-        |effect| format!("{permission} ({effect})"),
-    )
+    let (is_dangerous, effect) = effects::of(permission);
+    let mark = if is_dangerous { "DANGEROUS: " } else { "" };
+    format!("{permission} ({mark}{effect})")
+}
+
+/// What `grants.json` grants to the build with this digest.
+pub fn granted_to_build(digest: &str) -> Result<BTreeSet<String>> {
+    let entry = read_grants_file()?.remove(digest);
+    Ok(entry.unwrap_or_default().permissions)
 }
 
 /// What `grants.json` grants to this very build of a plugin.
 pub fn granted_to(plugin: &Plugin) -> Result<BTreeSet<String>> {
-    let entry = read_grants_file()?.remove(&plugin.digest);
-    Ok(entry.unwrap_or_default().permissions)
+    granted_to_build(&plugin.digest)
 }
 
 /// Adds permissions to `grants.json`.
@@ -161,7 +168,7 @@ pub fn take_permission(role: &str, item: &str) -> String {
 pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
     // A consent covers a whole role, so a node's own plugin would otherwise use the consent of the chain's plugin.
     let withheld: Consents = offers(resolved)
-        .filter(|offer| !offer.taker.plugin.is_built_in() && !offer.has_consent(granted))
+        .filter(|offer| !offer.has_consent(granted))
         .map(|offer| offer.consent())
         .collect();
     offers(resolved)
@@ -186,7 +193,6 @@ pub fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String
 /// A secret item that one plugin asks for and another offers to its role.
 struct SecretOffer<'a> {
     taker: &'a ResolvedService,
-    maker: &'a ResolvedService,
     role: &'a str,
     item: &'a str,
 }
@@ -198,7 +204,7 @@ impl SecretOffer<'_> {
     }
 
     fn has_consent(&self, granted: &Grants) -> bool {
-        (self.maker.plugin.is_built_in() && self.taker.plugin.is_built_in())
+        self.taker.plugin.is_built_in()
             || granted
                 .get(self.taker.plugin.name())
                 .is_some_and(|held| held.contains(&take_permission(self.role, self.item)))
@@ -216,9 +222,8 @@ fn offers(resolved: &Resolved) -> impl Iterator<Item = SecretOffer<'_>> {
                         .iter()
                         .any(|kept| kept.name == take.item && kept.share.contains(&taker.role))
                 })
-                .map(move |maker| SecretOffer {
+                .map(move |_| SecretOffer {
                     taker,
-                    maker,
                     role: &take.role,
                     item: &take.item,
                 })

@@ -316,8 +316,13 @@ pub fn check_accepted(accepted: &[String], resolved: &Resolved) -> Result<(), Pl
         let (name, build) = name.split_once('@').unwrap_or((name.as_str(), ""));
         let is_version = !build.is_empty() && !build.contains(':');
         !services().any(|service| {
-            service.plugin.name() == name
-                && (!is_version || service.plugin.descriptor.version == build)
+            let is_base = service
+                .plugin
+                .base()
+                .is_some_and(|base| base.name() == name);
+            (is_base && build.is_empty())
+                || (service.plugin.name() == name
+                    && (!is_version || service.plugin.descriptor.version == build))
         })
     };
     let unused = accepted.iter().find(is_unused);

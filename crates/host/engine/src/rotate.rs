@@ -59,7 +59,9 @@ pub enum Update<'a> {
 #[non_exhaustive]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum RotateError {
-    #[error("`{name}` has no replaceable key in this chain\nhint: these have one: {known}")]
+    #[error(
+        "`{name}` has no replaceable key in this chain\nhint: nodes and services with a replaceable key: {known}"
+    )]
     NoKeys { name: String, known: String },
     #[error("{name} has these keys: {known}\nhint: select one with --key")]
     SelectKey { name: String, known: String },

@@ -133,6 +133,10 @@ pub fn lost_features(
         .remove(&service.role)
         .unwrap_or_default();
     features.retain(|feature| !feature.requires.iter().any(is_met));
+    if service.plugin.base().is_some() {
+        // A plugin declares all that its base declares, so only another value of a fact loses a feature.
+        features.retain(|feature| feature.requires.iter().any(|it| it.contains('=')));
+    }
     features
 }
 

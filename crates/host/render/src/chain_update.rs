@@ -201,6 +201,8 @@ pub async fn prepare_from<S: Store>(
         check_record(resolved, last)?;
         check_fixed(resolved, last)?;
     }
+    let inputs = crate::local_inputs::check(resolved, last.as_ref(), settings.granted)?;
+    key_warnings.extend(inputs);
     head.release.clone_from(&resolved.release);
     let leaving = quorum::leaving(&public, settings.party);
     let known_foreign = parties::subjects(&public.parties);
@@ -351,7 +353,9 @@ pub async fn prepare_from<S: Store>(
         return Err(ChainUpdateError::Objects { problems, files });
     }
     let undeclared = crate::undeclared::warnings(resolved, &outcome, settings.granted);
+    let unused_images = crate::undeclared::unused_images(resolved, &outcome);
     outcome.notes.extend(undeclared);
+    outcome.notes.extend(unused_images);
     let (mut shape, mut parts) = shape(resolved, &mut outcome, &identity);
     addons::layout::add(&mut shape, &mut parts, resolved, &for_addons);
     shared_claims::add_checks(&mut shape, &mut head, before.as_ref(), last.as_ref());

@@ -139,7 +139,8 @@ pub async fn describe_for<S: Store>(
         let mut answer = validate::parse(&report.table).map_err(invalid)?;
         validate::protect(&mut answer, loaded.secrets.values()).map_err(invalid)?;
         prefix.apply(&mut answer);
-        if !service.plugin.is_built_in() {
+        let built_in = service.plugin.built_in_for_operation(&operation.name);
+        if built_in.is_none() {
             // An invalid or reserved name is an error, also if the prefix would hide it.
             validate::check(&answer, &scope.topology.subjects).map_err(invalid)?;
             let granted = scope.granted.get(plugin);

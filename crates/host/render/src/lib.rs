@@ -26,6 +26,7 @@ pub mod gitops;
 pub mod graph;
 mod init_limits;
 pub mod local_folder;
+pub mod local_inputs;
 pub mod manifest;
 pub mod node_history;
 pub mod offline;

@@ -23,7 +23,7 @@ use self::service::{merged, service, stack_overrides};
 use super::exclusive::ChosenValues;
 use super::release_images;
 use chain_model::spec::ascii_names::names_to_ascii;
-use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Service, Source, SpecError};
+use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Nodes, Service, Source, SpecError};
 use chain_model::state::{ClusterRecord, PluginPin};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_runtime::flags::image_flag;
@@ -225,6 +225,9 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     let descriptor = stack.descriptor.clone();
     loaded.read_declared_scalars(&descriptor.options);
     spec.kinds.clone_from(&loaded.file.spec.kinds);
+    if spec.nodes.is_none() {
+        spec.nodes = chain_runtime::default_nodes(&descriptor).map(Nodes::Count);
+    }
     let written = names_to_ascii(&mut spec, &descriptor);
     let release_name = spec
         .release
@@ -384,6 +387,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     let in_use = std::iter::once(&stack_service)
         .chain(&services)
         .chain(overrides.values());
+    spec.set_local_inputs(crate::local_inputs::find(&loaded, in_use.clone()));
     spec.plugins = outside::in_use(in_use, &spec.plugins);
     values::schedules::check(&loaded, &spec, services.iter().chain([&stack_service]))?;
     let given = spec.options.keys().cloned().collect();

@@ -39,6 +39,14 @@ fn is_image(path: &str) -> bool {
     !path.starts_with("options/")
 }
 
+/// Returns the built-in plugin that chooses the default of the image at `path`.
+fn built_in_owner<'a>(plugin: &'a Plugin, path: &str) -> Option<&'a Plugin> {
+    let descriptor = &plugin.descriptor;
+    let name = path.strip_prefix("images/");
+    let name = name.or((path == "image").then_some(&descriptor.container))?;
+    plugin.built_in_for_image(name)
+}
+
 /// Returns the name of a setting in a revision.
 pub(crate) fn place(key: &str, plugin: &str, path: &str) -> String {
     format!("{key}:{plugin}/{path}")
@@ -125,6 +133,11 @@ struct Field<'a> {
 impl Field<'_> {
     fn place(&self) -> String {
         place(&self.service.key(), self.service.plugin.name(), &self.path)
+    }
+
+    /// Returns the built-in plugin that chooses the default, if the field is an image.
+    fn built_in_owner(&self) -> Option<&Plugin> {
+        built_in_owner(&self.service.plugin, &self.path)
     }
 
     fn is_listed(&self) -> bool {
@@ -244,7 +257,8 @@ pub(crate) fn record(resolved: &Resolved, last: Option<&Revision>) -> BTreeMap<S
     settings.chain(declared_formats(resolved)).collect()
 }
 
-/// Removes the defaults of the `accepted` plugins from a stored spec. Of a built-in plugin, removes only the images.
+/// Removes the defaults of the `accepted` plugins from a stored spec. Of a built-in plugin, removes only the images, also
+/// where another plugin inherits them.
 pub fn remove_defaults(
     spec: &mut ChainSpec,
     last: &Revision,
@@ -254,18 +268,17 @@ pub fn remove_defaults(
     let pins = spec.plugins.clone();
     entries::edit(spec, |mut entry| {
         let of_stack = last.lock.get("").map(|pin| pin.plugin.as_str());
-        let Some(plugin) = entry
-            .plugin
-            .or(of_stack)
-            .filter(|plugin| accepted.contains(*plugin))
-        else {
+        let Some(plugin) = entry.plugin.or(of_stack).filter(|_| !accepted.is_empty()) else {
             return;
         };
         let pin = pins.iter().find(|pin| pin.name == plugin);
         let build = pin.map_or_else(|| catalog.built_in_named(plugin), |pin| catalog.build(pin));
         let key = entry.key.clone();
         entry.remove_if(|path, value| {
-            (pin.is_some() || is_image(path))
+            let owner = build.as_ref().and_then(|build| built_in_owner(build, path));
+            let is_accepted = (accepted.contains(plugin) && (pin.is_some() || is_image(path)))
+                || owner.is_some_and(|owner| accepted.contains(owner.name()));
+            is_accepted
                 && was_default(
                     last,
                     &place(&key, plugin, path),
@@ -316,9 +329,9 @@ pub(crate) fn keep_defaults(resolved: &Resolved, last: &Revision) -> Option<Reso
         .iter()
         .filter(|field| is_image(&field.path) && !field.is_listed())
     {
-        let plugin = &field.service.plugin;
-        let is_pinned = plugin.is_built_in()
-            && !resolved.takes_new_images(plugin.name())
+        let is_pinned = field
+            .built_in_owner()
+            .is_some_and(|owner| !resolved.takes_new_images(owner.name()))
             && text(&last.spec, &["release"]) == resolved.release;
         if let Some(old) = field
             .previous(last)
@@ -405,10 +418,8 @@ pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<Stri
 /// Returns each default image for which a built-in plugin now has another default: the plugin, the image, and the new default.
 pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, String, String)> {
     let last = &release_images::migrated(last.clone(), resolved);
-    let images = fields(resolved)
-        .into_iter()
-        .filter(|field| field.service.plugin.is_built_in() && is_image(&field.path));
-    let outdated = images.filter_map(|field| {
+    let outdated = fields(resolved).into_iter().filter_map(|field| {
+        let owner = field.built_in_owner()?.name().to_owned();
         let old = field
             .previous(last)
             .filter(|old| field.was_default(last, old))?
@@ -417,7 +428,7 @@ pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, S
         let new = default_of(plugin, &field.path, "", &resolved.release)?
             .as_str()?
             .to_owned();
-        (!old.ends_with(&new)).then(|| (plugin.name.clone(), old.to_owned(), new))
+        (!old.ends_with(&new)).then(|| (owner, old.to_owned(), new))
     });
     outdated.collect()
 }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_model::object::{get, list, text};
-use chain_model::state::labels::KEEP;
+use chain_model::state::labels::{IMAGES, KEEP};
 use chain_process::suggestion::suggest;
 use chain_runtime::contract::{Diagnostic, Place, Severity};
 use chain_runtime::{Plugin, is_file_name};
@@ -89,6 +89,41 @@ pub fn warnings(
         }
     }
     found.into_values().collect()
+}
+
+/// Returns a warning for each image that a derived plugin adds to those of its base, but that no container runs. Its name is
+/// probably misspelled, so the pods run the base's image instead.
+pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Diagnostic)> {
+    let mut notes = Vec::new();
+    for service in resolved.all().chain(resolved.overrides.values()) {
+        let Some(base) = service.plugin.base().map(|base| &base.descriptor) else {
+            continue;
+        };
+        let known: Vec<&str> = base.images.iter().map(|image| &*image.name).collect();
+        for (name, image) in &service.images {
+            let quoted = Value::from(image.as_str()).to_string();
+            let parts = outcome.parts.iter();
+            let mut fragments = parts.flat_map(|part| &part.rendered.fragments);
+            if known.contains(&&**name) || fragments.any(|it| it.body.contains(&quoted)) {
+                continue;
+            }
+            let note = Diagnostic {
+                severity: Severity::Warning,
+                code: "unused-image".to_owned(),
+                path: String::new(),
+                message: format!(
+                    "no container runs the image {image}, because its base has no image `{name}`"
+                ),
+                hint: Some(format!(
+                    "to replace an image of {}, use its name under `images`: {}",
+                    base.name,
+                    known.join(", ")
+                )),
+            };
+            notes.push((service.plugin.name().to_owned(), note));
+        }
+    }
+    notes
 }
 
 /// Returns what the third-party plugin of a single node renders without a permission. Its output is later merged under the name
@@ -260,7 +295,9 @@ impl Effects<'_> {
                 }
             }
             // Every cloud has its own annotation, so none counts as harmless.
-            ("ServiceAccount", _) => self.add_identities(object, "annotations", |key| key != KEEP),
+            ("ServiceAccount", _) => {
+                self.add_identities(object, "annotations", |key| ![KEEP, IMAGES].contains(&key))
+            }
             _ => {}
         }
         if !is_addon && text(object, &["metadata", "annotations", KEEP]) == "true" {

@@ -73,6 +73,9 @@ impl Derivation {
     /// Returns the declared descriptor, completed with the entries of the base.
     pub fn descriptor(&self) -> Descriptor {
         let (mut own, mut base) = (self.declared.clone(), self.base.descriptor.clone());
+        if own.series.is_empty() {
+            own.series.clone_from(&base.series);
+        }
         // `NAME-RELEASE` is the default of the image `NAME` in another release.
         for image in &own.images {
             let variants: Vec<_> = base

@@ -19,6 +19,14 @@ use super::error::PluginError;
 use super::installed::{InstalledError, InstalledPlugin, InstalledPlugins, KeptBuilds};
 use super::template;
 
+/// The keyword at the top level of a stack's options with the number of nodes in a spec that omits `nodes`.
+pub const DEFAULT_NODES: &str = "x-chain-default-nodes";
+
+/// Returns the value of [`DEFAULT_NODES`].
+pub fn default_nodes(stack: &Descriptor) -> Option<u64> {
+    stack.options.get(DEFAULT_NODES)?.as_u64()
+}
+
 /// Plugins by name.
 #[derive(Debug, Clone, Default)]
 pub struct Catalog {
@@ -96,7 +104,11 @@ impl Catalog {
 
     /// Adds a plugin; it replaces one with the same name.
     pub fn add(&mut self, plugin: Plugin) -> SharedPlugin {
-        let shared = Arc::new(plugin);
+        self.add_shared(Arc::new(plugin))
+    }
+
+    /// Like [`Self::add`], for a plugin that is already shared.
+    pub fn add_shared(&mut self, shared: SharedPlugin) -> SharedPlugin {
         self.displaced.remove(shared.name());
         self.plugins
             .insert(shared.name().to_owned(), Arc::clone(&shared));

@@ -181,6 +181,24 @@ impl Plugin {
         Some(&self.derivation.as_ref()?.base)
     }
 
+    /// Returns the built-in plugin whose code runs an operation: this plugin, or the base that it inherits the operation from.
+    pub fn built_in_for_operation(&self, name: &str) -> Option<&Self> {
+        let is_own = self
+            .declared()
+            .operations
+            .iter()
+            .any(|own| own.name == name);
+        let built_in = self.is_built_in().then_some(self);
+        built_in.or(self.base().filter(|_| !is_own))
+    }
+
+    /// Returns the built-in plugin that chooses the default of an image: this plugin, or the base that it inherits the image from.
+    pub fn built_in_for_image(&self, name: &str) -> Option<&Self> {
+        let is_own = self.declared().images.iter().any(|own| own.name == name);
+        let built_in = self.is_built_in().then_some(self);
+        built_in.or(self.base().filter(|_| !is_own))
+    }
+
     /// The descriptor without the entries that the plugin inherits from its base.
     pub fn declared(&self) -> &Descriptor {
         self.derivation
@@ -233,11 +251,18 @@ impl Plugin {
         let descriptor = section::read(&bytes, section::DESCRIPTOR)
             .map_err(|fault| foreign(fault.to_string()))?
             .ok_or_else(|| foreign("the `chain:descriptor` section is missing".to_owned()))?;
-        let descriptor: Descriptor = parse(descriptor, what)?;
+        let descriptor = Self::marked(&parse(descriptor, what)?);
         refuse_reserved(&descriptor, what)?;
         let digest = digest_of(&bytes);
         let source = Source::Component(bytes);
         Self::new(descriptor, digest, what, contract, source).with_base()
+    }
+
+    /// Returns a third-party descriptor as the host uses it: no text in it can pose as a hint of the host.
+    pub fn marked(descriptor: &Descriptor) -> Descriptor {
+        let mut value = serde_json::json!(descriptor);
+        super::plugin_text::mark_json(&descriptor.name, &mut value);
+        serde_json::from_value(value).unwrap_or_default()
     }
 
     pub(crate) fn placeholder(descriptor: Descriptor, digest: String) -> Self {

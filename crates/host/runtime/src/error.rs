@@ -125,7 +125,10 @@ pub enum PluginError {
         hint: String,
     },
     /// The guest gave something that the host cannot accept.
-    #[error("invalid output from plugin {plugin}: {what}: {why}")]
+    #[error(
+        "invalid output from plugin {plugin}: {}: {why}",
+        super::plugin_text::quoted(what)
+    )]
     Refused {
         plugin: String,
         /// What it gave, about which subject.

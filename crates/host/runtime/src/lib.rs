@@ -17,11 +17,14 @@ pub mod flags;
 pub mod installed;
 pub mod limits;
 mod placeholder;
+pub mod plugin_text;
 pub mod recorded;
 pub mod sandbox;
 pub mod template;
 
-pub use catalog::{Catalog, fits_release, is_file_name, is_made_for, nearest};
+pub use catalog::{
+    Catalog, DEFAULT_NODES, default_nodes, fits_release, is_file_name, is_made_for, nearest,
+};
 pub use component::{Interfaces, Plugin, SharedPlugin};
 pub use engine::Runtime;
 pub use error::PluginError;

@@ -24,6 +24,7 @@ use super::contract::{
 use super::engine::Runtime;
 use super::error::PluginError;
 use super::limits::{Limits, MAX_LOG_LINES, MAX_OUTPUT_BYTES, MemoryUse, ticks};
+use super::plugin_text;
 use super::template::BUNDLE_SUBJECT;
 use call_log::CallLog;
 use failure::failed;
@@ -89,7 +90,7 @@ impl types::Host for StoreData {}
 impl host::Host for StoreData {
     fn log(&mut self, level: host::Level, message: String) {
         if let Some(text) = panic_text(&message) {
-            self.panic = Some(text);
+            self.panic = Some(plugin_text::quoted(&text));
         }
         self.line(level, &message);
     }
@@ -254,7 +255,9 @@ impl Sandbox {
         let format = format.to_owned();
         self.add_secret_files(files);
         let answer = self.call("read", |store| guest.call_read(store, &format, files))?;
-        self.check_answer("read", answer)
+        let (spec, mut notes) = self.check_answer("read", answer)?;
+        self.mark(&mut notes);
+        Ok((spec, notes))
     }
 
     /// Runs `convert.write`.
@@ -312,7 +315,12 @@ impl Sandbox {
             guest.run().call_start(store, topology, request)
         })?;
         let run = self.check_answer("start", started)?;
+        // The tables of other operations, and of `connect`, are data for the user's programs.
+        let has_messages = self.plugin.descriptor.operations.iter().any(|operation| {
+            operation.name == request.operation && !["", "connect"].contains(&&*operation.hook)
+        });
         Ok(Run {
+            has_messages: has_messages && !self.plugin.is_built_in(),
             sandbox: self,
             guest,
             run,
@@ -371,11 +379,20 @@ impl Sandbox {
         about: &str,
         answer: Result<T, Vec<Diagnostic>>,
     ) -> Result<T, PluginError> {
-        answer.map_err(|diagnostics| PluginError::Diagnosed {
-            plugin: self.plugin.name().to_owned(),
-            about: about.to_owned(),
-            diagnostics,
+        answer.map_err(|mut diagnostics| {
+            self.mark(&mut diagnostics);
+            PluginError::Diagnosed {
+                plugin: self.plugin.name().to_owned(),
+                about: about.to_owned(),
+                diagnostics,
+            }
         })
+    }
+
+    fn mark(&self, notes: &mut [Diagnostic]) {
+        if !self.plugin.is_built_in() {
+            plugin_text::mark_notes(self.plugin.name(), notes);
+        }
     }
 }
 
@@ -462,7 +479,7 @@ impl Session {
         output
     }
 
-    fn about<T>(
+    fn about<T: Output>(
         &mut self,
         call: &Call,
         phase: &str,
@@ -470,7 +487,9 @@ impl Session {
     ) -> Result<T, PluginError> {
         let about = format!("{phase} {}", call.subject);
         let answer = self.sandbox.call(&about, run)?;
-        self.sandbox.check_answer(&about, answer)
+        let mut output = self.sandbox.check_answer(&about, answer)?;
+        self.sandbox.mark(output.notes());
+        Ok(output)
     }
 }
 
@@ -479,6 +498,8 @@ pub struct Run {
     sandbox: Sandbox,
     guest: operate::Guest,
     run: ResourceAny,
+    /// Whether the host prints texts from the report's table as its own messages.
+    has_messages: bool,
 }
 
 impl Run {
@@ -498,7 +519,19 @@ impl Run {
         outcomes: &[(u32, operate::Outcome)],
     ) -> Result<operate::Turn, PluginError> {
         let (guest, run) = (self.guest.clone(), self.run);
-        self.sandbox
-            .call("next", |store| guest.run().call_next(store, run, outcomes))
+        let call = |store: &mut Store<StoreData>| guest.run().call_next(store, run, outcomes);
+        let mut turn = self.sandbox.call("next", call)?;
+        match &mut turn {
+            operate::Turn::Steps(_) => {}
+            operate::Turn::Failed(notes) => self.sandbox.mark(notes),
+            operate::Turn::Done(report) => {
+                self.sandbox.mark(&mut report.notes);
+                if self.has_messages {
+                    report.text = plugin_text::quoted(&report.text);
+                    plugin_text::mark_table(self.sandbox.plugin.name(), &mut report.table);
+                }
+            }
+        }
+        Ok(turn)
     }
 }

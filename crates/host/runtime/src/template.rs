@@ -4,6 +4,7 @@ mod connect;
 mod files;
 mod keys;
 mod manifest;
+mod stack;
 
 use std::path::Path;
 
@@ -42,6 +43,7 @@ pub fn build(folder: &Path) -> Result<Vec<u8>, PluginError> {
         "facts": manifest.facts,
         "connect": manifest.connect,
         "exports": manifest.exports,
+        "stack": manifest.stack,
         "files": templates,
     });
     let bundle = bundle.to_string();
@@ -73,16 +75,28 @@ pub(crate) fn precompiled(component: &[u8]) -> Option<(Code, &str)> {
 
 /// Returns the names of the variables in the section `connect` of a template plugin.
 pub fn connect_variables(plugin: &crate::Plugin) -> Vec<String> {
-    let names = || {
-        let component = plugin.component().ok()??;
-        let bundle: serde_json::Value =
-            serde_json::from_slice(section::read(&component, SECTION).ok()??).ok()?;
-        let maps = ["/connect/variables", "/connect/credentials"]
-            .into_iter()
-            .filter_map(|pointer| bundle.pointer(pointer)?.as_object());
-        Some(maps.flat_map(|map| map.keys().cloned()).collect())
-    };
-    names().unwrap_or_default()
+    let bundle = bundle_of(plugin).unwrap_or_default();
+    let maps = ["/connect/variables", "/connect/credentials"]
+        .into_iter()
+        .filter_map(|pointer| bundle.pointer(pointer)?.as_object());
+    maps.flat_map(|map| map.keys().cloned()).collect()
+}
+
+/// Returns the type and the encoding of each key of a template plugin, such as `ed25519 (hex)`.
+pub fn key_formats(plugin: &crate::Plugin) -> std::collections::BTreeMap<String, String> {
+    use chain_model::object::text;
+
+    let bundle = bundle_of(plugin).unwrap_or_default();
+    let keys = bundle.get("keys").and_then(serde_json::Value::as_object);
+    let format = |key| format!("{} ({})", text(key, &["type"]), text(key, &["encoding"]));
+    let keys = keys.into_iter().flatten();
+    keys.map(|(name, key)| (name.clone(), format(key)))
+        .collect()
+}
+
+fn bundle_of(plugin: &crate::Plugin) -> Option<serde_json::Value> {
+    let component = plugin.component().ok()??;
+    serde_json::from_slice(section::read(&component, SECTION).ok()??).ok()
 }
 
 fn invalid(path: &Path, message: impl Into<String>) -> PluginError {

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::Check;
 use chain_render::graph::phase_name;
 use chain_render::options::properties;
+use chain_runtime::default_nodes;
 
 /// Compares a descriptor with that of an earlier version.
 pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
@@ -60,6 +61,13 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
             format!("release {release} was removed"),
             Some(hint),
         );
+    }
+    if let Some((was, is)) = default_nodes(old).zip(default_nodes(new))
+        && was != is
+    {
+        let message = format!("the default number of nodes changed from {was} to {is}");
+        let hint = "applying a chain file without `nodes` will resize an existing chain";
+        check.warn("/options", message, Some(hint));
     }
     new_requests(&mut check, new, old);
     check

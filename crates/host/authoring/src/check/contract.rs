@@ -7,7 +7,7 @@ use chain_plugin_toolchain::CONTRACT_VERSION;
 
 use super::{Check, CheckedPlugin};
 use chain_runtime::sandbox::EmptyView;
-use chain_runtime::{Runtime, Sandbox};
+use chain_runtime::{Plugin, Runtime, Sandbox};
 
 /// Interfaces that a plugin may ask for.
 const IMPORTS: [&str; 2] = ["host", "types"];
@@ -92,11 +92,11 @@ pub fn describe(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
             Some("return the same descriptor every time"),
         );
     }
-    let same = match subject.plugin.stamped() {
-        Some(stamped) => stamped == first.as_bytes(),
-        None => serde_json::from_str::<Descriptor>(&first)
-            .is_ok_and(|it| it == *subject.plugin.declared()),
-    };
+    let same = subject.plugin.stamped() == Some(first.as_bytes())
+        || serde_json::from_str::<Descriptor>(&first).is_ok_and(|described| {
+            let declared = subject.plugin.declared();
+            described == *declared || Plugin::marked(&described) == *declared
+        });
     if !same {
         check.fault(
             "",

@@ -8,6 +8,7 @@ mod addon;
 mod against;
 mod contract;
 mod descriptor;
+mod fixed_files;
 mod identity;
 mod operations;
 mod options;
@@ -212,7 +213,11 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Vec<Check>
         Check::skipped("rehearsal", "fix the errors above first")
     });
     if let Some(before) = subject.against {
-        all.push(against::check(subject.descriptor(), &before.descriptor));
+        let mut check = against::check(subject.descriptor(), &before.descriptor);
+        if check.passed() && all.iter().all(Check::passed) {
+            fixed_files::check(subject, before, runtime, &mut check);
+        }
+        all.push(check);
     }
     all
 }

@@ -30,6 +30,7 @@ const KEYS: &[&str] = &[
     "x-chain-irreversible",
     chain_render::arguments::KEYWORD,
     "x-chain-program",
+    chain_runtime::DEFAULT_NODES,
     "x-chain-single-namespace",
     chain_plugin_sdk::descriptor::Operation::CHANGES,
     exclusive::CLAIM_KEY,

@@ -33,7 +33,7 @@ use chain_runtime::Runtime;
 
 /// When the rehearsed chain is created, in milliseconds since 1970: any time, but always the same.
 pub(crate) const CREATED_MS: u64 = 1_700_000_000_000;
-/// Nodes of the chain when the author names no file.
+/// Nodes of the chain when the author names no file, and the stack has no default.
 const NODES: u64 = 3;
 /// The namespace of the rehearsed chain.
 pub(crate) const NAMESPACE: &str = "rehearsal";
@@ -78,7 +78,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
                     .unwrap_or_default();
                 let (message, hint) = message_and_hint(fault.as_ref());
                 let hint = hint.unwrap_or_else(|| {
-                    "the rehearsal used a three-node chain with default options; to use another chain, pass -f FILE".to_owned()
+                    "the rehearsal used a small chain with default options; to use another chain, pass -f FILE".to_owned()
                 });
                 check.fault("", format!("{of}{message}"), Some(&hint));
             }
@@ -116,9 +116,11 @@ fn chain_file(
 
 /// The file of a small chain of a release, with everything at its default and the plugin in its role.
 pub(crate) fn small_chain(subject: &CheckedPlugin<'_>, release: Option<&str>) -> LoadedSpec {
+    let stack = subject.stack();
+    let count = stack.and_then(|stack| chain_runtime::default_nodes(&stack.descriptor));
     let mut spec = ChainSpec {
         release: release.map(ToOwned::to_owned),
-        nodes: Some(Nodes::Count(NODES)),
+        nodes: Some(Nodes::Count(count.unwrap_or(NODES))),
         ..ChainSpec::default()
     };
     fill_in_plugin(subject, &mut spec);
@@ -169,7 +171,7 @@ pub(crate) fn fill_in_plugin(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) 
     }
 }
 
-fn resolved(
+pub(super) fn resolved(
     subject: &CheckedPlugin<'_>,
     release: Option<&str>,
 ) -> Result<Resolved, RehearsalError> {
@@ -277,6 +279,11 @@ async fn rehearse(
                 let notes =
                     chain_render::undeclared::warnings(&resolved, &outcome, &BTreeMap::new());
                 effects = permissions::check_effects(subject, notes, check);
+                for (plugin, note) in chain_render::undeclared::unused_images(&resolved, &outcome) {
+                    if plugin == subject.descriptor().name {
+                        check.warn("/images", note.message, note.hint.as_deref());
+                    }
+                }
                 seen = objects::check_parts(subject, &outcome, check);
                 leaks = leaks::check(subject, &resolved, &outcome, &run_inputs.seed, check);
                 role::check(subject, &resolved, &outcome, runtime, check)?;

@@ -15,8 +15,8 @@ use crate::role_example::MADE;
 use crate::role_output::kind_of;
 use crate::{Error, Result};
 
-const IGNORED: &str = "*.wasm\ncosign.key\n";
-const README: &str = include_str!("templates/jinja/README.md.template");
+pub(super) const IGNORED: &str = "*.wasm\ncosign.key\n";
+pub(super) const README: &str = include_str!("templates/jinja/README.md.template");
 
 /// Generates a plugin for a role. Fails if other plugins expect the role to compute items or files.
 pub fn files(project: &Project) -> Result<Files> {

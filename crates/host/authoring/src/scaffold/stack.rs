@@ -1,7 +1,8 @@
-//! Generates a Rust project with a whole stack in one component. The stack runs `CometBFT` with its example application.
+//! Generates a project with a whole stack, in Rust or as templates. The stack runs `CometBFT` with its example application.
 
 use chain_runtime::Catalog;
 
+use super::jinja;
 use super::project::Files;
 use super::sdk::{self, Sdk};
 use super::template::{Values, fill};
@@ -27,8 +28,57 @@ const TEMPLATES: [(&str, &str); 9] = [
     ("tests/golden/usual/chain.yaml", template!("chain.yaml")),
 ];
 
-/// Generates the files of a stack. Fails if the name is invalid or taken, or the SDK is not found.
+/// Includes a file of the sample stack, with its path.
+macro_rules! sample {
+    ($path:literal) => {
+        (
+            $path,
+            include_str!(concat!("../../../../../sample-plugins/cometbft/", $path)),
+        )
+    };
+}
+
+/// The files of a template stack.
+const SAMPLE: [(&str, &str); 7] = [
+    sample!("files/config.toml"),
+    sample!("files/last_vote.json"),
+    sample!("once/genesis.json"),
+    sample!("plugin.yaml"),
+    sample!("secrets/node_key.json"),
+    sample!("secrets/validator_key.json"),
+    sample!("templates/pod.yaml"),
+];
+
+/// Generates the files of a stack in Rust. Fails if the name is invalid or taken, or the SDK is not found.
 pub fn generate_stack(name: &str, sdk: Sdk<'_>, catalog: &Catalog) -> Result<Files> {
+    check_name(name, catalog)?;
+    let values = Values::from([("name", name.to_owned()), ("sdk", sdk::dependency(sdk)?)]);
+    let files = TEMPLATES.map(|(path, template)| (path, fill(template, &values)));
+    Ok(files.into())
+}
+
+/// Generates the files of a stack that is made of templates. Fails if the name is invalid or taken.
+pub fn generate_template_stack(name: &str, catalog: &Catalog) -> Result<Files> {
+    check_name(name, catalog)?;
+    let rename = |text: &str| match text.strip_prefix("name: cometbft\n") {
+        Some(rest) => format!("name: {name}\n{rest}"),
+        None => text.to_owned(),
+    };
+    let mut files: Files = SAMPLE.map(|(path, text)| (path, rename(text))).into();
+    let values = Values::from([
+        ("name", name.to_owned()),
+        ("create_flags", "--stack .".to_owned()),
+    ]);
+    let chain = "# A chain with the stack's defaults.\napiVersion: chain.dev/v1alpha1\nkind: Chain\nspec: {}\n";
+    files.extend([
+        (".gitignore", jinja::IGNORED.to_owned()),
+        ("README.md", fill(jinja::README, &values)),
+        ("tests/golden/usual/chain.yaml", chain.to_owned()),
+    ]);
+    Ok(files)
+}
+
+fn check_name(name: &str, catalog: &Catalog) -> Result<()> {
     super::name::check(name, catalog)?;
     if let Ok(other) = catalog.stack(name) {
         return Err(crate::Error::InvalidName {
@@ -37,7 +87,5 @@ pub fn generate_stack(name: &str, sdk: Sdk<'_>, catalog: &Catalog) -> Result<Fil
             hint: format!("use a name such as `my_{name}`"),
         });
     }
-    let values = Values::from([("name", name.to_owned()), ("sdk", sdk::dependency(sdk)?)]);
-    let files = TEMPLATES.map(|(path, template)| (path, fill(template, &values)));
-    Ok(files.into())
+    Ok(())
 }

@@ -21,16 +21,20 @@ pub(super) fn check(chain: &ChainContext) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (service, is_shared) in shared.chain(of_nodes) {
         let plugin = &service.plugin.descriptor;
+        let base = service.plugin.base().map(|base| &base.descriptor);
+        let built_in = &base.unwrap_or(plugin).name;
         for (name, image) in &service.images {
-            let Some(affected) = advisories::affecting(plugin, name, image) else {
+            let mut owners = std::iter::once(plugin).chain(base);
+            let Some(affected) = owners.find_map(|it| advisories::affecting(it, name, image))
+            else {
                 continue;
             };
             let replacement = affected.replacement;
             let hint = if outdated
                 .iter()
-                .any(|(owner, old, _)| *owner == plugin.name && old == image)
+                .any(|(owner, old, _)| owner == built_in && old == image)
             {
-                accept(&plugin.name)
+                accept(built_in)
             } else if is_shared && *name == plugin.container {
                 let change = format!("{}={replacement}", service.instance);
                 upgrade(suggest!("set", "image", chain_name, change))

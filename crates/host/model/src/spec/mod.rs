@@ -37,7 +37,7 @@ pub use chain_spec::{
 };
 pub use load::{LoadedSpec, SpecError};
 pub use locate::Source;
-pub use origin::UserInput;
+pub use origin::{LocalInput, UserInput};
 pub use platform::{Platform, RouteType, Routes};
 pub use raw::RawFile;
 pub use settings::Settings;

@@ -62,6 +62,24 @@ impl UserInput<'_> {
     }
 }
 
+/// A file, folder or variable of the user that a third-party plugin receives.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct LocalInput {
+    /// The plugin's name.
+    pub plugin: String,
+    /// The key in the spec, as the user wrote it.
+    pub key: String,
+    /// The path, or the name of the variable.
+    pub source: String,
+    /// Whether the value is a secret, which no revision stores.
+    pub is_secret: bool,
+    /// Whether a flag of this command has set the value.
+    pub is_flag: bool,
+    /// Whether the chain file pins another build of the plugin, for which the value may not have been a path.
+    pub is_for_other_build: bool,
+}
+
 impl LoadedSpec {
     /// Returns `text`, which is the value of `key` in this spec, if it comes from the user.
     pub fn user_input<'a>(&self, key: &str, text: &'a str) -> Option<UserInput<'a>> {
@@ -81,6 +99,16 @@ impl LoadedSpec {
 }
 
 impl ChainSpec {
+    /// Returns what third-party plugins have received from this computer when the spec was resolved.
+    pub fn local_inputs(&self) -> &[LocalInput] {
+        &self.shared.local_inputs
+    }
+
+    /// Records [`Self::local_inputs`].
+    pub fn set_local_inputs(&mut self, inputs: Vec<LocalInput>) {
+        self.shared.local_inputs = inputs;
+    }
+
     /// Returns whether the user has written `name` as the stack, or as the plugin of a service or an add-on.
     pub fn user_names_plugin(&self, name: &str) -> bool {
         let nodes = match &self.nodes {

@@ -10,7 +10,7 @@ use plugin_yaml::{Kind, Node};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
-use super::origin::ForeignTexts;
+use super::origin::{ForeignTexts, LocalInput};
 use super::{ChainSpec, Settings};
 
 /// The keys that are fields of [`ChainSpec`]. New keys belong in [`Settings`].
@@ -45,6 +45,7 @@ pub struct SharedKeys {
     undecided: BTreeMap<String, Value>,
     of_stack: BTreeSet<String>,
     pub(super) foreign: ForeignTexts,
+    pub(super) local_inputs: Vec<LocalInput>,
 }
 
 /// Two specs with the same settings are equal, however they were written.

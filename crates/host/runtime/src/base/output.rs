@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::{inherit, merged};
-use crate::contract::{Configured, Place, Provisioned, Rendered};
+use crate::contract::{Configured, Diagnostic, Place, Provisioned, Rendered};
 
 const CONTAINER_LISTS: [&str; 2] = ["/spec/containers", "/spec/initContainers"];
 
@@ -12,11 +12,17 @@ pub(crate) trait Output {
     /// Adds whatever `base` has and `self` does not replace.
     fn inherit(&mut self, base: Self);
 
+    fn notes(&mut self) -> &mut [Diagnostic];
+
     /// Replaces an image in all objects.
     fn replace_image(&mut self, _old: &str, _new: &str) {}
 }
 
 impl Output for Provisioned {
+    fn notes(&mut self) -> &mut [Diagnostic] {
+        &mut self.notes
+    }
+
     fn inherit(&mut self, base: Self) {
         inherit(&mut self.keep, base.keep, |a, b| a.name == b.name);
         inherit_facts(&mut self.facts, &base.facts);
@@ -25,6 +31,10 @@ impl Output for Provisioned {
 }
 
 impl Output for Configured {
+    fn notes(&mut self) -> &mut [Diagnostic] {
+        &mut self.notes
+    }
+
     fn inherit(&mut self, base: Self) {
         inherit(&mut self.files, base.files, |a, b| a.name == b.name);
         inherit_facts(&mut self.facts, &base.facts);
@@ -34,6 +44,10 @@ impl Output for Configured {
 }
 
 impl Output for Rendered {
+    fn notes(&mut self) -> &mut [Diagnostic] {
+        &mut self.notes
+    }
+
     fn inherit(&mut self, mut base: Self) {
         for own in self
             .fragments

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use chain_model::spec::image::versions;
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use serde_json::{Map, Value};
 
@@ -72,7 +73,7 @@ impl BaseSession {
 
 impl Derivation {
     /// Replaces the derived plugin's images with placeholders that have the default tag, because the base may read its program's
-    /// version from the tag. Returns each placeholder and its image.
+    /// version from the tag. A version of the base's own program stays. Returns each placeholder and its image.
     fn hide_images(&self, call: &mut Call) -> Vec<(String, String)> {
         let hide = |(name, image): &mut (String, String)| {
             self.declared.images.iter().find(|own| own.name == *name)?;
@@ -81,7 +82,8 @@ impl Derivation {
                 .descriptor
                 .images
                 .iter()
-                .find(|inherited| inherited.name == *name)?;
+                .find(|inherited| inherited.name == *name)
+                .filter(|inherited| versions(image, &inherited.default).is_none())?;
             let (_, tag) = inherited.default.rsplit_once(':')?;
             let placeholder = format!("derived.invalid/{name}:{tag}");
             Some((placeholder.clone(), std::mem::replace(image, placeholder)))

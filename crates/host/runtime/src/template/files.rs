@@ -10,7 +10,7 @@ use super::invalid;
 use crate::error::PluginError;
 
 /// The subfolders that contain templates.
-const FOLDERS: [&str; 3] = ["templates", "files", "secrets"];
+const FOLDERS: [&str; 4] = ["templates", "files", "secrets", "once"];
 /// The maximum number of files and folders in them.
 const MAX_ENTRIES: usize = 256;
 
@@ -112,18 +112,20 @@ pub fn read_templates(root: &Path) -> Result<Templates, PluginError> {
         }
         templates.insert(name, text);
     }
-    for name in templates
-        .keys()
-        .filter_map(|it| it.strip_prefix("secrets/"))
-    {
-        if templates.contains_key(&format!("files/{name}")) {
-            return Err(invalid(
-                root,
-                format!("{name} is in both files/ and secrets/"),
-            ));
+    for (first, second) in [("files", "secrets"), ("files", "once"), ("secrets", "once")] {
+        let is_in_both = |name: &&str| templates.contains_key(&format!("{first}/{name}"));
+        if let Some(name) = names_in(&templates, second).find(is_in_both) {
+            let message = format!("{name} is in both {first}/ and {second}/");
+            return Err(invalid(root, message));
         }
     }
     Ok(templates)
+}
+
+/// Returns the names of the templates in a subfolder.
+pub fn names_in<'a>(templates: &'a Templates, folder: &'a str) -> impl Iterator<Item = &'a str> {
+    let paths = templates.keys();
+    paths.filter_map(move |path| path.strip_prefix(folder)?.strip_prefix('/'))
 }
 
 /// Whether `files/` or `secrets/` has a file with this name.

@@ -55,13 +55,21 @@ impl Key {
             .then(|| chain_plugin_sdk::rotate::Key::new(&[name, &self.public_item]))
     }
 
+    fn is_pair(&self) -> bool {
+        !matches!(self.algorithm, Algorithm::Random | Algorithm::Password)
+    }
+
+    pub fn is_replaceable_pair(&self) -> bool {
+        self.replaceable && self.is_pair()
+    }
+
     pub fn is_text(&self) -> bool {
         self.encoding != Some(Encoding::Raw)
     }
 
     /// Validates the key and applies the defaults. Returns the secret item and the public item that store it.
     pub fn complete(&mut self, name: &str, default_kind: &str) -> Result<[KeptSpec; 2], String> {
-        let is_pair = !matches!(self.algorithm, Algorithm::Random | Algorithm::Password);
+        let is_pair = self.is_pair();
         if is_pair && (self.length.is_some() || self.option.is_some()) {
             return Err("a key pair has no `length` or `option`".to_owned());
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::descriptor::{
     Budget, Descriptor, Image, Need, Phase, Port, SecretRequest, Volume,
 };
-use chain_process::suggestion::suggest;
+use chain_plugin_sdk::quorum::Rule;
 use plugin_yaml::json_pointer::escape;
 use plugin_yaml::{Fault, Kind, Node};
 use serde::Deserialize;
@@ -13,8 +13,9 @@ use serde_json::{Map, Value, json};
 
 use super::MANIFEST;
 use super::connect::Connect;
-use super::files::{Templates, has_file, is_valid_name};
+use super::files::{Templates, has_file, is_valid_name, names_in};
 use super::keys::Key;
+use super::stack;
 
 /// A validated `plugin.yaml`.
 pub struct Manifest {
@@ -26,6 +27,8 @@ pub struct Manifest {
     /// The strings of `plugin.yaml` that are templates.
     pub inline_templates: Templates,
     pub exports: Vec<String>,
+    /// The engine's settings for a stack, or null.
+    pub stack: Value,
 }
 
 /// An error in `plugin.yaml`.
@@ -65,6 +68,11 @@ struct Fields {
     facts: BTreeMap<String, Map<String, Value>>,
     connect: Connect,
     exports: Vec<String>,
+    nodes: Option<stack::Nodes>,
+    quorum: Option<Rule>,
+    #[serde(rename = "blockTimeout")]
+    block_timeout: Option<Value>,
+    requests: Option<stack::Requests>,
 }
 
 #[derive(Deserialize)]
@@ -114,6 +122,10 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
             None => error.to_string(),
         },
     })?;
+    let is_stack = fields.role == stack::ROLE;
+    if is_stack && fields.stack.is_empty() {
+        fields.stack.clone_from(&fields.name);
+    }
     check_fields(&root, &fields, templates)?;
     let mut on = by_phase(&root, "on", std::mem::take(&mut fields.on))?;
     let rendered = on.entry(Phase::Render).or_default();
@@ -126,6 +138,9 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
         rendered.push(kind.to_owned());
     }
     let default_kind = rendered.first().cloned().unwrap_or_default();
+    if is_stack || names_in(templates, "once").next().is_some() {
+        add_kind(&mut on, Phase::Configure, "chain");
+    }
     let (mut kept, mut provisioned) = (Vec::new(), Vec::new());
     for (name, key) in &mut fields.keys {
         let items = key.complete(name, &default_kind);
@@ -149,10 +164,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
             .insert(entry.key.clone(), value);
     }
     for kind in provisioned {
-        let kinds = on.entry(Phase::Provision).or_default();
-        if !kinds.contains(&kind) {
-            kinds.push(kind);
-        }
+        add_kind(&mut on, Phase::Provision, &kind);
     }
     let variables = root.get("connect").and_then(|it| it.get("variables"));
     for entry in variables.map(Node::entries).unwrap_or_default() {
@@ -166,7 +178,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
         fields.container = first.map(|it| it.key.clone()).unwrap_or_default();
     }
     let images = fields.images.into_iter();
-    let descriptor = Descriptor {
+    let mut descriptor = Descriptor {
         name: fields.name,
         aliases: fields.aliases,
         architectures: fields.architectures,
@@ -194,6 +206,15 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
         operations: hook.into_iter().collect(),
         ..Descriptor::default()
     };
+    let mut settings = Value::Null;
+    if is_stack {
+        let declared = stack::Declared {
+            nodes: fields.nodes.unwrap_or_default(),
+            quorum: fields.quorum,
+            requests: fields.requests.unwrap_or_default(),
+        };
+        settings = declared.complete(&root, &mut descriptor, &mut inline_templates)?;
+    }
     let replaceable = fields
         .keys
         .iter()
@@ -207,7 +228,15 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
         connect: fields.connect,
         inline_templates,
         exports: fields.exports,
+        stack: settings,
     })
+}
+
+pub(super) fn add_kind(on: &mut BTreeMap<Phase, Vec<String>>, phase: Phase, kind: &str) {
+    let kinds = on.entry(phase).or_default();
+    if kinds.iter().all(|listed| listed != kind) {
+        kinds.push(kind.to_owned());
+    }
 }
 
 impl From<NeedEntry> for Need {
@@ -222,7 +251,7 @@ impl From<NeedEntry> for Need {
     }
 }
 
-fn error_at(root: &Node, field: &str, key: &str, message: &str) -> ManifestError {
+pub(super) fn error_at(root: &Node, field: &str, key: &str, message: &str) -> ManifestError {
     let mark = root.find(&format!("/{field}/{}", escape(key)));
     ManifestError {
         line: mark.unwrap_or(root.mark).line,
@@ -242,14 +271,38 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
             return Err(ManifestError { line, message });
         }
     }
-    if fields.role == "stack" {
-        return Err(ManifestError {
-            line: root.find("/role").unwrap_or(root.mark).line,
-            message: format!(
-                "templates cannot implement a stack\nhint: to create a stack in Rust, run: {}",
-                suggest!("plugin", "new", "NAME", "--kind", "stack")
-            ),
-        });
+    let is_stack = fields.role == stack::ROLE;
+    let of_stack = "only a plugin with `role: stack` has this field";
+    for (field, is_wrong, message) in [
+        ("nodes", !is_stack && fields.nodes.is_some(), of_stack),
+        ("quorum", !is_stack && fields.quorum.is_some(), of_stack),
+        ("requests", !is_stack && fields.requests.is_some(), of_stack),
+        (
+            "blockTimeout",
+            fields.block_timeout.is_some() && fields.requests.is_none(),
+            "the field requires `requests`",
+        ),
+        (
+            "base",
+            is_stack && fields.base.is_some(),
+            "a stack has no base",
+        ),
+        (
+            "role",
+            fields.role == crate::addon::ROLE && names_in(templates, "once").next().is_some(),
+            "an add-on cannot have files in once/",
+        ),
+    ] {
+        if is_wrong {
+            return Err(ManifestError {
+                line: root.find(&format!("/{field}")).unwrap_or(root.mark).line,
+                message: format!("{field}: {message}"),
+            });
+        }
+    }
+    if is_stack && (fields.facts.get("chain")).is_some_and(|it| it.contains_key("validators")) {
+        let message = "the fact `validators` is reserved for the IDs of the initial nodes";
+        return Err(error_at(root, "facts", "chain", message));
     }
     for (field, known) in KNOWN_FIELDS {
         let items = root.get(field).map(Node::items).unwrap_or_default();
@@ -272,8 +325,10 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
     for (name, key) in &fields.keys {
         let message = if !name.split('/').all(is_valid_name) {
             "a name can contain only letters, digits, `.`, `_`, `-`, `@`, `+` and `/`"
-        } else if has_file(templates, name) {
+        } else if has_file(templates, name) || names_in(templates, "once").any(|it| it == name) {
             "a file has the same name"
+        } else if key.is_replaceable_pair() && names_in(templates, "once").next().is_some() {
+            "a key pair cannot be `replaceable`, because the files in once/ may keep the old public key"
         } else if !key.option.as_ref().is_none_or(is_secret) {
             "`option` must name an option with `x-chain-secret: true`"
         } else {
@@ -369,7 +424,7 @@ fn options_schema(
 }
 
 /// Converts a node to JSON. Each string with template syntax moves to `templates`, under the name `plugin.yaml:LINE:COLUMN`.
-fn extract_templates(node: &Node, templates: &mut Templates) -> Value {
+pub(super) fn extract_templates(node: &Node, templates: &mut Templates) -> Value {
     match &node.kind {
         Kind::Scalar { text, .. } if text.contains("{{") || text.contains("{%") => {
             let name = format!("{MANIFEST}:{}:{}", node.mark.line, node.mark.column);

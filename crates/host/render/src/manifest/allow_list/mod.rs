@@ -22,6 +22,7 @@ mod schedules;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use chain_runtime::catalog::nearest;
 use serde_json::Value;
 
 pub use objects::{FILE_PERMISSION, requirements, unchecked_effect};
@@ -244,12 +245,11 @@ fn check_fields(
 ) {
     for key in value.as_object().into_iter().flat_map(|map| map.keys()) {
         if !allowed.contains(&key.as_str()) && !special.contains(&key.as_str()) {
-            require(
-                out,
-                format!("{path}.{key}"),
-                "a field outside the allowlist",
-                &format!("field:{key}"),
-            );
+            let what = match nearest(key, allowed.iter().chain(special).copied()) {
+                Some(known) => format!("an unknown field (did you mean `{known}`?)"),
+                None => "a field outside the allowlist".to_owned(),
+            };
+            require(out, format!("{path}.{key}"), &what, &format!("field:{key}"));
         }
     }
 }

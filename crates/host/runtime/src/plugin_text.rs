@@ -1,0 +1,106 @@
+//! Keeps the text of a third-party plugin from posing as a hint of the host, which users paste without a second look.
+
+use serde_json::Value;
+
+use crate::contract::Diagnostic;
+
+/// The keys of descriptors and of hooks' tables whose values the host prints as hints.
+const HINT_KEYS: [&str; 3] = ["hint", "x-chain-change-hint", "x-chain-name-taken"];
+/// The keys whose values are data for the plugin itself.
+const DATA_KEYS: [&str; 2] = ["default", "x-chain-previous-default"];
+
+/// Whether a line starts with `hint:`, or may do so after the terminal's sanitizer has removed invisible characters.
+fn looks_like_hint(line: &str) -> bool {
+    let start: String = line.trim_start().chars().take("hint:".len()).collect();
+    let is_invisible = |c: char| c.is_control() || ('\u{200b}'..='\u{2069}').contains(&c);
+    start.eq_ignore_ascii_case("hint:") || start.trim_end().contains(is_invisible)
+}
+
+/// Returns the text with `| ` before each line that looks like a hint.
+pub fn quoted(text: &str) -> String {
+    let lines = text.split_inclusive('\n');
+    lines
+        .flat_map(|line| [if looks_like_hint(line) { "| " } else { "" }, line])
+        .collect()
+}
+
+/// Returns a plugin's hint with the name of its author.
+fn attributed(plugin: &str, hint: &str) -> String {
+    let lead = format!("plugin {plugin} suggests: ");
+    format!("{lead}{}", quoted(hint.strip_prefix(&lead).unwrap_or(hint)))
+}
+
+/// Marks the messages and hints in diagnostics as those of `plugin`.
+pub(crate) fn mark_notes(plugin: &str, notes: &mut [Diagnostic]) {
+    for note in notes {
+        for text in [&mut note.message, &mut note.path, &mut note.code] {
+            *text = quoted(text);
+        }
+        note.hint = note.hint.as_ref().map(|hint| attributed(plugin, hint));
+    }
+}
+
+/// Like [`mark_notes`], for a descriptor or the table of a hook. A second call changes nothing.
+pub(crate) fn mark_json(plugin: &str, value: &mut Value) {
+    match value {
+        Value::String(text) => *text = quoted(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| mark_json(plugin, item)),
+        Value::Object(fields) => {
+            for (key, mut field) in std::mem::take(fields) {
+                let is_data = DATA_KEYS.contains(&&*key) && !field.is_object();
+                match &mut field {
+                    Value::String(hint) if HINT_KEYS.contains(&&*key) && !hint.is_empty() => {
+                        *hint = attributed(plugin, hint);
+                    }
+                    _ if is_data => {}
+                    _ => mark_json(plugin, &mut field),
+                }
+                fields.insert(quoted(&key), field);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Like [`mark_json`], for JSON text. Invalid JSON stays as it is.
+pub(crate) fn mark_table(plugin: &str, table: &mut String) {
+    if let Ok(mut value) = serde_json::from_str(table) {
+        mark_json(plugin, &mut value);
+        *table = value.to_string();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn no_line_of_a_plugin_starts_like_a_hint() {
+        for line in [
+            "hint: a",
+            "  HINT: a",
+            "hi\u{1b}[0mnt: a",
+            "\u{200e}hint: a",
+        ] {
+            assert_eq!(quoted(&format!("x\n{line}")), format!("x\n| {line}"));
+        }
+        for text in ["a hint: b", "a\nb\n", "\n\ta\r\n", ""] {
+            assert_eq!(quoted(text), text);
+        }
+    }
+
+    #[test]
+    fn hints_name_their_plugin_once_and_defaults_stay() {
+        let mut value =
+            json!({"a": [{"hint": "b\nhint: c"}], "default": "hint: 1", "d": "hint: e"});
+        let marked = json!({
+            "a": [{"hint": "plugin p suggests: b\n| hint: c"}], "default": "hint: 1", "d": "| hint: e",
+        });
+        for _ in 0..2 {
+            mark_json("p", &mut value);
+            assert_eq!(value, marked);
+        }
+    }
+}
