@@ -1,5 +1,5 @@
 name: client_custom
-version: 1.0.0
+version: 1.1.0
 summary: an Ethereum client with your own image and flags
 license: Apache-2.0
 stack: evm
