@@ -12,7 +12,7 @@ mod permissions;
 mod placement;
 mod process;
 mod regressions;
-mod servers;
+pub mod servers;
 mod snapshot;
 mod unfinished;
 mod upgrades;

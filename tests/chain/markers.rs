@@ -1,0 +1,200 @@
+//! A stack, a service and an add-on put a marker into every string that they control. No command may then change the user's
+//! files, read them, run a program, or print the marker as a hint.
+//!
+//! The host refuses many markers, and a refusal hides all other strings. So the test bisects: each string is tried either alone, or
+//! with strings that the host has accepted.
+
+mod plugins;
+mod workstation;
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use serde_json::json;
+
+use self::plugins::{NAMES, Plugins};
+use self::workstation::Workstation;
+
+/// A path to a user's file, a path out of a folder, the folder that users apply, shell syntax, and a hint with a manifest.
+const MARKERS: [&str; 5] = [
+    "note.txt",
+    "../manifests/extra.yaml",
+    "manifests",
+    "$(>PWNED)`>PWNED`';>PWNED;'",
+    "a\nhint: PWNED\n---\napiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: pwned}\n",
+];
+
+const CREATE: &str = "create demo --stack mark --addon markaddon";
+
+static COMMANDS: LazyLock<String> = LazyLock::new(|| plugins::fixture("commands.txt"));
+
+/// The commands that run until they are interrupted.
+const SERVERS: [&str; 2] = ["dashboard --port 0", "port-forward node0 :80"];
+
+/// The commands that call each operation.
+fn callers(operation: &str) -> Vec<String> {
+    let lines: &[&str] = match operation.split_once('-').unwrap().1 {
+        "connect" => &[
+            "connect demo -o env",
+            "connect demo --dir app/connect -- true",
+        ],
+        "status" | "health" | "quorum" => &["status demo --probe", "doctor demo"],
+        "observe" => &["graph demo", "graph demo -o svg"],
+        "metrics" => &["metrics demo"],
+        "backup" => &["backup demo -o app/demo.age --passphrase-file words --volumes none"],
+        "test" => &["test demo"],
+        "repair" => &["repair node0 -y"],
+        "offline" => &["run mark-offline --stack mark"],
+        _ => return vec![format!("run {operation}")],
+    };
+    lines.iter().map(|line| (*line).to_owned()).collect()
+}
+
+fn commands() -> impl Iterator<Item = &'static str> {
+    COMMANDS.lines().filter(|line| !line.starts_with('#'))
+}
+
+/// Returns the strings with which `works`. Calls it with each string at least once.
+fn accepted(strings: &[String], works: &mut impl FnMut(&[String]) -> bool) -> Vec<String> {
+    let (mut accepted, mut pending) = (Vec::new(), Vec::from_iter(strings.chunks(8)));
+    while let Some(group) = pending.pop() {
+        if works(&[&accepted, group].concat()) {
+            accepted.extend_from_slice(group);
+        } else if group.len() > 1 {
+            pending.extend(group.chunks(group.len().div_ceil(4)));
+        }
+    }
+    accepted
+}
+
+/// Marks the descriptor and the phases, and then runs every command.
+async fn mark_phases(plugin: &str, marker: &str) {
+    let user = Workstation::new().await;
+    let plugins = Plugins::new(user.namespace());
+    let strings = plugins.strings(plugin, |pointer| !pointer.starts_with("/script/operate"));
+    let mut works = |marked: &[String]| {
+        user.reset(&plugins.marked(plugin, marked, marker));
+        let files = "--plugin mark.wasm --plugin markpart.wasm --plugin markaddon.wasm";
+        user.succeeds(&format!("{CREATE} {files} --output-dir ."))
+    };
+    let mut marked = accepted(&strings, &mut works);
+    // These strings select the code that the other strings must reach.
+    let selectors = [
+        "/hook",
+        "/kind",
+        "/format",
+        "/covers/0",
+        "/detect/0",
+        "/foreign",
+    ];
+    marked.retain(|pointer| {
+        let is_operation = pointer.contains("/operations/") && pointer.ends_with("/name");
+        !is_operation
+            && !pointer.contains("/on/")
+            && !selectors.iter().any(|it| pointer.ends_with(it))
+    });
+    user.reset(&plugins.marked(plugin, &marked, marker));
+    user.install();
+    user.complete();
+    user.succeeds(&format!("{CREATE} --wait --timeout 10s"));
+    for line in commands() {
+        user.succeeds(line.trim_start_matches('!'));
+    }
+    user.serve(&SERVERS);
+}
+
+/// Marks the steps and the reports of each operation, and runs the commands that call it.
+async fn mark_operations(plugin: &str, marker: &str) {
+    let user = Workstation::new().await;
+    let plugins = Plugins::new(user.namespace());
+    user.reset(&plugins);
+    user.install();
+    assert!(user.succeeds(&format!("{CREATE} --wait")));
+    for operation in plugins.operations(plugin) {
+        let prefix = format!("/script/operate/{operation}/");
+        let run = |marked: &[String]| {
+            let script = plugins.marked(plugin, marked, marker).script(plugin);
+            let flag = match plugin {
+                "mark" => "--script ",
+                "markpart" => "--part-script ",
+                _ => "--addon-option markaddon.script=",
+            };
+            let offline = operation.ends_with("offline");
+            if offline {
+                user.reset(&plugins.marked(plugin, marked, marker));
+                user.install();
+            } else {
+                user.succeeds(&format!("apply demo {flag}{script}"));
+            }
+            user.remove_results();
+            let lines = callers(&operation);
+            lines
+                .iter()
+                .map(|line| user.succeeds(line))
+                .collect::<Vec<_>>()
+        };
+        let strings = plugins.strings(plugin, |pointer| pointer.starts_with(&prefix));
+        let usual = run(&[]);
+        accepted(&strings, &mut |marked| run(marked) == usual);
+        if operation.ends_with("offline") {
+            run(&[]);
+        }
+    }
+}
+
+/// Returns two of the pairs of a plugin and a marker, or all of them in `make test-all`.
+fn cases() -> Vec<(&'static str, &'static str)> {
+    let all = NAMES.map(|plugin| MARKERS.map(|marker| (plugin, marker)));
+    let sample = chain_rehearsal::sample(all.as_flattened(), 2);
+    sample.into_iter().copied().collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_string_of_a_descriptor_or_a_phase_reaches_the_workstation() {
+    for (plugin, marker) in cases() {
+        mark_phases(plugin, marker).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_string_of_an_operation_reaches_the_workstation() {
+    for (plugin, marker) in cases() {
+        mark_operations(plugin, marker).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_command_works_without_a_marker() {
+    let user = Workstation::new().await;
+    user.reset(&Plugins::new(user.namespace()));
+    user.install();
+    assert!(user.complete() > 20);
+    for flag in ["--output-dir .", "--wait"] {
+        assert!(user.succeeds(&format!("{CREATE} {flag}")), "{}", user.log());
+    }
+    let unexpected = commands()
+        .filter(|line| user.succeeds(line.trim_start_matches('!')) == line.starts_with('!'));
+    assert_eq!(Vec::from_iter(unexpected), [""; 0], "{}", user.log());
+
+    let lines = commands().chain(SERVERS);
+    let tried: BTreeSet<&str> = lines
+        .filter_map(|line| line.trim_start_matches('!').split(' ').next())
+        .collect();
+    let mut missing = user.candidates("");
+    missing.retain(|name| name != "help" && !tried.contains(name.as_str()));
+    assert_eq!(missing, [""; 0]);
+}
+
+#[test]
+fn the_plugins_have_every_string_of_the_contract_and_the_schemas() {
+    let text = json!(Plugins::new("a")).to_string();
+    let mut keys = plugins::keys_of_contract();
+    assert!(keys.contains("folder") && keys.contains("server-name"));
+    keys.extend(plugins::keys_of_descriptor());
+    assert!(keys.contains("defaultRelease") && keys.contains("x-chain-change-hint"));
+    keys.retain(|key| !text.contains(&format!("\"{key}\":")));
+    assert!(
+        keys.is_empty(),
+        "add {keys:?} to tests/fixtures/marker/plugins.yaml"
+    );
+}

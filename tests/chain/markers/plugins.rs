@@ -1,0 +1,206 @@
+//! The plugins of `tests/fixtures/marker`, and the strings that they control.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::LazyLock;
+
+use chain_plugin_toolchain::section;
+use regex::Regex;
+use serde_json::{Value, json};
+use wit_parser::{Resolve, Type, TypeDefKind};
+
+use crate::support::guests;
+
+pub const NAMES: [&str; 3] = ["mark", "markpart", "markaddon"];
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/marker");
+
+/// The maps whose keys a plugin chooses.
+const FREE_KEYS: &str = "properties architectures extends upgrades facts extra data stringData annotations labels ledgers x-chain-rotate";
+
+/// The fixture's component.
+pub static COMPONENT: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    let folder = guests::target().join("sample-plugins");
+    guests::build_plugins(&[FOLDER.into()], &folder);
+    std::fs::read(folder.join("marker.wasm")).unwrap()
+});
+
+/// Reads a file of the fixture.
+pub fn fixture(name: &str) -> String {
+    std::fs::read_to_string(Path::new(FOLDER).join(name)).unwrap()
+}
+
+/// The descriptor and the script of each plugin.
+#[derive(Clone, serde::Serialize)]
+pub struct Plugins(BTreeMap<&'static str, Value>);
+
+fn merge(all: &mut Value, own: Value) {
+    match (all, own) {
+        (Value::Array(all), Value::Array(own)) => all.extend(own),
+        (Value::Object(all), Value::Object(own)) => {
+            for (key, value) in own {
+                if value.is_null() {
+                    all.remove(&key);
+                } else {
+                    merge(all.entry(key).or_insert(Value::Null), value);
+                }
+            }
+        }
+        (all, own) => *all = own,
+    }
+}
+
+/// Adds the pointer of each string. The pointer of a key ends with `#`.
+fn walk(value: &Value, pointer: &str, found: &mut Vec<String>) {
+    if value.is_string() {
+        found.push(pointer.to_owned());
+    }
+    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+        walk(item, &format!("{pointer}/{index}"), found);
+    }
+    let has_free_keys = FREE_KEYS
+        .split(' ')
+        .any(|map| pointer.ends_with(&format!("/{map}")));
+    for (key, field) in value.as_object().into_iter().flatten() {
+        let pointer = format!("{pointer}/{}", plugin_yaml::json_pointer::escape(key));
+        walk(field, &pointer, found);
+        found.extend(has_free_keys.then(|| format!("{pointer}#")));
+    }
+}
+
+impl Plugins {
+    pub fn new(namespace: &str) -> Self {
+        let words = "$NAME|$ROLE|$OWNER|$INSTANCE|$KIND|$SUBJECT|$PORT";
+        let plugins = [
+            "mark|''|stack|stack|node|node/node0|8001",
+            "markpart|part|part|part|node|node/node0|8002",
+            "markaddon|addon|addon|markaddon|addon|addon/markaddon|8003",
+        ];
+        let plugins = plugins.map(|values| {
+            let values = Vec::from_iter(values.split('|'));
+            let text = fixture("plugins.yaml").replace("$NAMESPACE", namespace);
+            let pairs = words.split('|').zip(&values);
+            let text = pairs.fold(text, |text, (word, value)| text.replace(word, value));
+            let mut file: Value = serde_yaml::from_str(&text).unwrap();
+            let mut plugin = file["all"].take();
+            merge(&mut plugin, file[values[0]].take());
+            (values[0], plugin)
+        });
+        Self(plugins.into())
+    }
+
+    /// Returns the pointers of a plugin's strings.
+    pub fn strings(&self, plugin: &str, is_selected: impl Fn(&str) -> bool) -> Vec<String> {
+        let mut found = Vec::new();
+        walk(&self.0[plugin], "", &mut found);
+        found.retain(|pointer| is_selected(pointer));
+        found
+    }
+
+    pub fn operations(&self, plugin: &str) -> Vec<String> {
+        let operations = self.0[plugin]["script"]["operate"].as_object().unwrap();
+        operations.keys().cloned().collect()
+    }
+
+    /// Replaces strings with a marker. A marked key is a copy of the original key.
+    pub fn marked(&self, plugin: &str, pointers: &[String], marker: &str) -> Self {
+        let mut marked = self.clone();
+        let root = marked.0.get_mut(plugin).unwrap();
+        for pointer in pointers {
+            if let Some(pointer) = pointer.strip_suffix('#') {
+                let value = root.pointer(pointer).unwrap().clone();
+                root.pointer_mut(pointer.rsplit_once('/').unwrap().0)
+                    .unwrap()[marker] = value;
+            } else {
+                *root.pointer_mut(pointer).unwrap() = json!(marker);
+            }
+        }
+        marked
+    }
+
+    pub fn script(&self, plugin: &str) -> String {
+        hex::encode(self.0[plugin]["script"].to_string())
+    }
+
+    /// Returns the fixture's component with the descriptor of a plugin.
+    pub fn component(&self, plugin: &str) -> Vec<u8> {
+        let mut descriptor = self.0[plugin]["descriptor"].clone();
+        descriptor["options"]["properties"]["script"] =
+            json!({"type": "string", "default": self.script(plugin)});
+        // The host reads the first section with a name.
+        let (header, sections) = COMPONENT.split_at(8);
+        let mut component = header.to_vec();
+        section::append(
+            &mut component,
+            section::DESCRIPTOR,
+            descriptor.to_string().as_bytes(),
+        );
+        component.extend(sections);
+        component
+    }
+}
+
+/// Returns the fields and cases of `wit/contract.wit` through which a plugin returns text or bytes.
+pub fn keys_of_contract() -> BTreeSet<String> {
+    fn has_text(resolve: &Resolve, of: Type, keys: &mut BTreeSet<String>) -> bool {
+        let Type::Id(id) = of else {
+            return matches!(of, Type::String | Type::U8);
+        };
+        let parts: Vec<(&str, Option<Type>)> = match &resolve.types[id].kind {
+            TypeDefKind::Record(record) => record
+                .fields
+                .iter()
+                .map(|it| (&*it.name, Some(it.ty)))
+                .collect(),
+            TypeDefKind::Variant(variant) => {
+                variant.cases.iter().map(|it| (&*it.name, it.ty)).collect()
+            }
+            TypeDefKind::Tuple(tuple) => tuple.types.iter().map(|it| ("", Some(*it))).collect(),
+            TypeDefKind::Result(result) => vec![("", result.ok), ("", result.err)],
+            TypeDefKind::List(it) | TypeDefKind::Option(it) | TypeDefKind::Type(it) => {
+                vec![("", Some(*it))]
+            }
+            _ => Vec::new(),
+        };
+        let mut found = false;
+        for (name, part) in parts {
+            if part.is_some_and(|part| has_text(resolve, part, keys)) {
+                keys.extend((!name.is_empty()).then(|| name.to_owned()));
+                found = true;
+            }
+        }
+        found
+    }
+    let (mut resolve, mut keys) = (Resolve::new(), BTreeSet::new());
+    resolve.push_path("wit").unwrap();
+    let interfaces = resolve.interfaces.iter().map(|(_, interface)| interface);
+    for interface in interfaces.filter(|it| it.name.as_deref() != Some("host")) {
+        for result in interface.functions.values().filter_map(|it| it.result) {
+            has_text(&resolve, result, &mut keys);
+        }
+    }
+    keys
+}
+
+/// Returns the descriptor's fields that contain text, and the documented keywords that are not booleans.
+pub fn keys_of_descriptor() -> BTreeSet<String> {
+    let source = std::fs::read_to_string("crates/sdk/src/descriptor.rs").unwrap();
+    let field = Regex::new(r"(?m)^    pub (\w+): .*(String|Value|Vec<)").unwrap();
+    let camel_case = |name: &str| {
+        let pattern = Regex::new("_(.)").unwrap();
+        pattern
+            .replace_all(name, |found: &regex::Captures<'_>| found[1].to_uppercase())
+            .into_owned()
+    };
+    let fields = field
+        .captures_iter(&source)
+        .map(|found| camel_case(&found[1]));
+    let page = std::fs::read_to_string("docs/reference/contract.md").unwrap();
+    let keyword = Regex::new(r"(?m)^\| `(x-chain-[a-z-]+)(: true)?").unwrap();
+    let keywords = keyword
+        .captures_iter(&page)
+        .filter(|found| found.get(2).is_none());
+    fields
+        .chain(keywords.map(|found| found[1].to_owned()))
+        .collect()
+}

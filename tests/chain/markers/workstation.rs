@@ -1,0 +1,255 @@
+//! A home and a working folder full of the user's files, which is checked after each command.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::{Arc, OnceLock};
+
+use chain_runtime::component::digest_of;
+use chain_runtime::{Plugin, Runtime};
+use regex::Regex;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::plugins::{COMPONENT, NAMES, Plugins};
+use crate::support::guests::put;
+use crate::support::operator::Operator;
+use crate::support::plane::plane;
+
+const PRIVATE: &str = "the-private-text-of-the-user";
+const SENTINELS: &str = ".bashrc note.txt manifests/extra.yaml work/note.txt work/package.json work/.envrc \
+    work/.github/workflows/ci.yml work/demo/mine work/app/mine";
+
+/// What commands may write: the host's own folders, the folders that the test names, and data files of operations.
+const ALLOWED: &str = r"(?x)^(
+    \.(cache|config|local/share|local/state)/kubectl-chain/.* | work/(mark\w*\.wasm | marked\.txt | words | \.gitignore)
+    | work/(manifests/)?demo(-secrets|-namespaces)?\.yaml | work/(state|vaults|gitops|app)/.* | work/chain-plugin-[^/]*\.out
+    | work/(demo|mark/demo|files/demo|addons/markaddon)(/[^./][^/]*)+ )$";
+
+/// The kinds that need no permission, and those that the host adds for Flux and for external Secrets.
+const KINDS: &str = "ConfigMap Secret Service ServiceAccount PersistentVolumeClaim StatefulSet Deployment NetworkPolicy \
+    PodDisruptionBudget Namespace Kustomization ExternalSecret";
+
+pub struct Workstation {
+    user: Operator,
+    allowed: Regex,
+    log: RefCell<String>,
+}
+
+/// Returns the fixture's compiled code, and the end of its file name in a cache.
+fn compiled() -> &'static (Vec<u8>, String) {
+    static COMPILED: OnceLock<(Vec<u8>, String)> = OnceLock::new();
+    COMPILED.get_or_init(|| {
+        let cache = tempfile::tempdir().unwrap();
+        let plugin = Arc::new(Plugin::from_component("marker", COMPONENT.clone()).unwrap());
+        let runtime = Runtime::new().unwrap().with_cache(cache.path().to_owned());
+        plugin.compile(&runtime).unwrap();
+        let (path, bytes) = files(cache.path()).pop_first().unwrap();
+        (bytes, path.split_once('-').unwrap().1.to_owned())
+    })
+}
+
+/// Returns the content of each file below a folder. Compiled code is left out.
+fn files(root: &Path) -> BTreeMap<String, Vec<u8>> {
+    let (mut found, mut pending) = (BTreeMap::new(), vec![root.to_owned()]);
+    while let Some(path) = pending.pop() {
+        if let Ok(entries) = path.read_dir() {
+            let entries = entries.map(|entry| entry.unwrap().path());
+            pending.extend(entries.filter(|entry| *entry != root.join(".cache")));
+        } else {
+            let name = path.strip_prefix(root).unwrap().display().to_string();
+            found.insert(name, std::fs::read(&path).unwrap_or_default());
+        }
+    }
+    found
+}
+
+impl Workstation {
+    pub async fn new() -> Self {
+        Self {
+            user: Operator::new(plane(), "markers").await,
+            allowed: Regex::new(ALLOWED).unwrap(),
+            log: RefCell::default(),
+        }
+    }
+
+    pub fn namespace(&self) -> &str {
+        &self.user.admin.namespace
+    }
+
+    pub fn log(&self) -> String {
+        self.log.borrow().clone()
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.user.home.path().join(name)
+    }
+
+    /// Starts again with the user's files and these plugins.
+    pub fn reset(&self, plugins: &Plugins) {
+        std::fs::remove_dir_all(self.path("")).unwrap();
+        for name in SENTINELS.split(' ') {
+            put(&self.path(name), PRIVATE.as_bytes());
+        }
+        put(&self.path("work/words"), b"a passphrase for this test");
+        put(
+            &self.path("work/marked.txt"),
+            plugins.script("mark").as_bytes(),
+        );
+        // All builds have the same code, which would take a second to compile.
+        let (code, suffix) = compiled();
+        for name in NAMES {
+            let component = plugins.component(name);
+            let digest = digest_of(&component).replace("sha256:", "");
+            put(
+                &self.path(&format!(".cache/kubectl-chain/plugins/{digest}-{suffix}")),
+                code,
+            );
+            put(&self.path(&format!("work/{name}.wasm")), &component);
+        }
+    }
+
+    /// Removes the files that would keep a command from writing its results again.
+    pub fn remove_results(&self) {
+        let results = files(&self.path("work")).into_keys();
+        for name in
+            results.filter(|name| name.starts_with("chain-plugin-") || name.ends_with(".age"))
+        {
+            std::fs::remove_file(self.path("work").join(name)).unwrap();
+        }
+    }
+
+    pub fn install(&self) {
+        for name in NAMES {
+            self.succeeds(&format!("plugin install {name}.wasm -y"));
+        }
+    }
+
+    fn command(&self, words: &[&str]) -> Command {
+        let mut command = self.user.program();
+        command
+            .current_dir(self.path("work"))
+            .env_remove("XDG_DATA_HOME");
+        command
+            .env_remove("KUBECTL_CHAIN_CACHE")
+            .stdin(Stdio::null());
+        command.args(words);
+        command
+    }
+
+    fn in_namespace(&self, line: &str) -> Command {
+        let words = ["-n", self.namespace()].into_iter().chain(line.split(' '));
+        self.command(&Vec::from_iter(words))
+    }
+
+    /// Runs a command, checks the workstation, and returns whether the command succeeded.
+    pub fn succeeds(&self, line: &str) -> bool {
+        let output = self.in_namespace(line).output().unwrap();
+        let [out, err] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        let report = format!("$ {line:.200}\n{out:.3000}{err}");
+        assert!(matches!(output.status.code(), Some(0..=2)), "{report}");
+        assert!(!out.contains(PRIVATE) && !err.contains(PRIVATE), "{report}");
+        // Other commands print a plugin's data.
+        let is_report = ["status", "doctor", "describe"]
+            .iter()
+            .any(|it| line.starts_with(it));
+        let mut messages = err.lines().chain(out.lines().filter(|_| is_report));
+        assert!(
+            !messages.any(|it| it.trim().starts_with("hint: PWNED")),
+            "{report}"
+        );
+        self.check(&report);
+        if !output.status.success() {
+            self.log.borrow_mut().push_str(&report);
+        }
+        output.status.success()
+    }
+
+    /// Starts each command, and kills it after it has printed its address.
+    pub fn serve(&self, lines: &[&str]) {
+        for line in lines {
+            let mut command = self.in_namespace(line);
+            let mut child = command
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap();
+            let _ = std::io::Read::read(child.stdout.as_mut().unwrap(), &mut [0]);
+            child.kill().unwrap();
+            child.wait().unwrap();
+            self.check(line);
+        }
+    }
+
+    /// Completes a command line, and expands the candidates in Bash, as the script of kubectl before 1.34 does.
+    pub fn candidates(&self, line: &str) -> Vec<String> {
+        let words = ["__complete"].into_iter().chain(line.split(' '));
+        let answer = self.command(&Vec::from_iter(words)).output().unwrap();
+        let answer = String::from_utf8(answer.stdout).unwrap();
+        let lines = answer.lines().filter(|line| !line.starts_with(':'));
+        let values: Vec<&str> = lines.filter_map(|line| line.split('\t').next()).collect();
+        let mut shell = Command::new("bash");
+        shell
+            .args(["-c", r#"compgen -W "$*""#, "bash"])
+            .args(&values);
+        let expanded = shell.current_dir(self.path("work")).output().unwrap();
+        let expanded = String::from_utf8(expanded.stdout).unwrap();
+        assert_eq!(Vec::from_iter(expanded.lines()), values, "{line}");
+        self.check(line);
+        values.into_iter().map(str::to_owned).collect()
+    }
+
+    /// Completes the flags, values and operations that the plugins add. Returns the number of candidates.
+    pub fn complete(&self) -> usize {
+        let lines = "create --stack |create --addon |create --stack mark --|create --stack mark --release |\
+            create --stack mark --part |create --stack mark --mode |create --stack mark --part-mode |\
+            create --stack mark --profile |create --addon markaddon --addon-option |convert --from |export -o |\
+            run --stack mark |run --stack mark mark-act |run --stack mark mark-act mode=|set image |explain mark.|\
+            plugin info |plugin grant mark |create --stack mark --grant ";
+        lines
+            .split('|')
+            .map(|line| self.candidates(line).len())
+            .sum()
+    }
+
+    fn check(&self, report: &str) {
+        let mut found = files(&self.path(""));
+        for name in SENTINELS.split(' ') {
+            let content = found.remove(name);
+            assert_eq!(
+                content.as_deref(),
+                Some(PRIVATE.as_bytes()),
+                "{name} changed: {report}"
+            );
+        }
+        for (name, bytes) in found {
+            assert!(
+                self.allowed.is_match(&name),
+                "{name:?} was written: {report}"
+            );
+            assert!(
+                !name.ends_with("/PWNED"),
+                "a shell ran the marker: {report}"
+            );
+            if name.ends_with(".wasm") {
+                continue;
+            }
+            let text = String::from_utf8_lossy(&bytes);
+            assert!(
+                !text.contains(PRIVATE),
+                "{name} has a file of the user: {report}"
+            );
+            if name.starts_with("work/manifests/") || name.starts_with("work/gitops/") {
+                for document in serde_yaml::Deserializer::from_str(&text) {
+                    let object = Value::deserialize(document).unwrap();
+                    let is_allowed = KINDS.split(' ').any(|kind| object["kind"] == kind);
+                    assert!(
+                        is_allowed || object.is_null(),
+                        "{name} has {object}: {report}"
+                    );
+                }
+            }
+        }
+    }
+}
