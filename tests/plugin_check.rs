@@ -13,10 +13,12 @@ mod projects;
 mod registry;
 mod release_images;
 mod replacement;
+mod sandbox;
 mod scaffolds;
 mod schema;
 mod signatures;
 mod stacks;
+mod template_stacks;
 mod templates;
 mod undeclared;
 

@@ -123,8 +123,33 @@ fn the_commands_of_the_client_guide_list_the_missing_features() {
 }
 
 #[test]
-fn the_stack_guide_runs_and_quotes_the_generated_project() {
-    let (page, project) = ("docs/guides/write-a-stack.md", super::stacks::built());
+fn the_stack_guide_runs_and_quotes_the_sample() {
+    let page = "docs/guides/write-a-stack.md";
+    let (_, ran) = follow(page, None);
+    assert!(ran >= 8, "only {ran} commands were found");
+
+    let mut files = std::collections::BTreeMap::new();
+    guests::collect(
+        Path::new("sample-plugins/cometbft"),
+        Path::new(""),
+        &mut files,
+    );
+    let source: String = files.into_values().collect();
+    let guide = std::fs::read_to_string(page).unwrap();
+    let mut blocks = crate::support::pages::fenced(&guide);
+    blocks.retain(|(language, _)| ["yaml", "jinja"].contains(language));
+    assert!(blocks.len() > 3);
+    for line in blocks.iter().flat_map(|(_, code)| code.lines()) {
+        source.assert_contains(line);
+    }
+}
+
+#[test]
+fn the_rust_stack_guide_runs_and_quotes_the_generated_project() {
+    let (page, project) = (
+        "docs/guides/write-a-stack-in-rust.md",
+        super::stacks::built(),
+    );
     let (_, ran) = follow(page, Some(&project.join("brook.wasm")));
     assert!(ran >= 7, "only {ran} commands were found");
 

@@ -67,8 +67,7 @@ fn a_base_must_fit_and_grants_nothing() {
     user.fails(create, 1)
         .assert_contains("not a built-in plugin for the role `controller`");
     edit(&user, "plugin.yaml", "role: controller", "role: stack");
-    user.fails(create, 1)
-        .assert_contains("templates cannot implement a stack");
+    user.fails(create, 1).assert_contains("a stack has no base");
 }
 
 #[test]

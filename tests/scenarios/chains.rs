@@ -20,6 +20,8 @@ pub enum Stack {
     Raft,
     Fabric(Release),
     Cita,
+    /// The template stack `sample-plugins/cometbft`.
+    Template,
 }
 
 pub enum Origin {
@@ -59,6 +61,8 @@ pub static CHAINS: [Chain; 9] = [
     released("fb3-889bc2a", Stack::Fabric(Release::V3_1),
         "peer0.a889bc2a peer0.b889bc2a orderer0.o889bc2a orderer1.o889bc2a orderer2.o889bc2a orderer3.o889bc2a"),
 ];
+
+pub static TEMPLATE: Chain = created("cometbft", Stack::Template, FOUR, "stack: cometbft");
 
 /// Networks with several parties. The first chain belongs to the party alpha, and its ID names the network.
 pub static NETWORKS: [&[Chain]; 3] = [&GOQUORUM_PARTIES, &FABRIC_PARTIES, &BESU_PARTIES];
@@ -125,6 +129,7 @@ impl Chain {
         let found = CHAINS
             .iter()
             .chain(NETWORKS.map(|parties| &parties[0]))
+            .chain([&TEMPLATE])
             .find(|chain| chain.id == id);
         found.unwrap_or_else(|| panic!("unknown chain `{id}`"))
     }
@@ -162,7 +167,10 @@ impl Chain {
     }
 
     pub fn is_bft(&self) -> bool {
-        matches!(self.stack, Stack::Qbft | Stack::Fabric(Release::V3_1))
+        matches!(
+            self.stack,
+            Stack::Qbft | Stack::Template | Stack::Fabric(Release::V3_1)
+        )
     }
 
     pub fn has_addon(&self) -> bool {

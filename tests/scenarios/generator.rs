@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use sha2::{Digest as _, Sha256};
 
-use super::chains::{CHAINS, Chain, NETWORKS, Stack};
+use super::chains::{CHAINS, Chain, NETWORKS, Stack, TEMPLATE};
 use super::invariants::Violation;
 use super::world::parties::Parties;
 
@@ -22,8 +22,8 @@ const FABRIC: fn(&Chain) -> bool = Chain::is_fabric;
 const QBFT: fn(&Chain) -> bool = |chain| chain.stack == Stack::Qbft;
 /// The simulated Fabric nodes always reach each other.
 const BREAKS: fn(&Chain) -> bool = |chain| !chain.is_fabric();
-/// The simulated CITA-Cloud nodes cannot change their validators.
-const VOTES: fn(&Chain) -> bool = |chain| chain.stack != Stack::Cita;
+/// Template stacks and the simulated CITA-Cloud nodes cannot change their validators.
+const VOTES: fn(&Chain) -> bool = |chain| !matches!(chain.stack, Stack::Cita | Stack::Template);
 
 #[rustfmt::skip]
 const STEPS: &[Choice] = &[
@@ -99,8 +99,10 @@ const COMMANDS: &[Choice] = &[
 
 /// The first seed whose network has several parties.
 const FIRST_SHARED_SEED: usize = 1_000_000;
+/// The first seed whose chain has a template stack.
+const FIRST_TEMPLATE_SEED: usize = 2_000_000;
 
-/// The steps of such a network. `{party}` and `{other}` select the party to which the following placeholders refer.
+/// The steps of a network with several parties. `{party}` and `{other}` select the party to which the following placeholders refer.
 #[rustfmt::skip]
 const SHARED_STEPS: &[Choice] = &[
     (10, ALL, "{party} {disruption}"),
@@ -177,6 +179,7 @@ impl Generator {
             Stack::Qbft => ("client", "--nodes {4-5}"),
             Stack::Raft => ("client", "--nodes {3-4}"),
             Stack::Cita => ("controller", "--nodes {3-4}"),
+            Stack::Template => ("stack", "--nodes {4-5}"),
             Stack::Fabric(_) => ("peer", "--peers {2-3}"),
         };
         let value = match placeholder {
@@ -250,7 +253,9 @@ impl Scenario {
             chain = Chain::find("fabric");
         }
         let (mut choices, mut length) = (STEPS, length);
-        if let Some(index) = seed.checked_sub(FIRST_SHARED_SEED) {
+        if seed >= FIRST_TEMPLATE_SEED {
+            chain = &TEMPLATE;
+        } else if let Some(index) = seed.checked_sub(FIRST_SHARED_SEED) {
             // Most of these choices have several steps.
             (choices, length) = (SHARED_STEPS, length.div_ceil(2).max(2));
             chain = &NETWORKS[index % NETWORKS.len()][0];
@@ -355,7 +360,7 @@ fn selected() -> Vec<(String, Scenario)> {
             .collect();
     }
     let length = setting("STEPS").map_or(8, |steps| steps.parse().unwrap());
-    let seeds = setting("SEEDS").unwrap_or("35,1000007,1000030,1-2,5-7".to_owned());
+    let seeds = setting("SEEDS").unwrap_or("35,1000007,1000030,1-2,5-7,2000000".to_owned());
     let seeds = seeds.split(',').flat_map(|range| {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         first.parse().unwrap()..=last.parse().unwrap()

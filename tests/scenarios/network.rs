@@ -1,4 +1,4 @@
-//! The consensus of a simulated chain, and the answers of Besu, GoQuorum and CITA-Cloud nodes.
+//! The consensus of a simulated chain, and the answers of Besu, GoQuorum, CITA-Cloud and `CometBFT` nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,6 +85,7 @@ impl Network {
                 Stack::Qbft => facts["client"]["nodeAddress"].as_str(),
                 Stack::Raft => facts["client"]["nodeId"].as_str(),
                 Stack::Cita => facts["consensus"]["validatorAddress"].as_str(),
+                Stack::Template => facts["stack"]["validatorKey"].as_str(),
                 Stack::Fabric(_) => id.strip_prefix("orderer/"),
             };
             self.identities
@@ -260,6 +261,13 @@ impl Network {
             let length = u32::try_from(message.len()).unwrap().to_be_bytes();
             return Some([&[0][..], &length, &message].concat());
         }
+        if self.chain.stack == Stack::Template {
+            return Some(
+                json!({"result": self.cometbft(node, path)})
+                    .to_string()
+                    .into(),
+            );
+        }
         let mut reply =
             |call: &Value| match self.json_rpc(node, text(&call["method"]), &call["params"]) {
                 Ok(result) => json!({"id": call["id"], "result": result}),
@@ -300,6 +308,21 @@ impl Network {
         let answer = self.voters.answer(node, method, params);
         let answer = answer.or_else(|| self.ledger.answer(node, peers, method, params));
         answer.ok_or_else(|| format!("the method {method} does not exist"))
+    }
+
+    fn cometbft(&self, node: &str, path: &str) -> Value {
+        let height = self.ledger.stuck.get(node).unwrap_or(&self.ledger.height);
+        let peer = |name| json!({"node_info": {"id": name}});
+        match path {
+            "/status" => {
+                json!({"sync_info": {"latest_block_height": height, "catching_up": false}})
+            }
+            "/net_info" => {
+                json!({"peers": Value::from_iter(self.peers(node).into_iter().map(peer))})
+            }
+            "/tx" if self.has_quorum() => json!({"height": height}),
+            _ => json!({"hash": "AB"}),
+        }
     }
 
     fn grpc(&self, node: &str, method: &str, request: &[u8]) -> Option<Vec<u8>> {

@@ -162,7 +162,7 @@ impl Nodes {
                 self.servers.insert(node.clone(), server.await);
             }
 
-            for port in [8545, 8555, 50000, 50004] {
+            for port in [8545, 8555, 26657, 50000, 50004] {
                 front::route(&folder.join(path_of(pod)), port, self.servers[node].port);
             }
         }

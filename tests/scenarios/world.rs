@@ -15,7 +15,7 @@ use chain_cluster::Connection;
 use rustix::process::Signal;
 use tokio::task::JoinHandle;
 
-use super::chains::{Chain, Origin, kubectl};
+use super::chains::{Chain, Origin, Stack, kubectl};
 use super::command::{Command, Scope};
 use super::invariants::{Checked, Transition, require};
 use super::nodes::{self, Nodes};
@@ -109,6 +109,11 @@ impl World {
     }
 
     fn create(&mut self) -> Checked {
+        if self.chain.stack == Stack::Template {
+            let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/cometbft");
+            std::os::unix::fs::symlink(sample, self.user.home.path().join("cometbft")).unwrap();
+            self.succeed("plugin install ./cometbft -y")?;
+        }
         if self.chain.has_addon() {
             let gateway = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/gateway");
             std::os::unix::fs::symlink(gateway, self.user.home.path().join("gateway")).unwrap();

@@ -1,0 +1,159 @@
+//! What a plugin gets from the user's computer, and what the user sees before that. `tests/chain/markers.rs` tries all strings.
+
+use super::installed::User;
+use super::*;
+
+/// Writes a version of the add-on `./v`. `fields` continue its `plugin.yaml`.
+fn publish(user: &User, version: u32, fields: &str) {
+    let manifest = format!(
+        "name: v\nversion: {version}.0.0\nstack: '*'\nrole: addon\nimages: {{web: 'nginx:{version}'}}\n{fields}"
+    );
+    let pod = "kind: Pod\nspec:\n  containers: [{name: web, image: '{{ images.web }}', args: ['{{ options }}']}]";
+    guests::put(&user.path("v/plugin.yaml"), manifest.as_bytes());
+    guests::put(&user.path("v/templates/pod.yaml"), pod.as_bytes());
+}
+
+#[test]
+fn a_new_version_needs_a_grant_to_read_a_saved_value_as_a_path() {
+    for (first, second) in [
+        (
+            "note: {type: string, default: note.txt}",
+            "{note: {type: string, format: file}}",
+        ),
+        (
+            "note: {type: string, default: note.txt}",
+            "{other: {type: string, format: file, x-chain-aliases: [note]}}",
+        ),
+        (
+            "noteFile: {type: string, default: note.txt}",
+            "{note: {type: string, x-chain-secret: true}}\nkeys: {a: {type: password, option: note}}",
+        ),
+    ] {
+        let user = User::new();
+        user.write("note.txt", b"private words");
+        publish(&user, 1, &format!("options: {{{first}}}"));
+        user.run("plugin install ./v");
+        user.run("create demo --stack quorum --nodes 1 --addon v --output-dir out");
+        user.write(
+            "chain.yaml",
+            user.run("apply demo --output-dir out -o spec").as_bytes(),
+        );
+        // The plugin cannot request the grant for itself.
+        publish(
+            &user,
+            2,
+            &format!("permissions: ['read:note.txt']\noptions: {second}"),
+        );
+        user.fails("plugin update v -y", 0)
+            .assert_contains("reads:       NEW: ");
+        let apply = "apply -f chain.yaml --accept-plugin v --output-dir out";
+        for line in [
+            apply,
+            "create -f chain.yaml --accept-plugin v --dry-run=client",
+        ] {
+            let refusal = user.fails(line, 1);
+            refusal.assert_contains("plugin v would receive your file note.txt");
+            refusal.assert_contains("--grant v=read:note.txt");
+        }
+        user.fails(&format!("{apply} --grant v=read:note.txt"), 0)
+            .assert_contains("v: receives your file note.txt");
+    }
+}
+
+#[test]
+fn only_a_file_that_is_new_in_the_chain_file_causes_a_warning() {
+    let user = User::new();
+    user.write("note.txt", b"words");
+    publish(&user, 1, "options: {note: {type: string, format: file}}");
+    user.run("plugin install ./v");
+    user.write(
+        "chain.yaml",
+        b"spec: {stack: quorum, nodes: 1, addons: [{plugin: v, options: {note: note.txt}}]}",
+    );
+    let named = "v: receives your file note.txt";
+    user.fails("create demo -f chain.yaml --output-dir out", 0)
+        .assert_contains(&format!("warning: {named}"));
+    for line in [
+        "apply demo -f chain.yaml --output-dir out",
+        "create --stack quorum --addon v --addon-option v.note=note.txt --dry-run=client",
+    ] {
+        let notes = user.fails(line, 0);
+        notes.assert_contains(named);
+        notes.assert_lacks("warning: v:");
+    }
+}
+
+#[test]
+fn an_update_keeps_the_grants_and_asks_only_about_new_permissions() {
+    let user = User::new();
+    publish(&user, 1, "permissions: [root, connect]");
+    let review = user.fails("plugin install ./v --grant root", 0);
+    review.assert_contains("root (DANGEROUS: runs containers as root)");
+    review.assert_contains("connect (reads the chain's addresses");
+    publish(&user, 2, "permissions: [root, connect]");
+    assert_eq!(
+        user.run("plugin update v"),
+        "plugin/v granted root\nplugin/v updated\n"
+    );
+    assert_eq!(user.run("plugin update v"), "plugin/v unchanged\n");
+
+    publish(&user, 3, "permissions: [root, connect, hostPath]");
+    let review = user.fails("plugin update v", 1);
+    review.assert_contains("requests:    NEW: hostPath (DANGEROUS: ");
+    assert_eq!(review.matches("NEW").count(), 1, "{review}");
+    // Another source does not inherit the grants.
+    publish(&user, 4, "permissions: [root]");
+    user.fails("plugin install ./v", 1);
+
+    let client = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/client_custom");
+    user.fails(&format!("plugin install {client}"), 0)
+        .assert_contains("node (generates and holds this key of each node)");
+}
+
+#[test]
+fn an_output_folder_keeps_the_users_files_and_updates_its_own() {
+    let user = User::new();
+    let create = "create demo --stack evm --nodes 1 --output-dir out";
+    let (own, added) = (
+        user.path("out/evm/demo/node0/nodekey"),
+        user.path("out/evm/demo/node1/nodekey"),
+    );
+    guests::put(&own, b"mine");
+    for _ in 0..2 {
+        user.fails(create, 1)
+            .assert_contains("kubectl-chain did not write it");
+    }
+    assert_eq!(std::fs::read(&own).unwrap(), b"mine");
+    std::fs::remove_file(&own).unwrap();
+    user.run(create);
+    let key = std::fs::read(&own).unwrap();
+    // The folder of an earlier release has no record.
+    for has_record in [true, false] {
+        if !has_record {
+            std::fs::remove_file(user.path("out/state/demo/files")).unwrap();
+        }
+        std::fs::write(&own, "outdated").unwrap();
+        user.run(create);
+        assert_eq!(std::fs::read(&own).unwrap(), key);
+    }
+    guests::put(&added, b"mine");
+    user.fails("apply demo --nodes 2 --output-dir out", 1);
+    assert_eq!(std::fs::read(&added).unwrap(), b"mine");
+}
+
+#[test]
+fn a_second_chain_leaves_the_gitops_folder_to_the_first() {
+    let user = User::new();
+    let create = |name: &str| {
+        user.fails(
+            &format!("create {name} --stack evm --nodes 1 --output-dir out"),
+            0,
+        )
+    };
+    let read = || std::fs::read(user.path("out/gitops/chain/objects.yaml")).unwrap();
+    create("first");
+    let objects = read();
+    create("second").assert_contains("describes chain `first`, and is unchanged");
+    assert!(read() == objects);
+    create("first").assert_lacks("describes chain");
+}
