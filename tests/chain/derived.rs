@@ -81,6 +81,7 @@ async fn every_derived_plugin_renders_the_objects_of_its_base() {
 async fn a_derived_plugin_behaves_like_its_base() {
     let catalog = Catalog::built_in().unwrap();
     let (bases, besu) = (bases(&catalog), catalog.known("besu").unwrap());
+    let sizes = regex::Regex::new(r"[\d.]+ ?(\w?i?B|m?s)\b").unwrap();
     let sample = chain_rehearsal::sample(&bases, 3).into_iter().copied();
     for base in sample.filter(|base| base.name() != "besu").chain([&besu]) {
         let user = Operator::new(plane(), "derived").await;
@@ -95,7 +96,6 @@ async fn a_derived_plugin_behaves_like_its_base() {
                 format!("backup demo -o {file}.age --passphrase-file words --volumes none"),
             ];
             let outputs = commands.map(|line| format!("{:?}", user.output(&line)));
-            let sizes = regex::Regex::new(r"[\d.]+ ?(\w?i?B|m?s)\b").unwrap();
             let outputs =
                 outputs.map(|text| sizes.replace_all(&text.replace(file, ""), "").into_owned());
             outputs.map(|text| text.replace("mine", base.name()))

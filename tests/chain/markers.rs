@@ -56,7 +56,7 @@ fn commands() -> impl Iterator<Item = &'static str> {
 
 /// Returns the strings with which `works`. Calls it with each string at least once.
 fn accepted(strings: &[String], works: &mut impl FnMut(&[String]) -> bool) -> Vec<String> {
-    let (mut accepted, mut pending) = (Vec::new(), Vec::from_iter(strings.chunks(8)));
+    let (mut accepted, mut pending) = (Vec::new(), strings.chunks(8).collect::<Vec<_>>());
     while let Some(group) = pending.pop() {
         if works(&[&accepted, group].concat()) {
             accepted.extend_from_slice(group);
@@ -174,7 +174,7 @@ async fn every_command_works_without_a_marker() {
     }
     let unexpected = commands()
         .filter(|line| user.succeeds(line.trim_start_matches('!')) == line.starts_with('!'));
-    assert_eq!(Vec::from_iter(unexpected), [""; 0], "{}", user.log());
+    assert_eq!(unexpected.collect::<Vec<_>>(), [""; 0], "{}", user.log());
 
     let lines = commands().chain(SERVERS);
     let tried: BTreeSet<&str> = lines

@@ -318,7 +318,7 @@ impl Network {
                 json!({"sync_info": {"latest_block_height": height, "catching_up": false}})
             }
             "/net_info" => {
-                json!({"peers": Value::from_iter(self.peers(node).into_iter().map(peer))})
+                json!({"peers": self.peers(node).into_iter().map(peer).collect::<Value>()})
             }
             "/tx" if self.has_quorum() => json!({"height": height}),
             _ => json!({"hash": "AB"}),

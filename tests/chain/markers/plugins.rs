@@ -77,7 +77,7 @@ impl Plugins {
             "markaddon|addon|addon|markaddon|addon|addon/markaddon|8003",
         ];
         let plugins = plugins.map(|values| {
-            let values = Vec::from_iter(values.split('|'));
+            let values: Vec<&str> = values.split('|').collect();
             let text = fixture("plugins.yaml").replace("$NAMESPACE", namespace);
             let pairs = words.split('|').zip(&values);
             let text = pairs.fold(text, |text, (word, value)| text.replace(word, value));

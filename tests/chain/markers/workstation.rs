@@ -114,7 +114,7 @@ impl Workstation {
     pub fn remove_results(&self) {
         let results = files(&self.path("work")).into_keys();
         for name in
-            results.filter(|name| name.starts_with("chain-plugin-") || name.ends_with(".age"))
+            results.filter(|name| name.starts_with("chain-plugin-") || name.ends_with("demo.age"))
         {
             std::fs::remove_file(self.path("work").join(name)).unwrap();
         }
@@ -140,7 +140,7 @@ impl Workstation {
 
     fn in_namespace(&self, line: &str) -> Command {
         let words = ["-n", self.namespace()].into_iter().chain(line.split(' '));
-        self.command(&Vec::from_iter(words))
+        self.command(&words.collect::<Vec<_>>())
     }
 
     /// Runs a command, checks the workstation, and returns whether the command succeeded.
@@ -185,7 +185,7 @@ impl Workstation {
     /// Completes a command line, and expands the candidates in Bash, as the script of kubectl before 1.34 does.
     pub fn candidates(&self, line: &str) -> Vec<String> {
         let words = ["__complete"].into_iter().chain(line.split(' '));
-        let answer = self.command(&Vec::from_iter(words)).output().unwrap();
+        let answer = self.command(&words.collect::<Vec<_>>()).output().unwrap();
         let answer = String::from_utf8(answer.stdout).unwrap();
         let lines = answer.lines().filter(|line| !line.starts_with(':'));
         let values: Vec<&str> = lines.filter_map(|line| line.split('\t').next()).collect();
@@ -195,7 +195,7 @@ impl Workstation {
             .args(&values);
         let expanded = shell.current_dir(self.path("work")).output().unwrap();
         let expanded = String::from_utf8(expanded.stdout).unwrap();
-        assert_eq!(Vec::from_iter(expanded.lines()), values, "{line}");
+        assert_eq!(expanded.lines().collect::<Vec<_>>(), values, "{line}");
         self.check(line);
         values.into_iter().map(str::to_owned).collect()
     }
@@ -232,7 +232,7 @@ impl Workstation {
                 !name.ends_with("/PWNED"),
                 "a shell ran the marker: {report}"
             );
-            if name.ends_with(".wasm") {
+            if Path::new(&name).extension().is_some_and(|it| it == "wasm") {
                 continue;
             }
             let text = String::from_utf8_lossy(&bytes);

@@ -296,7 +296,7 @@ impl Effects<'_> {
             }
             // Every cloud has its own annotation, so none counts as harmless.
             ("ServiceAccount", _) => {
-                self.add_identities(object, "annotations", |key| ![KEEP, IMAGES].contains(&key))
+                self.add_identities(object, "annotations", |key| ![KEEP, IMAGES].contains(&key));
             }
             _ => {}
         }

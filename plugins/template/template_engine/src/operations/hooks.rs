@@ -215,19 +215,19 @@ impl Network {
             };
         }
         let (target, mut notes) = (highest(&first), Diagnostics::new());
-        let nodes: Vec<&str> = before.keys().map(String::as_str).collect();
+        let ids: Vec<&str> = before.keys().map(String::as_str).collect();
         let mut retry = Retry::new(runner, PAUSE_MS, self.block_timeout_ms.unwrap_or_default());
         let (mut states, mut outages) = (first, Vec::new());
         while self.block_timeout_ms.is_some() && highest(&states) <= target {
             if !retry.wait(stack::CHAIN, "").await {
                 let seconds = self.block_timeout_ms.unwrap_or_default() / 1000;
                 let message = format!("no block was produced in {seconds} s after block {target}");
-                let name = nodes.first().map_or("", |id| self.name(id));
+                let name = ids.first().map_or("", |id| self.name(id));
                 notes.push(error("halted", "", &message).hint(see_logs(name)));
                 outages.push(message);
                 break;
             }
-            states = self.states(runner, &nodes).await;
+            states = self.states(runner, &ids).await;
         }
         let members = self.members(runner, states).await;
         notes.extend(members.iter().filter_map(|it| self.finding(it, &before)));
