@@ -131,7 +131,10 @@ impl Checker {
                 if args[0] == "run" {
                     problems.extend(operations::check(page, &args[1..]).err());
                 }
+                let is_generated = |name| page.text.contains(&format!("plugin new {name} "));
+                let mut pairs = args.windows(2);
                 if let Some(offline) = without_cluster(folder, &args)
+                    && !pairs.any(|it| it[0] == "--stack" && is_generated(&it[1]))
                     && done.insert(offline.clone())
                 {
                     problems.extend(failure(folder, &offline));
@@ -214,6 +217,7 @@ fn commands_are_in_blocks_that_a_test_reads() {
         "docs/guides/write-a-client.md",
         "docs/guides/write-a-plugin.md",
         "docs/guides/write-a-stack.md",
+        "docs/guides/write-a-stack-in-rust.md",
     ];
     let mut problems = Vec::new();
     for page in pages() {
