@@ -1,6 +1,7 @@
 package real
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -30,11 +31,12 @@ func createOlderBesu(r *run) {
 // upgradeOneWay covers an upgrade of Besu, whose older versions refuse the data that a newer version has opened.
 func upgradeOneWay(r *run) {
 	r.discardChainAfterwards()
-	upgrade := r.try("set", "image", chainName, "client="+image(newerBesu), "--wait", timeoutFlag())
-	r.succeed(upgrade)
-	if warning := "this upgrade cannot be undone"; !strings.Contains(upgrade.output, warning) {
-		r.errorf("`%s` does not print `%s`", upgrade.command, warning)
+	if output, warning := r.interruptUpgrade(), "this upgrade cannot be undone"; !strings.Contains(output, warning) {
+		r.errorf("the upgrade does not print `%s`: %s", warning, output)
 	}
+	r.becomeNewUser()
+	r.expectFailure(r.try("rollback", chainName, "--force-unlock"), "one node runs the newer Besu", "would not start on")
+	r.must("apply", chainName, "--wait", timeoutFlag())
 	upgraded := r.awaitImage(image(newerBesu))
 	r.awaitCommit()
 
@@ -53,6 +55,28 @@ func upgradeOneWay(r *run) {
 	}
 	r.must(append(downgrade, "--wait", timeoutFlag())...)
 	r.awaitImage(image(olderBesu))
+}
+
+// interruptUpgrade kills an upgrade as soon as one node runs the newer Besu, and returns its output.
+func (r *run) interruptUpgrade() string {
+	var output strings.Builder
+	upgrade := r.cluster.Command(r.t.Context(), binary, "set", "image", chainName, "client="+image(newerBesu))
+	upgrade.Stdout, upgrade.Stderr = &output, &output
+	r.check(upgrade.Start())
+	r.await(func() error {
+		for _, node := range r.nodes() {
+			if pod, err := r.cluster.Pod(node); err == nil && pod.Started && slices.Contains(pod.Images, image(newerBesu)) {
+				return nil
+			}
+		}
+		return errors.New("no node runs the newer Besu")
+	})
+	r.expectFailure(r.try("rollback", chainName), "the upgrade is running", "is being changed by")
+	r.check(upgrade.Process.Kill())
+	if upgrade.Wait() == nil {
+		r.errorf("the upgrade ended before it was killed")
+	}
+	return output.String()
 }
 
 // awaitImage waits until each node has a ready pod with the image, and returns these pods.
