@@ -97,6 +97,7 @@ fn an_existing_chain_keeps_its_argument_and_is_told_how_to_move_the_ledger() {
     let warning = String::from_utf8_lossy(&output.get_output().stderr);
     warning.assert_contains("to move the ledger, remove --data-path");
     warning.assert_contains("/opt/data /var/lib/besu");
+    warning.assert_contains("then apply with --allow-data-loss");
 
     write_spec(&place, &with_arguments("evm", "--data-path=/opt/other"));
     place.refused(apply, 1).assert_contains("--data-path");

@@ -358,7 +358,7 @@ impl MisplacedLedger {
         ]);
         format!(
             "{resync}\nhint: if the chain has only one node, or began with only one voter, first stop your applications and copy \
-             that node's ledger to its volume: {}",
+             that node's ledger to its volume: {}\nhint: the copy cannot be verified, so then apply with --allow-data-loss",
             copy.in_context(context).in_namespace(&node.namespace)
         )
     }
