@@ -250,6 +250,9 @@ pub struct RaftMessage {
     /// The Raft ID of the receiver.
     #[prost(uint64, tag = "2")]
     pub to: u64,
+    /// The Raft ID of the sender.
+    #[prost(uint64, tag = "3")]
+    pub from: u64,
 }
 
 #[cfg(test)]

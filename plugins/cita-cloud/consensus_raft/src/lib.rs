@@ -171,7 +171,6 @@ impl Plugin for Consensus {
             ports: vec![port()],
         };
         let port = SERVICE.grpc_port();
-        let raft_id = u64::from(config.node_id) + 1;
         let rendered = if self.commits_soon(at, place)? {
             let script =
                 readiness::script(&format!("{DATA}/{LOG}"), port, &format!("{DATA}/blocks"));
@@ -179,7 +178,7 @@ impl Plugin for Consensus {
         } else {
             container.rendered(at)?
         };
-        let wake = wake::script(LOG, port, config.controller_port, raft_id);
+        let wake = wake::script(LOG, port, &config);
         Ok(rendered
             .file(wake::FILE, wake)
             .bind(

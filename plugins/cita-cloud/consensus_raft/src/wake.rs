@@ -1,10 +1,11 @@
 //! The script that looks after a raft of v4.0.0, which waits for its leader and forgets its block interval; `wake.sh` says why.
 //!
 //! It wakes a raft by a message of a kind that only a raft itself may send: that is refused (`raft step failed`), and has no
-//! other effect.
+//! other effect. With a sender, the same message makes a peer record the network session on which it arrived.
 
 use std::fmt::Write as _;
 
+use cita_cloud_formats::consensus_config::ConsensusConfig;
 use cita_cloud_formats::protobuf::{Message as _, NetworkMsg, RaftMessage};
 use cita_cloud_service::grpc_call::{call, opening, printable};
 
@@ -29,8 +30,9 @@ const WAITING_LOG_LINES: [&str; 5] = [
 /// Seconds between two looks.
 const PAUSE: u8 = 15;
 
-/// The script for the node with this raft id.
-pub fn script(log: &str, port: u16, controller_port: u16, raft_id: u64) -> String {
+/// The script for the node with this configuration.
+pub fn script(log: &str, port: u16, config: &ConsensusConfig) -> String {
+    let raft_id = u64::from(config.node_id) + 1;
     let reconfigure = "/consensus.ConsensusService/Reconfigure";
     let get_system_config = "/controller.RPCService/GetSystemConfig";
     let mut text = String::new();
@@ -39,8 +41,10 @@ pub fn script(log: &str, port: u16, controller_port: u16, raft_id: u64) -> Strin
         ("PAUSE", PAUSE.to_string()),
         ("SLEEPS", WAITING_LOG_LINES.join("|")),
         ("CONSENSUS_PORT", port.to_string()),
-        ("CONTROLLER_PORT", controller_port.to_string()),
+        ("CONTROLLER_PORT", config.controller_port.to_string()),
+        ("NETWORK_PORT", config.network_port.to_string()),
         ("WAKE", printable(&request(raft_id))),
+        ("ANNOUNCE", printable(&announcement(raft_id))),
         (
             "GET_SYSTEM_CONFIG",
             printable(&call(get_system_config, &[])),
@@ -56,21 +60,47 @@ pub fn script(log: &str, port: u16, controller_port: u16, raft_id: u64) -> Strin
 
 /// A call of `ProcessNetworkMsg` with a raft message without a sender, of a kind that a raft only sends to itself.
 fn request(raft_id: u64) -> Vec<u8> {
+    let message = RaftMessage {
+        to: raft_id,
+        from: 0,
+    };
+    network_call(
+        "/network.NetworkMsgHandlerService/ProcessNetworkMsg",
+        message.encode_to_vec(),
+    )
+}
+
+/// A call of `Broadcast` with the same kind of message from this node. The last five bytes are missing: the script appends the
+/// receiver's Raft ID.
+fn announcement(raft_id: u64) -> Vec<u8> {
+    const KEY_OF_RECEIVER: u8 = 0x10;
+    const RECEIVER: [u8; 5] = [0; 5];
+    let sender = RaftMessage {
+        to: 0,
+        from: raft_id,
+    };
+    let mut message = sender.encode_to_vec();
+    message.push(KEY_OF_RECEIVER);
+    message.extend(RECEIVER);
+    let mut bytes = network_call("/network.NetworkService/Broadcast", message);
+    bytes.truncate(bytes.len() - RECEIVER.len());
+    bytes
+}
+
+/// A call whose argument is a `NetworkMsg` with this Raft message.
+fn network_call(path: &str, raft_message: Vec<u8>) -> Vec<u8> {
     let body = NetworkMsg {
         module: "consensus".to_owned(),
         r#type: "raft".to_owned(),
-        msg: RaftMessage { to: raft_id }.encode_to_vec(),
+        msg: raft_message,
     };
-    call(
-        "/network.NetworkMsgHandlerService/ProcessNetworkMsg",
-        &body.encode_to_vec(),
-    )
+    call(path, &body.encode_to_vec())
 }
 
 #[cfg(test)]
 mod tests {
     use std::io::{Read as _, Write as _};
-    use std::net::TcpListener;
+    use std::net::{TcpListener, TcpStream};
     use std::path::PathBuf;
     use std::process::{Child, Command};
     use std::time::Duration;
@@ -92,6 +122,15 @@ mod tests {
         assert!(request(200).ends_with(b"\x22\x03\x10\xc8\x01"));
     }
 
+    /// The configuration of the node with Raft ID 3.
+    fn config(controller_port: u16, network_port: u16) -> ConsensusConfig {
+        ConsensusConfig {
+            network_port,
+            controller_port,
+            node_id: 2,
+        }
+    }
+
     /// The script, running on a log in a folder of its own.
     struct Running {
         folder: PathBuf,
@@ -104,7 +143,7 @@ mod tests {
             std::fs::create_dir_all(&folder).unwrap();
             let path = folder.join("raft.log");
             std::fs::write(&path, log).unwrap();
-            let text = script(path.to_str().unwrap(), port, controller_port, 3);
+            let text = script(path.to_str().unwrap(), port, &config(controller_port, 1));
             let text = text.replace("PAUSE='15'", "PAUSE='0.1'");
             let child = Command::new("bash").args(["-c", &text]).spawn().unwrap();
             Self { folder, child }
@@ -173,7 +212,7 @@ mod tests {
         std::fs::write(folder.join("controller-service.log"), before).unwrap();
         let stubs = r#"sleep() { printf %s "$AFTER" >controller-service.log; ((rounds++ == 0)); }
             touch() { echo "touch $*"; }"#;
-        let text = format!("{stubs}\n{}", script("./raft.log", 1, 1, 3));
+        let text = format!("{stubs}\n{}", script("./raft.log", 1, &config(1, 1)));
         let supervisor = Command::new("bash")
             .args(["-c", r#"trap 'echo restart' USR1; bash -c "$0"; :"#, &text])
             .env("AFTER", after)
@@ -208,6 +247,62 @@ mod tests {
         let round = |hashes: [u8; 3]| one_round("resend", &hashes.map(line).concat(), "", "");
         assert_eq!(round([1, 2, 2]), format!("touch -c proposals/{:064x}\n", 2));
         assert_eq!(round([1, 1, 2]), "");
+    }
+
+    /// Runs three rounds of the script. Raft logs `during` in the first pause. Returns the messages that the script broadcasts.
+    fn broadcasts(before: &str, during: &str) -> Vec<RaftMessage> {
+        let folder = std::env::temp_dir().join(format!("wake-{}-announce", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(folder.join("raft.log"), before).unwrap();
+        let (network, port) = listener();
+        let stubs = r#"sleep() { printf %s "$DURING" >>raft.log; DURING=; ((rounds++ < 3)); }
+            timeout() { :; }"#;
+        let text = format!("{stubs}\n{}", script("./raft.log", 1, &config(1, port)));
+        let output = Command::new("bash")
+            .args(["-c", r#"trap 'echo restart' USR1; bash -c "$0"; :"#, &text])
+            .env("DURING", during)
+            .current_dir(&folder)
+            .output();
+        std::fs::remove_dir_all(folder).unwrap();
+        assert_eq!(output.unwrap().stdout, b"");
+
+        network.set_nonblocking(true).unwrap();
+        let path = "/network.NetworkService/Broadcast";
+        let decode = |mut socket: TcpStream| {
+            let mut sent = Vec::new();
+            socket.read_to_end(&mut sent).unwrap();
+            let body = sent.get(call(path, &[]).len()..).unwrap();
+            assert_eq!(sent, call(path, body));
+            let body = NetworkMsg::decode(body).unwrap();
+            assert_eq!(body.module, "consensus");
+            RaftMessage::decode(body.msg.as_slice()).unwrap()
+        };
+        let sockets = network.incoming().map_while(Result::ok);
+        sockets.map(decode).collect()
+    }
+
+    #[test]
+    fn a_candidate_announces_its_session_to_each_voter_without_a_restart() {
+        let election = |voters: &str| {
+            format!(
+                "INFO broadcasting vote request, to: [{voters}], log_index: 9, log_term: 4, term: 5, \
+                 type: MsgRequestVote, raft_id: 3, tag: peer_3\n"
+            )
+        };
+        let follower = "INFO became follower at term 5, term: 5, raft_id: 3, tag: peer_3\n";
+        for (before, during, receivers) in [
+            (String::new(), election("2, 1").repeat(2), &[1, 2][..]),
+            // Raft logs at most seven voters per line.
+            (String::new(), election("1") + &election("200"), &[1, 200]),
+            (String::new(), election("2001000000"), &[2_001_000_000]),
+            // Another candidate may be isolated together with this node.
+            (String::new(), election("1") + follower, &[1]),
+            (election("1"), follower.to_owned(), &[]),
+        ] {
+            let expected = receivers.iter().map(|&to| RaftMessage { to, from: 3 });
+            let expected: Vec<_> = expected.collect();
+            assert_eq!(broadcasts(&before, &during), expected, "{during}");
+        }
     }
 
     /// A raft that sleeps when its controller configures it goes on with 6 seconds, and leads with them.

@@ -36,13 +36,13 @@ controller_log=${LOG%/*}/controller-service.log
 skipped='finalized block has synced'
 
 log_size() {
-	{ wc -c <"$controller_log"; } 2>/dev/null || echo 0
+	{ wc -c <"$1"; } 2>/dev/null || echo 0
 }
 
 # Succeeds if the controller has skipped a block since the last call, and has not restarted after that.
 has_skipped_block() {
 	local start=$checked
-	checked=$(log_size)
+	checked=$(log_size "$controller_log")
 	((checked >= start)) || start=0
 	tail -c "+$((start + 1))" "$controller_log" 2>/dev/null |
 		grep -aE "$skipped|grpc port of this service" | tail -n 1 | grep -q "$skipped"
@@ -56,9 +56,27 @@ resend_proposal() {
 	[ -z "$entry" ] || touch -c "proposals/${entry: -64}"
 }
 
-checked=$(log_size)
+# Raft sends to the network session on which it last heard a peer, even after an outage has closed that session. A node that
+# hears no leader requests votes. If this node has done so since the last call, it broadcasts a message to each voter that it
+# asked. The voter's Raft rejects the message, but records its session. This is harmless while a link or a peer is down.
+announce_to_voters() {
+	local start=$announced id receiver
+	announced=$(log_size "$LOG")
+	((announced >= start)) || start=0
+	for id in $(tail -c "+$((start + 1))" "$LOG" | tail -c 1048576 | grep -a 'broadcasting vote request' |
+		grep -aoE 'to: \[[0-9, ]+' | grep -oE '[0-9]+' | sort -u); do
+		# A protobuf varint, padded to five bytes.
+		printf -v receiver '\\x%02x' $((id & 127 | 128)) $((id >> 7 & 127 | 128)) $((id >> 14 & 127 | 128)) \
+			$((id >> 21 & 127 | 128)) $((id >> 28))
+		call "$NETWORK_PORT" "$ANNOUNCE$receiver" >/dev/null
+	done
+}
+
+checked=$(log_size "$controller_log")
+announced=$(log_size "$LOG")
 while sleep "$PAUSE"; do
 	resend_proposal
+	announce_to_voters
 	if has_skipped_block; then
 		echo 'wake.sh: the controller has skipped a block; restarting Raft and the controller' >&2
 		kill -USR1 "$PPID"
