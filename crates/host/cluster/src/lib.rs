@@ -33,6 +33,7 @@ mod home_references;
 mod kubeconfig;
 pub mod labels;
 pub mod live;
+pub mod live_files;
 pub mod logs;
 pub mod lost_record;
 pub mod network_policy;

@@ -137,7 +137,7 @@ impl<'a> Rollout<'a> {
         tracing::info!(target: STEP, "applying {} objects", self.plan.prepared.objects.len());
         Box::pin(self.plan.keep_exported_ports()).await?;
         self.apply_and_prune(false).await?;
-        Box::pin(self.plan.report_outdated_bundle(engine, self.progress)).await;
+        Box::pin(self.plan.report_addresses(engine, self.progress)).await;
         if !self
             .plan
             .prepared
@@ -196,6 +196,7 @@ impl<'a> Rollout<'a> {
                     .await
                     .map_err(|error| error.of_cluster(&part.cluster))?;
             }
+            Box::pin(reporter.deliver_files()).await;
             for (part, unused) in plan.prune_plans() {
                 tracing::info!(target: STEP, "pruning objects in context {}", part.connection.context_name);
                 prune(&part.connection, &unused, &reporter)

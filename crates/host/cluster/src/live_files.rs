@@ -1,0 +1,63 @@
+//! Makes the kubelet update a mounted `ConfigMap` now. By itself, it does so only every 60 to 90 seconds.
+
+use std::collections::BTreeSet;
+
+use chain_model::object::{list, text};
+use chain_model::state::ObjectId;
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use serde_json::{Value, json};
+
+use crate::connect::{Connection, DEFAULT_CONCURRENCY};
+use crate::error::ClusterError;
+use crate::live::{LiveObjects, is_terminating};
+use crate::object_api::ApiKind;
+
+/// The annotation of a pod with the time of the last update. The kubelet updates the volumes of a pod whenever the pod changes.
+const UPDATED: &str = "chain.dev/files-updated";
+
+/// Annotates the running pods of `chain` that mount one of the `changed` `ConfigMaps`, which must be in one cluster.
+///
+/// # Errors
+/// Pods may not be listed or patched, or the server does not answer.
+pub async fn refresh(
+    connection: &Connection,
+    chain: &str,
+    changed: &[&ObjectId],
+    now_ms: u64,
+) -> Result<(), ClusterError> {
+    let (Some(kind), Some(first)) = (ApiKind::known("", "Pod"), changed.first()) else {
+        return Ok(());
+    };
+    let wanted: BTreeSet<_> = changed
+        .iter()
+        .map(|id| (kind.clone(), id.namespace.clone()))
+        .collect();
+    let pods = LiveObjects::list(connection, &first.cluster, chain, &wanted).await?;
+    let affected = pods.iter().filter(|(id, pod)| {
+        let is_changed = |name: &str| {
+            changed
+                .iter()
+                .any(|it| it.namespace == id.namespace && it.name == name)
+        };
+        text(pod, &["status", "phase"]) == "Running"
+            && !is_terminating(pod)
+            && config_maps(pod).any(is_changed)
+    });
+    let patch = json!({"metadata": {"annotations": {UPDATED: now_ms.to_string()}}});
+    let requests: Vec<_> = affected
+        .map(|(id, _)| connection.merge_patch(&kind, id, &patch))
+        .collect();
+    stream::iter(requests)
+        .buffer_unordered(DEFAULT_CONCURRENCY)
+        .try_collect()
+        .await
+}
+
+fn config_maps(pod: &Value) -> impl Iterator<Item = &str> {
+    list(pod, &["spec", "volumes"]).iter().flat_map(|volume| {
+        let projected = list(volume, &["projected", "sources"]).iter();
+        projected
+            .chain([volume])
+            .map(|source| text(source, &["configMap", "name"]))
+    })
+}
