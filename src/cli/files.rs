@@ -11,6 +11,7 @@ use anyhow::{Context as _, bail};
 use self::paths::{Place, places};
 use crate::ui::{Printer, plugin_notes};
 use chain_engine::Engine;
+use chain_model::spec::chain_spec::API_VERSION;
 use chain_model::spec::{LoadedSpec, RawFile, SpecError};
 use chain_model::state::bundle::Bundle;
 use chain_process::suggestion::suggest;
@@ -45,11 +46,33 @@ pub fn chain(
 /// # Errors
 /// The files are something else, such as a chain.
 pub fn bundle(files: &[PathBuf], engine: &Engine, printer: &Printer) -> anyhow::Result<Bundle> {
-    let file = typed(files);
-    match read(files, None, None, engine, printer)? {
+    into_bundle(read(files, None, None, engine, printer)?, files)
+}
+
+/// Reads what another party exported, and the chain file that describes this party's nodes, if the files include one.
+pub(crate) fn bundle_and_chain(
+    files: &[PathBuf],
+    stack: Option<&str>,
+    engine: &Engine,
+    printer: &Printer,
+) -> anyhow::Result<(Bundle, Option<LoadedSpec>)> {
+    let mut sorted = sort(files, None, stack, engine, printer)?;
+    let has_party = !(sorted.bundles.is_empty() && sorted.others.is_empty());
+    let own = sorted.chains.pop_if(|_| has_party);
+    if !sorted.chains.is_empty() && own.is_some() {
+        sorted.chains.extend(own);
+        return Err(sorted.too_many());
+    }
+    let bundle = into_bundle(sorted.into_chain_or_bundle(engine, printer)?, files)?;
+    Ok((bundle, own.map(LoadedSpec::parse).transpose()?))
+}
+
+fn into_bundle(read: ConvertedFile, files: &[PathBuf]) -> anyhow::Result<Bundle> {
+    match read {
         ConvertedFile::Bundle(bundle) => Ok(*bundle),
         ConvertedFile::Chain(_) => bail!(
-            "{file} describes a chain, not another party's nodes\nhint: to create the chain, run: {}",
+            "{} describes a chain, not another party's nodes\nhint: to create the chain, run: {}",
+            typed(files),
             suggest!("create").with(file_flags(files))
         ),
     }
@@ -95,6 +118,16 @@ pub fn read(
     engine: &Engine,
     printer: &Printer,
 ) -> anyhow::Result<ConvertedFile> {
+    sort(files, format, stack, engine, printer)?.into_chain_or_bundle(engine, printer)
+}
+
+fn sort<'a>(
+    files: &[PathBuf],
+    format: Option<&str>,
+    stack: Option<&str>,
+    engine: &'a Engine,
+    printer: &Printer,
+) -> anyhow::Result<SortedDocuments<'a>> {
     let catalog = &engine.catalog;
     let mut sorted = SortedDocuments::default();
     let stack = stack.map(|typed| super::spec_flags::stack_name(typed, catalog));
@@ -112,6 +145,13 @@ pub fn read(
             sorted.others.extend(documents.map(|raw| (reader, raw)));
             continue;
         }
+        if named && is_damaged_bundle(&raw, catalog) {
+            bail!(
+                "{} is a bundle that was changed on its way, as when a mail program wraps lines, cuts the text or adds a signature\n\
+                 hint: ask the other party for a new copy, as an attachment in a .zip or .gz archive",
+                raw.path.display()
+            );
+        }
         for raw in raw.documents()? {
             match recognise(&raw, catalog) {
                 FileKind::Chain => sorted.chains.push(raw),
@@ -124,7 +164,27 @@ pub fn read(
         }
     }
     sorted.select_found(catalog, printer);
-    sorted.into_chain_or_bundle(engine, printer)
+    Ok(sorted)
+}
+
+/// Whether a file has the header of a bundle, but can no longer be parsed as one.
+fn is_damaged_bundle(raw: &RawFile, catalog: &Catalog) -> bool {
+    let has_line = |wanted: &str| {
+        let mut lines = raw.text.lines();
+        lines.any(|line| line.trim_start_matches(['>', ' ']).trim_end() == wanted)
+    };
+    let is_broken = |raw: &RawFile| {
+        matches!(
+            recognise(raw, catalog),
+            FileKind::Faulty(_) | FileKind::Unknown
+        )
+    };
+    has_line("kind: Bundle")
+        && has_line(&format!("apiVersion: {API_VERSION}"))
+        && raw
+            .clone()
+            .documents()
+            .map_or(true, |all| all.iter().any(is_broken))
 }
 
 impl SortedDocuments<'_> {
@@ -237,12 +297,17 @@ impl SortedDocuments<'_> {
         };
         let places: Vec<String> = documents.iter().map(place).collect();
         let files: BTreeSet<&PathBuf> = documents.iter().map(|raw| &raw.path).collect();
-        let hint = if files.len() < documents.len() {
-            "put each in its own file, and pass one file at a time"
+        let hint = if self.chains.len() == 1 && self.bundles.len() == 1 {
+            let files: Vec<PathBuf> = files.into_iter().cloned().collect();
+            let join = suggest!("join").with(file_flags(&files));
+            format!("to join the other party with the nodes of your chain file, run: {join}")
+        } else if files.len() < documents.len() {
+            "put each in its own file, and pass one file at a time".to_owned()
         } else {
-            "pass one file at a time with -f"
+            "pass one file at a time with -f".to_owned()
         };
         let what = match (self.chains.len(), self.bundles.len()) {
+            (1, 1) => "a chain file and another party's bundle",
             (0, 1..) => "exports of several parties, or an export and a chain",
             (2.., 0) if self.others.is_empty() => "several chains",
             _ => "a chain file and unrelated files",

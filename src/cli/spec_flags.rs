@@ -23,6 +23,7 @@ mod working_directory;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::descriptor::Descriptor;
+use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
 use self::chosen::stack_of;
@@ -130,6 +131,16 @@ pub fn augment(mut command: Command, catalog: &Catalog, stack: Option<&str>) -> 
         command = command.arg(flag);
     }
     command
+}
+
+/// Returns whether the command line has a flag that sets a field of the spec.
+pub(crate) fn are_typed(matches: &ArgMatches) -> bool {
+    let matches = matches.subcommand().map_or(matches, |(_, command)| command);
+    let own = SpecFlags::augment_args(Command::new("own"));
+    matches.ids().any(|id| {
+        (id.as_str().starts_with("spec:") || own.get_arguments().any(|arg| arg.get_id() == id))
+            && matches.value_source(id.as_str()) == Some(ValueSource::CommandLine)
+    })
 }
 
 /// The values that a command line sets in the spec.

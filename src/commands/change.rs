@@ -42,13 +42,23 @@ pub struct Input {
 
 /// Creates or changes the chain that the arguments describe.
 pub async fn run(input: Input, settings: &Settings, context: &mut Context) -> anyhow::Result<bool> {
+    run_file(input, None, settings, context).await
+}
+
+/// Like [`run`]. `file` is the content of `input.files`, if the caller has read them.
+pub(super) async fn run_file(
+    input: Input,
+    file: Option<LoadedSpec>,
+    settings: &Settings,
+    context: &mut Context,
+) -> anyhow::Result<bool> {
     if let Some(folder) = &settings.folder {
         let mut flags = vec!["--output-dir".to_owned(), folder.path.display().to_string()];
         flags.extend(folder.separate_secrets.then(|| "--no-secrets".to_owned()));
         Scope::select_folder(flags);
     }
     exclusive(async {
-        let (request, is_stored) = Box::pin(resolve(input, settings, context)).await?;
+        let (request, is_stored) = Box::pin(resolve_file(input, file, settings, context)).await?;
         Box::pin(execute(request, is_stored, settings, context)).await?;
         Ok(true)
     })
@@ -73,6 +83,15 @@ pub async fn resolve(
     settings: &Settings,
     context: &mut Context,
 ) -> anyhow::Result<(ResolvedRequest, Option<bool>)> {
+    resolve_file(input, None, settings, context).await
+}
+
+async fn resolve_file(
+    input: Input,
+    file: Option<LoadedSpec>,
+    settings: &Settings,
+    context: &mut Context,
+) -> anyhow::Result<(ResolvedRequest, Option<bool>)> {
     let Input { name, files, flags } = input;
     let mut options = settings.options.clone();
     let target = if files.is_empty() && options.verb == Verb::Apply {
@@ -92,7 +111,9 @@ pub async fn resolve(
         .name
         .as_ref()
         .map(|_| target.file.spec.kinds.clone());
-    let mut loaded = if files.is_empty() {
+    let mut loaded = if let Some(file) = file {
+        file
+    } else if files.is_empty() {
         LoadedSpec {
             file: target.file,
             ..LoadedSpec::default()

@@ -11,14 +11,13 @@ use chain_cluster::addresses::Reach;
 use chain_engine::export::{self, Settings};
 use chain_engine::stored::ChainContext;
 use chain_engine::with_causes;
+use chain_model::spec::host::invalid_host;
 use chain_model::spec::names::invalid_label;
 use chain_model::state::bundle::{Bundle, Party};
 use chain_render::convert;
 use chain_render::manifest::yaml;
+use chain_render::parties::update::MAX_NAME;
 use chain_runtime::contract::Subject;
-
-/// Longest name of a party: it is part of the names of subjects.
-const MAX_PARTY_NAME: usize = 30;
 
 /// Export the data that another party needs to join a chain
 ///
@@ -33,7 +32,10 @@ const MAX_PARTY_NAME: usize = 30;
   kubectl chain export demo --party alpha --host 192.0.2.1 > alpha.yaml
 
   # Export for a party in another namespace of this cluster
-  kubectl chain export demo --party alpha --reach cluster > alpha.yaml")]
+  kubectl chain export demo --party alpha --reach cluster > alpha.yaml
+
+  # Export the node list for a Besu or GoQuorum operator without this tool
+  kubectl chain export demo -o static-nodes > static-nodes.json")]
 pub struct Export {
     /// Name of the chain, if the namespace has more than one
     #[arg(value_name = "CHAIN")]
@@ -61,18 +63,36 @@ impl Export {
             .await?;
         let settings = self.settings(&chain, context);
         let party = &settings.party;
-        if let Some(why) = invalid_label(party, MAX_PARTY_NAME) {
+        if let Some(why) = invalid_label(party, MAX_NAME) {
             bail!("invalid party name `{party}`: {why}\nhint: set a name with --party");
+        }
+        if let Some(host) = &settings.host
+            && let Some(why) = invalid_host(host)
+        {
+            bail!(
+                "--host `{}`: {why}",
+                chain_model::spec::redact::hide_url_passwords(host)
+            );
         }
         let export = export::Export::read(&chain, &settings).await?;
         if !export.unreachable.is_empty() {
-            let hint = "expose the chain with --expose-type NodePort or LoadBalancer, and wait until the load balancer has an \
-             address\nhint: for node ports, pass --host or set `host` for each node in chain.yaml\nhint: for a party in \
-             another namespace of this cluster, pass --reach cluster";
+            let expose = export.publish_hint.as_deref().unwrap_or(
+                "expose the chain with --expose-type NodePort or LoadBalancer, and wait until the load balancer has an address",
+            );
+            let hint = format!(
+                "{expose}\nhint: for node ports, pass --host or set `host` for each node in chain.yaml\nhint: for a party in \
+                 another namespace of this cluster, pass --reach cluster"
+            );
             bail!(
                 "other parties cannot reach {}: no external address\nhint: {hint}",
                 export.unreachable.join(", ")
             );
+        }
+        for warning in &export.warnings {
+            let message = Message::new(Level::Warning, &warning.message);
+            context
+                .printer
+                .message(&message.hint(warning.hint.as_deref()));
         }
         if let Some(format) = &self.output {
             print_foreign_format(context, &chain, format, &export.party)?;
@@ -114,7 +134,11 @@ impl Export {
             flags.value_source("reach") == Some(ValueSource::DefaultValue)
         });
         if self.host.is_some() || !omits_reach {
-            settings.host.clone_from(&self.host);
+            let host = self
+                .host
+                .as_deref()
+                .map(|host| host.trim_matches(['[', ']']));
+            settings.host = host.map(str::to_owned);
             settings.same_cluster = self.reach == Reach::Cluster;
         }
         settings

@@ -10,11 +10,11 @@ use super::change::{self, Input, run_stored};
 use crate::cli::change::Settings;
 use crate::cli::change::{Change, DryRun};
 use crate::cli::files;
-use crate::cli::spec_flags::{Overlay, stack_name};
+use crate::cli::spec_flags::{self, Overlay, stack_name};
 use chain_cluster::Connection;
 use chain_engine::target::stored_file;
 use chain_engine::transaction::exclusive;
-use chain_model::spec::ChainFile;
+use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
 use chain_model::state::bundle::{Bundle, BundleMetadata};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_process::suggestion::suggest;
@@ -26,17 +26,16 @@ use chain_runtime::{Catalog, is_file_name};
 /// Join another party's chain, or add a party to your chain
 ///
 /// If your chain does not exist, the command creates it with the other party's
-/// genesis block and your own nodes. If your chain exists, the command adds the
-/// other party's nodes as peers; the fingerprints must match. Each party keeps
-/// its private keys. The parties exchange only the output of the `export`
-/// command, once in each direction.
+/// genesis block, and takes flags or a chain file as `create` does. Otherwise
+/// it adds the other party's nodes as peers. The parties exchange only the
+/// output of `export`, which has no private keys.
 ///
-/// --remove removes a party's nodes from your peer lists. It does not change
-/// on-chain state, such as votes; remove that first with the `run` command.
+/// --remove disconnects a party. First remove its votes with the `run` command.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Join as a second party with two nodes
+  # Join as a second party, with flags or with your own chain file
   kubectl chain join -f alpha.yaml --nodes 2
+  kubectl chain join -f alpha.yaml -f chain.yaml
 
   # As the first party, add the second party's nodes as peers
   kubectl chain join -f beta.yaml --chain demo
@@ -44,7 +43,7 @@ use chain_runtime::{Catalog, is_file_name};
   # Remove a party that has left
   kubectl chain join --remove beta --chain demo")]
 pub struct Join {
-    /// File that the other party exported, or - for standard input
+    /// File that the other party exported, or - for standard input; repeat it to add your chain file
     #[arg(
         short,
         long,
@@ -81,6 +80,7 @@ impl Join {
     async fn join(self, context: &mut Context) -> anyhow::Result<bool> {
         let (mut flags, mut settings) = self.change.into_settings(Verb::Apply);
         settings.options.refuse_pending = true;
+        let has_flags = spec_flags::are_typed(&context.matches);
         if let (Some(party), Some(chain)) = (self.remove, self.chain.as_deref()) {
             let Some(file) = locked_file(chain, &settings, context).await? else {
                 bail!(
@@ -93,6 +93,12 @@ impl Join {
                     "--remove cannot use --dry-run=client: only the cluster knows which parties have joined\nhint: use --dry-run=server"
                 );
             }
+            if has_flags {
+                bail!(
+                    "--remove changes no setting of the chain\nhint: remove the other flags, and pass them to: {}",
+                    suggest!("apply", chain)
+                );
+            }
             settings.options.party = Some(PartyChange::Leaves(party));
             return run_stored(file, &settings, context).await;
         }
@@ -102,12 +108,27 @@ impl Join {
                 suggest!("join", "-f", "FILE")
             );
         }
-        let mut bundle = read(&self.filename, context)?;
+        let (mut bundle, own) = read(&self.filename, flags.stack.as_deref(), context)?;
         super::export::print_digest(&bundle, context);
         if let Some(party) = self.party {
             bundle.metadata.party = party;
         }
-        let chain = self.chain.unwrap_or_else(|| bundle.metadata.name.clone());
+        let metadata = own.as_ref().map(|own| own.file.metadata.clone());
+        let Metadata {
+            name, namespace, ..
+        } = metadata.unwrap_or_default();
+        let flag = &mut context.engine.connect.namespace;
+        *flag = flag.take().or(namespace);
+        let chain = self
+            .chain
+            .or(name)
+            .unwrap_or_else(|| bundle.metadata.name.clone());
+        let spec = own.as_ref().map(|own| &own.file.spec);
+        let file_stack = spec
+            .and_then(|spec| spec.stack.clone())
+            .filter(|_| flags.stack.is_none());
+        flags.stack = flags.stack.or(file_stack.clone());
+        flags.release = flags.release.or(spec.and_then(|spec| spec.release.clone()));
         if let Some(file) = locked_file(&chain, &settings, context).await? {
             if let Some(stack) = &file.spec.stack {
                 let release = file.spec.release.as_ref();
@@ -118,8 +139,13 @@ impl Join {
                     &mut context.engine.catalog,
                 );
             }
-            settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
-            return run_stored(file, &settings, context).await;
+            if !has_flags && own.is_none() {
+                settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
+                return run_stored(file, &settings, context).await;
+            }
+            // As in `create`, the settings must match the existing chain.
+            flags.stack = flags.stack.or(file.spec.stack);
+            flags.release = flags.release.or(file.spec.release);
         }
         if let Some(typed) = flags
             .stack
@@ -146,14 +172,16 @@ impl Join {
         ) {
             flags.release.get_or_insert(bundle.spec.release.clone());
         }
+        // A path in the file is relative to that file.
+        flags.stack.take_if(|_| file_stack.is_some());
         settings.options.verb = Verb::Create;
         settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
         let input = Input {
             name: Some(chain),
-            files: Vec::new(),
+            files: own.iter().filter_map(|own| own.path.clone()).collect(),
             flags: Overlay::new(flags, &context.matches),
         };
-        change::run(input, &settings, context).await
+        change::run_file(input, own, &settings, context).await
     }
 }
 
@@ -209,12 +237,18 @@ fn adopt_stack(
 }
 
 /// Reads a file of `kubectl chain export`, or another tool's file that describes nodes elsewhere.
-fn read(filename: &[PathBuf], context: &Context) -> anyhow::Result<Bundle> {
-    let bundle = files::bundle(filename, &context.engine, &context.printer)?;
+/// Also returns this party's chain file, if the user has passed one.
+fn read(
+    filename: &[PathBuf],
+    stack: Option<&str>,
+    context: &Context,
+) -> anyhow::Result<(Bundle, Option<LoadedSpec>)> {
+    let (bundle, own) =
+        files::bundle_and_chain(filename, stack, &context.engine, &context.printer)?;
     if bundle.metadata == BundleMetadata::default() {
         bail!(
             "the file has no chain name or party name\nhint: use a file that the `export` command wrote"
         );
     }
-    Ok(bundle)
+    Ok((bundle, own))
 }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_model::spec::RouteType;
+use chain_model::state::labels::select_same_pods;
 use serde_json::Value;
 
 use super::connect::Connection;
@@ -125,6 +126,19 @@ impl Addresses {
         })
     }
 
+    /// The external addresses of the load balancer that publishes a port. `None` without such a Service.
+    pub fn of_load_balancer(&self, inside: ServicePort<'_>) -> Option<Vec<&str>> {
+        let place = (inside.namespace.to_owned(), inside.service.to_owned());
+        let (place, service) = self.services.get_key_value(&place)?;
+        let service = self.to_same_pods(service, &place.0).find(|service| {
+            is_load_balancer(service) && port(service, inside.port, inside.number).is_some()
+        })?;
+        let entries = service.pointer("/status/loadBalancer/ingress");
+        let entries = entries.and_then(Value::as_array).into_iter().flatten();
+        let addresses = entries.flat_map(|entry| [entry.get("ip"), entry.get("hostname")]);
+        Some(addresses.flatten().filter_map(Value::as_str).collect())
+    }
+
     fn by_service(
         &self,
         service: &Value,
@@ -141,9 +155,8 @@ impl Addresses {
         service: &'a Value,
         namespace: &'a str,
     ) -> impl Iterator<Item = &'a Value> {
-        let selector = |service: &Value| service.pointer("/spec/selector").cloned();
         let same = move |(place, other): &(&(String, String), &Value)| {
-            place.0 == namespace && selector(other) == selector(service)
+            place.0 == namespace && select_same_pods(other, service)
         };
         self.services.iter().filter(same).map(|(_, it)| it)
     }

@@ -169,7 +169,7 @@ impl Engine {
         findings.extend(images::check(stored));
         findings.extend(rules::differences(&stored.resolved, &stored.public.parties));
         let outdated = Box::pin(crate::export::record::check(stored)).await;
-        findings.extend(outdated.unwrap_or_else(|error| Some(of_error(&error))));
+        findings.extend(or_error(outdated));
         findings.extend(features::check(stored));
         if let Some(name) = profile {
             findings.extend(or_error(profile::check(stored, name)));

@@ -1,14 +1,16 @@
 //! Describes this party's nodes for other parties, and records what those parties know.
 
+pub(crate) mod hosts;
 pub(crate) mod ports;
 pub(crate) mod record;
 
 use std::collections::BTreeMap;
 
 use chain_cluster::addresses::Reach;
+use chain_model::finding::Finding;
 use chain_model::state::bundle::{ForeignEndpoint, ForeignSubject, Party};
 use chain_render::options::private_fields::remove_from_configured;
-use chain_render::parties::rules;
+use chain_render::parties::{rules, update};
 use chain_runtime::contract::Subject;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -58,6 +60,10 @@ pub struct Export {
     pub party: Party,
     /// The peer ports that have no address.
     pub unreachable: Vec<String>,
+    /// How to publish these ports, if the stack needs an option for that.
+    pub publish_hint: Option<String>,
+    /// The addresses that may not lead to their nodes.
+    pub warnings: Vec<Finding>,
     record: Record,
 }
 
@@ -107,9 +113,14 @@ impl Export {
         };
         rules::attach(&mut party, &chain.resolved);
         let record = Record::current(chain, &addresses, settings, None);
+        let record = record.with_time(&chain.head, chain_process::clock::now_ms());
+        // A restore brings back an old record, but writes a new revision.
+        update::set_time(&mut party, record.time_ms.max(chain.revision.created_ms));
         Ok(Self {
             party,
             unreachable,
+            publish_hint: hosts::publish_hint(chain),
+            warnings: hosts::check(chain, &addresses, settings),
             record,
         })
     }

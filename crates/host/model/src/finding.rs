@@ -77,6 +77,7 @@ pub enum Code {
     WaitingForParty,
     Irreversible,
     VoterAbsent,
+    AddressMismatch,
     /// `plugin/` and the plugin's own code.
     #[serde(untagged)]
     Plugin(String),

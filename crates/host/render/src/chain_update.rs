@@ -19,6 +19,7 @@ mod known;
 mod own_secrets;
 pub(crate) mod replacement;
 mod returning;
+mod selectors;
 mod shared_claims;
 pub(crate) mod volume_sizes;
 
@@ -35,6 +36,7 @@ use self::known::{ancestor_secrets, find_vaults, load_last_revision, unpruned_ob
 use super::exclusive::node_port_claims;
 use super::expand::expand;
 use super::output_dir::rendered_files;
+use super::parties::update::{Update, check_conflicts};
 use super::parties::{self, PartyChange, join, leave};
 use super::quorum::{self, NodeChanges};
 use super::resolve::Resolved;
@@ -128,7 +130,7 @@ pub struct Prepared {
     pub quorums: Vec<Group>,
     /// The builds of third-party plugins that the chain does not store yet.
     pub builds: Vec<Vec<u8>>,
-    /// One line for each plugin or default that changes, and for each image that an upgrade keeps.
+    /// One line for each plugin, default or node of another party that changes, and for each image that an upgrade keeps.
     pub changed_defaults: Vec<String>,
 }
 
@@ -204,9 +206,20 @@ pub async fn prepare_from<S: Store>(
     let inputs = crate::local_inputs::check(resolved, last.as_ref(), settings.granted)?;
     key_warnings.extend(inputs);
     head.release.clone_from(&resolved.release);
+    let party = Update::new(settings.party, &public.parties, &head.chain)?;
+    let stack = resolved.stack.plugin.name();
+    key_warnings.extend(
+        party
+            .warnings
+            .into_iter()
+            .map(|note| (stack.to_owned(), note)),
+    );
     let leaving = quorum::leaving(&public, settings.party);
     let known_foreign = parties::subjects(&public.parties);
-    match settings.party {
+    let own = before.iter().flat_map(|head| head.subjects.keys());
+    let known_ids = own.chain(known_foreign.iter().map(|subject| &subject.id));
+    let known_ids: BTreeSet<String> = known_ids.cloned().collect();
+    match &party.change {
         Some(PartyChange::Joins(bundle)) => join(&mut public, &mut head, resolved, bundle)?,
         Some(PartyChange::Leaves(party)) => {
             leave(&mut public, party, head.applied < head.revision)?;
@@ -233,7 +246,7 @@ pub async fn prepare_from<S: Store>(
         creation_time(before.as_ref(), now_ms),
         settings.runtime,
     )?;
-    if let Some(PartyChange::Joins(bundle)) = settings.party {
+    if let Some(PartyChange::Joins(bundle)) = &party.change {
         let without_bundle = match last {
             Some(_) => expand(
                 resolved,
@@ -315,7 +328,8 @@ pub async fn prepare_from<S: Store>(
     outcome
         .notes
         .extend(advice::limited_effects(resolved, last.as_ref()));
-    let mut changed_defaults = Vec::new();
+    check_conflicts(&outcome, &known_ids)?;
+    let mut changed_defaults = party.lines;
     for replacement in &replacements {
         replacement.check_outcome(&known.public, &mut outcome)?;
         changed_defaults.push(replacement.describe());
@@ -365,16 +379,20 @@ pub async fn prepare_from<S: Store>(
     super::local_folder::load_stored(store, resolved, &head, &outcome.public, &mut shape).await?;
     let builds =
         crate::stored_builds::add(resolved, &known.public.folders, !is_from_git, &mut outcome)?;
-    let assembled =
+    let mut assembled =
         manifest::assemble(&shape, parts, &new_secrets(&outcome)).map_err(|problems| {
             ChainUpdateError::Objects {
                 problems,
                 files: resolved.plugin_files(),
             }
         })?;
+    selectors::make_distinct(&mut assembled.objects, &mut head);
     let (subjects, objects) = (&outcome.subjects, &assembled.objects);
     let unused = crate::unused::warnings(resolved, &head, subjects, objects, settings.runtime);
     outcome.notes.extend(unused);
+    outcome
+        .notes
+        .extend(advice::unknown_exposed_nodes(resolved, &outcome.subjects));
     outcome
         .notes
         .extend(crate::platform::unused_routes(resolved, objects).filter(|_| !shape.is_partial));

@@ -2,6 +2,7 @@
 
 pub(crate) mod guard;
 pub mod rules;
+pub mod update;
 
 use std::collections::BTreeMap;
 

@@ -254,11 +254,7 @@ fn settings(
                     spec.storage.by_kind.get(&subject.kind).unwrap_or(&usual),
                     &entry.storage,
                 ]),
-                expose: Expose {
-                    kind: spec.expose.kind.clone(),
-                    annotations: spec.expose.annotations.clone(),
-                    spec: Value::Null,
-                },
+                expose: expose(spec, &subject.name),
                 roles,
             };
             let addon = chain_runtime::addon::addon_of(subject);
@@ -268,6 +264,25 @@ fn settings(
             (subject.id.clone(), settings)
         })
         .collect()
+}
+
+/// Merges the chain's `expose` with the overrides of a node.
+fn expose(spec: &spec::ChainSpec, node: &str) -> Expose {
+    let access = &spec.shared.expose;
+    let own = access.nodes.get(node);
+    let mut annotations = spec.expose.annotations.clone();
+    annotations.extend(own.into_iter().flat_map(|own| own.annotations.clone()));
+    let ranges = own.and_then(|own| own.source_ranges.as_ref());
+    let ranges = ranges.unwrap_or(&access.source_ranges);
+    Expose {
+        kind: spec.expose.kind.clone(),
+        annotations,
+        spec: if ranges.is_empty() {
+            Value::Null
+        } else {
+            json!({"loadBalancerSourceRanges": ranges})
+        },
+    }
 }
 
 /// Returns the user's PVC on which a subject has its folder, if it has no PVCs of its own.

@@ -37,7 +37,7 @@ pub struct Options {
     #[default = true]
     pub expose_executor: bool,
     /// before 6.7: publish only the peer ports through the Services of `expose`, and keep the RPC inside the cluster
-    #[schemars(extend("default" = null))]
+    #[schemars(extend("default" = null, "x-chain-exposes-peers" = true))]
     pub expose_peers_only: bool,
     /// which clients the NetworkPolicy allows to reach the RPC and executors: any client, pods in the namespace, or the chain's own
     /// pods; `kubectl port-forward` always works

@@ -1,10 +1,10 @@
 //! Keeps the addresses that other parties know, and reports when those parties need a new bundle.
 
 use chain_cluster::assigned_ports::{self, external_ports};
-use chain_model::object::get;
-use serde_json::Value;
+use chain_model::state::labels::select_same_pods;
 
 use super::{ChangeError, ChangeEvent, Plan};
+use crate::export::hosts;
 use crate::export::ports::{self, NodePorts, Services};
 use crate::export::record::{self, Record};
 use crate::stored::ChainContext;
@@ -57,7 +57,6 @@ impl Plan {
             return Ok(());
         };
         let dialed = ports::dialed(&self.request.resolved, &prepared.outcome.subjects);
-        let selector = |service: &Value| get(service, &["spec", "selector"]).cloned();
         let mut affected = Vec::new();
         for (id, service) in live
             .iter()
@@ -74,7 +73,7 @@ impl Plan {
             if loses_port
                 && planned
                     .values()
-                    .any(|other| selector(other) == selector(service))
+                    .any(|other| select_same_pods(other, service))
             {
                 affected.push(id.to_string());
             }
@@ -138,15 +137,18 @@ impl Plan {
         Ok(())
     }
 
-    /// Warns if the applied revision differs from the last export. A failed check does not fail the change; `doctor` repeats it.
-    pub(super) async fn report_outdated_bundle(&self, engine: &Engine, progress: &Progress) {
+    /// Warns if a `host` does not lead to its node, or if the applied revision differs from the last export. A failed check does
+    /// not fail the change; `doctor` repeats it.
+    pub(super) async fn report_addresses(&self, engine: &Engine, progress: &Progress) {
         let head = &self.prepared.head;
-        if Record::of(head).is_some()
+        let has_hosts = head.applied > 0 && hosts::are_set(&self.prepared.outcome.subjects);
+        if (has_hosts || Record::of(head).is_some())
             && self.request.scaled.is_none()
             && let Ok(chain) = ChainContext::current(engine, &self.chain.primary, &head.chain).await
-            && let Ok(Some(warning)) = record::check(&chain).await
         {
-            progress.emit(ChangeEvent::PreflightWarning(&warning));
+            for warning in record::check(&chain).await.unwrap_or_default() {
+                progress.emit(ChangeEvent::PreflightWarning(&warning));
+            }
         }
     }
 }

@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use chain_cluster::apply::{DownLimit, Hooks, Outcome};
-use chain_cluster::{ClusterError, ClusterStore};
+use chain_cluster::{ClusterError, ClusterStore, live_files};
 use chain_model::state::ObjectId;
+use chain_process::log_target::STEP;
 use serde_json::Value;
 
 use super::ChangeEvent;
@@ -21,6 +22,8 @@ pub(super) struct ApplyReporter<'a> {
     hooks: HookRun<'a, ClusterStore>,
     /// The workloads whose pods are ready although their nodes take no part.
     broken: RefCell<BTreeSet<ObjectId>>,
+    /// The `ConfigMaps` that were updated in place.
+    updated_files: RefCell<Vec<ObjectId>>,
 }
 
 impl<'a> ApplyReporter<'a> {
@@ -36,12 +39,35 @@ impl<'a> ApplyReporter<'a> {
             rollout,
             hooks: rollout.plan.hooks(rollout.progress),
             broken: RefCell::default(),
+            updated_files: RefCell::default(),
+        }
+    }
+
+    /// Delivers the updated files to the running pods. After a failure, the kubelet delivers them within 90 seconds.
+    pub async fn deliver_files(&self) {
+        let (plan, updated) = (&*self.rollout.plan, self.updated_files.take());
+        for part in plan.parts.iter().filter(|_| !plan.request.is_scheduled) {
+            let changed: Vec<_> = updated
+                .iter()
+                .filter(|id| id.cluster == part.cluster)
+                .collect();
+            let (chain, now_ms) = (
+                &plan.request.resolved.chain,
+                plan.prepared.revision.created_ms,
+            );
+            if let Err(error) = live_files::refresh(&part.connection, chain, &changed, now_ms).await
+            {
+                tracing::info!(target: STEP, "pods get their updated files later: {error}");
+            }
         }
     }
 }
 
 impl Hooks for ApplyReporter<'_> {
     fn done(&self, id: &ObjectId, outcome: Outcome) {
+        if id.kind == "ConfigMap" && outcome == Outcome::Configured {
+            self.updated_files.borrow_mut().push(id.clone());
+        }
         self.rollout.progress.emit(ChangeEvent::Object(id, outcome));
     }
 

@@ -10,13 +10,16 @@ use chain_render::parties::rules;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{Settings, own_subjects, ports, stack_facts};
+use super::{Settings, hosts, own_subjects, ports, stack_facts};
 use crate::Result;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 
 /// The key of the [`Record`] in the chain's state. A backup includes the state, and a rollback does not change it.
 const MARK: &str = "chain.dev/export";
+
+/// The key that is set once the chain was exported for other clusters. A later export for this cluster does not change it.
+const PUBLISHED: &str = "chain.dev/exported-outside";
 
 /// The parts of a bundle on which other parties depend.
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -26,6 +29,9 @@ pub struct Record {
     nodes: BTreeMap<String, Node>,
     /// The digest of the shared rules that have a value.
     rules: String,
+    /// When an export first had this content, in milliseconds since 1970.
+    #[serde(default)]
+    pub time_ms: u64,
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -42,7 +48,21 @@ impl Record {
     }
 
     pub(super) fn store(&self, head: &mut Head) {
+        let is_outside = |record: &Self| !record.settings.same_cluster;
+        if is_outside(self) || Self::of(head).as_ref().is_some_and(is_outside) {
+            head.set_mark("chain", PUBLISHED, Some(true.into()));
+        }
         head.set_mark("chain", MARK, Some(json!(self)));
+    }
+
+    /// Sets the time. It changes only with the content, so that a repeated export has the same digest.
+    pub(super) fn with_time(mut self, head: &Head, now_ms: u64) -> Self {
+        let last = Self::of(head);
+        self.time_ms = last.as_ref().map_or(0, |last| last.time_ms);
+        if self.time_ms == 0 || last.as_ref() != Some(&self) {
+            self.time_ms = now_ms.max(self.time_ms.saturating_add(1));
+        }
+        self
     }
 
     /// Returns what an export would record now. The hosts in `last` are for a user who cannot list Kubernetes nodes.
@@ -89,6 +109,7 @@ impl Record {
             settings: settings.clone(),
             nodes,
             rules: digest(&rules),
+            time_ms: 0,
         }
     }
 
@@ -126,22 +147,32 @@ fn digest(value: &impl Serialize) -> String {
 
 /// Returns whether other parties may use the chain's external addresses. Earlier releases did not record their exports.
 pub fn is_published(head: &Head, public: &PublicData) -> bool {
-    Record::of(head).map_or(!public.parties.is_empty(), |record| {
-        !record.settings.same_cluster
-    })
+    let nodes = public.parties.values().flat_map(|party| &party.subjects);
+    let mut addresses = nodes.flat_map(|node| &node.endpoints);
+    head.parsed_mark("chain", PUBLISHED) == Some(true)
+        || Record::of(head).map_or(!public.parties.is_empty(), |record| {
+            !record.settings.same_cluster || addresses.any(|it| !it.address.contains(".svc:"))
+        })
 }
 
-/// Returns a warning if the chain differs from its last export.
-pub async fn check(chain: &ChainContext) -> Result<Option<Finding>> {
-    let Some(last) = Record::of(&chain.head) else {
-        return Ok(None);
-    };
+/// Returns warnings if a `host` does not lead to its node, or if the chain differs from its last export.
+pub async fn check(chain: &ChainContext) -> Result<Vec<Finding>> {
+    let last = Record::of(&chain.head);
+    if last.is_none() && !hosts::are_set(&chain.topology.subjects) {
+        return Ok(Vec::new());
+    }
     let finder = AddressFinder::of(chain).await?;
-    let changes = Record::current(chain, &finder, &last.settings, Some(&last)).changes_since(&last);
-    Ok((!changes.is_empty()).then(|| {
+    let mut findings = hosts::check(chain, &finder, &Settings::of(chain));
+    findings.extend(last.and_then(|last| outdated(chain, &finder, &last)));
+    Ok(findings)
+}
+
+fn outdated(chain: &ChainContext, finder: &AddressFinder<'_>, last: &Record) -> Option<Finding> {
+    let changes = Record::current(chain, finder, &last.settings, Some(last)).changes_since(last);
+    (!changes.is_empty()).then(|| {
         let message = format!("the other parties need a new bundle: since the last export, this party has {}", changes.join(", and "));
         let export = suggest!("export", chain.head.chain).in_namespace(&chain.resolved.namespace);
         let hint = format!("each party passes the bundle to `join -f`; to write the bundle, run: {export} > bundle.yaml");
         Code::BundleOutdated.warning(message, hint)
-    }))
+    })
 }

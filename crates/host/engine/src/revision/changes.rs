@@ -27,7 +27,13 @@ pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
         lines.insert(0, "restored from a backup".to_owned());
     }
     if lines.is_empty() && before.public != after.public {
-        lines.push("plugin data, such as certificates".to_owned());
+        let is_join = after.command.as_ref().is_some_and(|it| it.name == "join");
+        let what = if is_join {
+            "the nodes of another party"
+        } else {
+            "plugin data, such as certificates"
+        };
+        lines.push(what.to_owned());
     } else if lines.is_empty() && before.inventory != after.inventory {
         lines.push("objects".to_owned());
     }

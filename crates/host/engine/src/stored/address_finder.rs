@@ -117,6 +117,16 @@ impl<'a> AddressFinder<'a> {
         addresses.is_some_and(|found| found.is_awaited(self.service_port(subject, endpoint)))
     }
 
+    /// The external addresses of the load balancer that publishes a port. `None` without such a Service.
+    pub(crate) fn of_load_balancer(
+        &self,
+        subject: &Subject,
+        endpoint: &Endpoint,
+    ) -> Option<Vec<&str>> {
+        let addresses = self.addresses.get(&subject.cluster)?;
+        addresses.of_load_balancer(self.service_port(subject, endpoint))
+    }
+
     /// The subjects of the chain, each own endpoint with the address at which clients outside reach it.
     pub fn subjects_for_clients(&self) -> Vec<Subject> {
         let mut subjects = self.subjects.to_vec();

@@ -123,7 +123,8 @@ pub struct ChainSpec {
     pub storage: Storage,
     /// access to the chain from outside the cluster
     #[serde(default, skip_serializing_if = "is_default")]
-    #[schemars(example = json!({"type": "NodePort", "port": 30004}))]
+    #[serde(deserialize_with = "super::expose::deserialize")]
+    #[schemars(example = json!({"type": "NodePort", "port": 30004}), transform = super::expose::extend_schema)]
     pub expose: Expose,
     /// objects that replace the Ingresses of the chain
     #[serde(default, skip_serializing_if = "is_default")]
@@ -445,7 +446,7 @@ pub struct PatchTarget {
     /// kind of the objects to patch
     #[schemars(example = &"StatefulSet")]
     pub kind: String,
-    /// name of the object to patch, where `{chain}` expands to the chain name and a final `*` matches any suffix; if omitted, all
+    /// name of the object to patch, where `{chain}` expands to the chain name and one `*` matches any text; if omitted, all
     /// objects of the kind are patched
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(example = &"demo-0")]

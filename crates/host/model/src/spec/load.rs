@@ -84,6 +84,23 @@ impl LoadedSpec {
                 cause: "the file is empty".to_owned(),
             });
         }
+        // The keys of another kind of object would only cause misleading errors.
+        let word = |key: &str| tree.get(key).and_then(plugin_yaml::Node::text);
+        if let (Some(version), Some(kind)) = (word("apiVersion"), word("kind"))
+            && !version.starts_with(shared_keys::PREFIX)
+            && kind != "Chain"
+        {
+            let loaded = Self {
+                path: Some(raw.path),
+                text: raw.text,
+                ..Self::default()
+            };
+            let message = format!("unknown apiVersion `{version}`: expected `{API_VERSION}`");
+            let hint = format!(
+                "the file is a Kubernetes object of kind {kind}, not a chain; for the formats that can be converted, run: kubectl chain convert --help"
+            );
+            return Err(loaded.refuse("/apiVersion", message, Some(hint)));
+        }
         let short = shared_keys::keys().filter_map(|key| {
             let entries = tree.get("spec")?.entries();
             let value = entries.iter().find(|entry| entry.key == key)?.value.words();
@@ -229,6 +246,7 @@ impl LoadedSpec {
         self.check_images()?;
         self.check_amounts()?;
         self.check_expose("/spec", &spec.expose)?;
+        spec.shared.expose.check(self)?;
         for (index, addon) in spec.addons.iter().enumerate() {
             self.check_expose(&format!("/spec/addons/{index}"), &addon.expose)?;
         }

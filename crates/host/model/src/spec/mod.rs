@@ -9,6 +9,7 @@ pub mod chain_spec;
 pub mod changes;
 mod deserialize;
 mod examples;
+pub mod expose;
 mod flags;
 pub mod host;
 pub mod image;

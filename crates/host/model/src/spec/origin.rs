@@ -135,6 +135,12 @@ impl ChainSpec {
         *self = edited;
     }
 
+    /// Records that the texts in `value` come from another party, so that none of them can name a local file.
+    pub fn mark_foreign(&mut self, value: &Value) {
+        let texts = ForeignTexts::of(value);
+        Arc::make_mut(&mut self.shared.foreign.0).extend(texts.0.iter().cloned());
+    }
+
     /// Attributes the selected texts to the user, because a plugin has only copied them from the user's file.
     pub fn attribute_to_user(&mut self, is_from_user: impl Fn(&str) -> bool) {
         Arc::make_mut(&mut self.shared.foreign.0).retain(|text| !is_from_user(text));

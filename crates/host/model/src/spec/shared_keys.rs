@@ -10,6 +10,7 @@ use plugin_yaml::{Kind, Node};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
+use super::expose::ExposeAccess;
 use super::origin::{ForeignTexts, LocalInput};
 use super::{ChainSpec, Settings};
 
@@ -41,6 +42,8 @@ pub fn is_shared(key: &str) -> bool {
 pub struct SharedKeys {
     /// The keys that have no field in [`ChainSpec`].
     pub settings: Settings,
+    /// The keys of `expose` that have no field in [`Expose`](super::Expose).
+    pub expose: ExposeAccess,
     /// The values that were read as the host's settings, as they were written.
     undecided: BTreeMap<String, Value>,
     of_stack: BTreeSet<String>,
@@ -51,7 +54,7 @@ pub struct SharedKeys {
 /// Two specs with the same settings are equal, however they were written.
 impl PartialEq for SharedKeys {
     fn eq(&self, other: &Self) -> bool {
-        self.settings == other.settings
+        self.settings == other.settings && self.expose == other.expose
     }
 }
 
@@ -148,6 +151,8 @@ impl<'de> Deserialize<'de> for ChainSpec {
         let mut spec = Self::deserialize(from)?;
         spec.shared.settings =
             Settings::take_from(&mut spec.kinds).map_err(serde::de::Error::custom)?;
+        spec.shared.expose =
+            ExposeAccess::take_from(&mut spec.expose).map_err(serde::de::Error::custom)?;
         Ok(spec)
     }
 }
@@ -158,7 +163,10 @@ impl Serialize for ChainSpec {
         let is_of_stack =
             |key: &&str| self.kinds.contains_key(*key) || self.shared.of_stack.contains(*key);
         let settings = self.shared.settings.fields();
-        if settings.is_empty() && !keys().any(|key| is_of_stack(&key)) {
+        if settings.is_empty()
+            && self.shared.expose == ExposeAccess::default()
+            && !keys().any(|key| is_of_stack(&key))
+        {
             return Self::serialize(self, to);
         }
         let of_host = Self {
@@ -167,6 +175,7 @@ impl Serialize for ChainSpec {
         };
         let mut spec = Self::serialize(&of_host, serde_json::value::Serializer)
             .map_err(serde::ser::Error::custom)?;
+        self.shared.expose.add_to(&mut spec);
         if let Some(fields) = spec.as_object_mut() {
             fields.extend(settings);
             for key in keys().filter(is_of_stack) {

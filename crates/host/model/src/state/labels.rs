@@ -78,6 +78,24 @@ pub const CLUSTER: &str = "chain.dev/cluster";
 /// Type of the Secrets that are vaults.
 pub const VAULT_TYPE: &str = "chain.dev/vault";
 
+/// Labels that have the same value on all nodes of a chain. In a selector, they change nothing but its text.
+pub const NEUTRAL: [&str; 2] = ["app.kubernetes.io/instance", MANAGED_BY];
+
+/// Returns whether two Services of a chain select the same pods.
+pub fn select_same_pods(one: &serde_json::Value, other: &serde_json::Value) -> bool {
+    fn selector(
+        service: &serde_json::Value,
+    ) -> impl Iterator<Item = (&String, &serde_json::Value)> {
+        let labels = crate::object::get(service, &["spec", "selector"]);
+        let labels = labels
+            .and_then(serde_json::Value::as_object)
+            .into_iter()
+            .flatten();
+        labels.filter(|(key, _)| !NEUTRAL.contains(&key.as_str()))
+    }
+    selector(one).eq(selector(other))
+}
+
 /// The name of the `ConfigMap` of a chain's head, and of those of its home references.
 pub fn head_name(chain: &str) -> String {
     format!("chain-{chain}")

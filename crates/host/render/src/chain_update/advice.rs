@@ -72,3 +72,28 @@ pub(super) fn limited_effects(
     }
     warnings
 }
+
+/// Warns about each entry of `expose.nodes` that names no node.
+pub(super) fn unknown_exposed_nodes(
+    resolved: &Resolved,
+    subjects: &[chain_runtime::contract::Subject],
+) -> Vec<(String, Diagnostic)> {
+    let pods = subjects.iter().filter(|subject| subject.workload.is_some());
+    let names: Vec<&str> = pods.map(|subject| subject.name.as_str()).collect();
+    let unknown = resolved.spec.shared.expose.nodes.keys();
+    let unknown = unknown.filter(|name| !names.contains(&name.as_str()));
+    let notes = unknown.map(|name| {
+        let message =
+            format!("`expose.nodes.{name}` has no effect, because the chain has no such node");
+        let hint = format!("the nodes are {}", chain_model::reasons::list(&names));
+        let note = Diagnostic {
+            severity: chain_runtime::contract::Severity::Warning,
+            code: "unused".to_owned(),
+            path: String::new(),
+            message,
+            hint: Some(hint),
+        };
+        (resolved.stack.plugin.name().to_owned(), note)
+    });
+    notes.collect()
+}

@@ -59,6 +59,16 @@ impl Finished {
         (self.rest.kind() == kind).then(|| self.object())
     }
 
+    /// The labels of a workload's pods.
+    pub(crate) fn pod_labels(&self) -> Option<Value> {
+        #[derive(serde::Deserialize)]
+        struct Template {
+            metadata: Value,
+        }
+        let mut template: Template = serde_json::from_str(self.template.as_ref()?).ok()?;
+        template.metadata.get_mut("labels").map(Value::take)
+    }
+
     /// The whole object.
     pub fn object(&self) -> Cow<'_, Object> {
         match &self.template {

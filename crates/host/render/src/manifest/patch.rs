@@ -190,9 +190,15 @@ fn type_error(object: &Value, mut patch: Value) -> Option<String> {
 }
 
 fn fits(patch: &Patch, id: &ObjectId) -> bool {
-    let prefix = patch.name.strip_suffix('*');
+    let has_ends = |(start, end): (&str, &str)| {
+        let rest = id.name.strip_prefix(start);
+        rest.is_some_and(|rest| rest.ends_with(end))
+    };
     id.kind == patch.kind
-        && prefix.map_or(id.name == patch.name, |prefix| id.name.starts_with(prefix))
+        && patch
+            .name
+            .split_once('*')
+            .map_or(id.name == patch.name, has_ends)
 }
 
 fn problem(index: usize, patch: &Patch, why: String) -> Problem {

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use chain_model::finding::{Code, Finding};
+use chain_model::object::{get, text};
 use chain_model::spec::ChainSpec;
 use chain_model::state::bundle::Party;
+use chain_plugin_sdk::descriptor::Descriptor;
 use chain_process::suggestion::suggest;
 use chain_runtime::Catalog;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::exclusive::place_of;
 use crate::options::{is_secret, properties};
@@ -16,6 +18,9 @@ use crate::resolve::Resolved;
 
 /// The keyword in an option's schema that makes the option a shared rule.
 pub const KEYWORD: &str = "x-chain-shared";
+
+/// The keyword in a stack's schema that lists the keys of entries that must be equal for all parties.
+const ENTRIES_KEYWORD: &str = "x-chain-shared-keys";
 
 /// The key of the rules among the facts of a bundle's first subject. Earlier releases refuse new fields, but accept any fact.
 const FACT: &str = "chain.dev/rules";
@@ -82,7 +87,7 @@ pub fn adopt(
     let Some(stack) = profile::stack_of(spec, catalog) else {
         return Ok(adopted);
     };
-    let mut tree = SpecTree::of_request(spec, &stack, catalog);
+    let (mut tree, mut copied) = (SpecTree::of_request(spec, &stack, catalog), Vec::new());
     for (path, value) in attached(party) {
         if tree
             .option(path)
@@ -92,13 +97,66 @@ pub fn adopt(
             && tree.value(path) != *value
         {
             tree.set(path, value.clone());
+            copied.push(value.clone());
             adopted.push(format!("{} is {value}", profile::key(path)));
         }
     }
     if !adopted.is_empty() {
-        *spec = tree.into_spec()?;
+        spec.replace_keeping_origins(tree.into_spec()?);
     }
+    spec.mark_foreign(&copied.into());
+    adopted.extend(adopt_entries(spec, party, &stack.descriptor));
     Ok(adopted)
+}
+
+/// Completes the entries of the stack's kinds from the subjects of `party` that have the same kind and name.
+fn adopt_entries(spec: &mut ChainSpec, party: &Party, stack: &Descriptor) -> Vec<String> {
+    let (mut adopted, mut copied) = (Vec::new(), Vec::new());
+    for kind in &stack.kinds {
+        let shared = get(&stack.options, &[ENTRIES_KEYWORD, &kind.key]).and_then(Value::as_object);
+        let (Some(shared), Some(Value::Array(entries))) = (shared, spec.kinds.get_mut(&kind.key))
+        else {
+            continue;
+        };
+        for entry in entries.iter_mut().filter_map(Value::as_object_mut) {
+            let Some(theirs) = counterpart(party, &kind.name, entry) else {
+                continue;
+            };
+            for (key, alternatives) in shared {
+                let alternatives = alternatives.as_array().into_iter().flatten();
+                let mut keys = alternatives.filter_map(Value::as_str).chain([key.as_str()]);
+                let is_set = |value: &&Value| {
+                    ![json!(null), json!(""), json!(false), json!([])].contains(value)
+                };
+                if let Some(value) = theirs.get(key).filter(is_set)
+                    && !keys.any(|key| entry.contains_key(key))
+                {
+                    adopted.push(format!(
+                        "{key} of {} {} is {value}",
+                        kind.name,
+                        text(theirs, &["name"])
+                    ));
+                    entry.insert(key.clone(), value.clone());
+                    copied.push(value.clone());
+                }
+            }
+        }
+    }
+    spec.mark_foreign(&copied.into());
+    adopted
+}
+
+/// Returns the `extra` of the only subject with the entry's name. If the entry names a parent, such as a channel, that must match.
+fn counterpart<'a>(party: &'a Party, kind: &str, entry: &Map<String, Value>) -> Option<&'a Value> {
+    let name = entry.get("name")?;
+    let mut found = party.subjects.iter().filter(|subject| {
+        let parent = subject.parent.as_deref().and_then(|id| id.split_once('/'));
+        subject.kind == kind
+            && subject.extra.get("name") == Some(name)
+            && parent.is_none_or(|(key, name)| entry.get(key).is_none_or(|given| given == name))
+    });
+    let first = found.next()?;
+    found.next().is_none().then_some(&first.extra)
 }
 
 /// Returns a warning for each rule that has another value in the last bundle of a party.

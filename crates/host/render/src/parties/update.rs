@@ -1,0 +1,219 @@
+//! Compares a bundle with what the chain knows of its sender.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_model::spec::names::invalid_label;
+use chain_model::state::bundle::{Bundle, ForeignSubject, Party};
+use chain_process::suggestion::suggest;
+use chain_runtime::PluginError;
+use chain_runtime::contract::{Diagnostic, Severity};
+use serde_json::Value;
+
+use super::PartyChange;
+use crate::chain_update::ChainUpdateError;
+use crate::run::Outcome;
+
+/// The longest name of a party, which is part of the names of its subjects.
+pub const MAX_NAME: usize = 30;
+
+/// The key of a bundle's time among the facts of its first subject. Earlier releases refuse new fields, but accept any fact.
+const TIME: &str = "chain.dev/time";
+
+/// The code of a plugin's warning about subjects that cannot coexist. Its path lists their IDs.
+const CONFLICT: &str = "subject-conflict";
+
+/// Records when the content of a bundle last changed, in milliseconds since 1970.
+pub fn set_time(party: &mut Party, time_ms: u64) {
+    if let Some(first) = party.subjects.first_mut() {
+        first.facts.insert(TIME.to_owned(), time_ms.into());
+    }
+}
+
+fn time(party: &Party) -> Option<u64> {
+    party.subjects.first()?.facts.get(TIME)?.as_u64()
+}
+
+/// A change of the parties, after the comparison.
+#[derive(Default)]
+pub(crate) struct Update {
+    /// The change, with the name by which the chain knows the party.
+    pub change: Option<PartyChange>,
+    /// The lines of the plan.
+    pub lines: Vec<String>,
+    pub warnings: Vec<Diagnostic>,
+}
+
+impl Update {
+    /// Fails if the bundle is older than the last one of its sender, or if a new party has an invalid name.
+    pub fn new(
+        change: Option<&PartyChange>,
+        parties: &BTreeMap<String, Party>,
+        chain: &str,
+    ) -> Result<Self, ChainUpdateError> {
+        let mut update = Self::default();
+        match change {
+            Some(PartyChange::Joins(bundle)) => update.join(bundle.clone(), parties, chain)?,
+            Some(PartyChange::Leaves(name)) => {
+                update.lines = describe(name, parties.get(name), &Party::default());
+                update.change = change.cloned();
+            }
+            None => {}
+        }
+        Ok(update)
+    }
+
+    fn join(
+        &mut self,
+        mut bundle: Box<Bundle>,
+        parties: &BTreeMap<String, Party>,
+        chain: &str,
+    ) -> Result<(), ChainUpdateError> {
+        let (name, sent) = (&mut bundle.metadata.party, &bundle.spec);
+        let is_sender = |party: &Party| !party.uid.is_empty() && party.uid == sent.uid;
+        let remove = |name: &str| suggest!("join", "--remove", name, "--chain", chain);
+        if !parties.get(name).is_some_and(is_sender)
+            && let Some((known, _)) = parties.iter().find(|(_, party)| is_sender(party))
+        {
+            let shown = if invalid_label(name, MAX_NAME).is_none() {
+                format!("`{name}`")
+            } else {
+                "this party".to_owned()
+            };
+            self.warn(
+                format!("the chain knows {shown} as party `{known}`, and keeps that name"),
+                None,
+            );
+            name.clone_from(known);
+        }
+        let known = parties.get(name);
+        let refuse = |message, hint| Err(ChainUpdateError::Fixed { message, hint });
+        match known {
+            None => {
+                if let Some(why) = invalid_label(name, MAX_NAME) {
+                    let hint = "choose a local name for the party with --party".to_owned();
+                    return refuse(format!("invalid party name: {why}"), hint);
+                }
+                if let Some((other, _)) = parties.iter().find(|(_, party)| shares_node(party, sent)) {
+                    let message = format!("the bundle of party `{name}` has a node that this chain knows from party `{other}`");
+                    return refuse(message, format!("if both are the same party, add `--party {other}`, or first run: {}", remove(other)));
+                }
+            }
+            Some(known) if !known.uid.is_empty() && !is_sender(known) => {
+                let hint = format!(
+                    "if this is another party, choose a name with --party; if `{name}` has deleted its chain and joined again, first run: {}",
+                    remove(name)
+                );
+                return refuse(format!("another party has already joined as `{name}`"), hint);
+            }
+            Some(known) => match (time(known), time(sent)) {
+                (Some(last), Some(this)) if this < last => {
+                    let message = format!("the bundle of party `{name}` is older than the bundle that this chain has joined");
+                    return refuse(message, format!("use the party's newest bundle, or ask `{name}` to export again"));
+                }
+                (Some(_), None) => self.warn(
+                    format!("the bundle of party `{name}` comes from an earlier release, and may be older than the bundle that it replaces"),
+                    Some("check the changed nodes in the plan, and compare the digest with a new export"),
+                ),
+                _ => {}
+            },
+        }
+        self.lines = describe(name, known, sent);
+        self.change = Some(PartyChange::Joins(bundle));
+        Ok(())
+    }
+
+    fn warn(&mut self, message: String, hint: Option<&str>) {
+        self.warnings.push(Diagnostic {
+            severity: Severity::Warning,
+            code: "party".to_owned(),
+            path: String::new(),
+            message,
+            hint: hint.map(str::to_owned),
+        });
+    }
+}
+
+/// The subjects that have an address, by name.
+fn nodes(party: &Party) -> BTreeMap<&str, &ForeignSubject> {
+    let nodes = party
+        .subjects
+        .iter()
+        .filter(|node| !node.endpoints.is_empty());
+    nodes.map(|node| (node.name.as_str(), node)).collect()
+}
+
+/// The facts of plugins, which include a node's public keys.
+fn identity(node: &ForeignSubject) -> Vec<(&String, &Value)> {
+    let facts = node.facts.iter();
+    facts
+        .filter(|(key, _)| !key.starts_with("chain.dev/"))
+        .collect()
+}
+
+/// Whether two bundles have a node with the same address and keys. Files of other tools have no ID of their sender.
+fn shares_node(one: &Party, other: &Party) -> bool {
+    nodes(one).values().any(|node| {
+        let mut others = other.subjects.iter();
+        !identity(node).is_empty()
+            && others.any(|it| it.endpoints == node.endpoints && identity(it) == identity(node))
+    })
+}
+
+/// Returns one line for each node that differs.
+fn describe(party: &str, known: Option<&Party>, sent: &Party) -> Vec<String> {
+    let (mut before, after) = (known.map(nodes).unwrap_or_default(), nodes(sent));
+    let mut lines = Vec::new();
+    for (name, node) in after {
+        let only_in = |one: &ForeignSubject, other: Option<&ForeignSubject>| {
+            let own = one.endpoints.iter();
+            let own = own.filter(|it| other.is_none_or(|other| !other.endpoints.contains(it)));
+            let addresses: Vec<&str> = own.map(|it| it.address.as_str()).collect();
+            if addresses.is_empty() {
+                "no address".to_owned()
+            } else {
+                addresses.join(", ")
+            }
+        };
+        let Some(old) = before.remove(name) else {
+            lines.push(format!("add {name} at {}", only_in(node, None)));
+            continue;
+        };
+        if old.endpoints != node.endpoints {
+            let (from, to) = (only_in(old, Some(node)), only_in(node, Some(old)));
+            lines.push(format!("move {name} from {from} to {to}"));
+        } else if identity(old) != identity(node) {
+            lines.push(format!("update the keys or public settings of {name}"));
+        }
+    }
+    lines.extend(before.keys().map(|name| format!("remove {name}")));
+    let prefixed = lines.iter().map(|line| format!("party {party}: {line}"));
+    prefixed.collect()
+}
+
+/// Fails if a plugin reports a conflict with a subject that is not `known`. Existing subjects only get the warning, so that their
+/// chain stays operable.
+pub(crate) fn check_conflicts(
+    outcome: &Outcome,
+    known: &BTreeSet<String>,
+) -> Result<(), ChainUpdateError> {
+    let subjects = &outcome.subjects;
+    let is_new = |id: &str| !known.contains(id) && subjects.iter().any(|subject| subject.id == id);
+    let mut conflicts = outcome
+        .notes
+        .iter()
+        .filter(|(_, note)| note.code == CONFLICT);
+    let Some((plugin, note)) = conflicts.find(|(_, note)| note.path.split(' ').any(is_new)) else {
+        return Ok(());
+    };
+    let error = Diagnostic {
+        severity: Severity::Error,
+        path: String::new(),
+        ..note.clone()
+    };
+    Err(PluginError::Diagnosed {
+        plugin: plugin.clone(),
+        about: CONFLICT.to_owned(),
+        diagnostics: vec![error],
+    }
+    .into())
+}
