@@ -12,7 +12,7 @@ const OUTDATED: &str = "the other parties need a new bundle";
 
 /// Returns the messages of a command that must succeed.
 #[track_caller]
-fn messages(user: &Operator, line: &str) -> String {
+pub(super) fn messages(user: &Operator, line: &str) -> String {
     let (code, _, messages) = user.output(line);
     assert_eq!(code, Some(0), "{line}: {messages}");
     messages

@@ -1,6 +1,7 @@
 //! The stack `quorum` by the command, on real control planes: what the server takes, what an update leaves alone, and how
 //! parties with clusters of their own become one chain.
 
+mod addresses;
 mod another_client;
 mod besu;
 mod bootnodes;

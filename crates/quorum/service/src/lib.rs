@@ -8,6 +8,7 @@
 //! `transition_check` asks whether that block lies ahead. `probe` reads the state of running nodes for health checks and repairs.
 
 pub mod accept;
+pub mod admission;
 pub mod alloc;
 pub mod auxiliary_pod;
 pub mod bft;
@@ -20,6 +21,7 @@ pub mod facts;
 pub mod fork;
 pub mod funded_account;
 pub mod gas_limit;
+pub mod genesis_file;
 pub mod genesis_header;
 pub mod genesis_settings;
 pub mod member;
@@ -38,6 +40,7 @@ pub mod resync;
 pub mod rotation;
 pub mod rpc;
 pub mod rpc_proxy;
+pub mod static_peers;
 pub mod timeout;
 pub mod topology_extra;
 pub mod transition_check;

@@ -220,6 +220,17 @@ impl NetworkView {
         self.peers.get(id).is_some()
     }
 
+    /// This party's running voters that have peers, but no connection to the member `id`.
+    pub fn voters_without(&self, id: &str) -> impl Iterator<Item = &str> {
+        let lacking =
+            self.peers.of_node.iter().filter(move |(node, peers)| {
+                *node != id && !peers.is_empty() && !peers.contains(id)
+            });
+        lacking
+            .filter(|(node, _)| self.member(node).is_some_and(|member| member.votes))
+            .map(|(node, _)| node.as_str())
+    }
+
     /// Whether the nodes have listed their peers, and every peer is a node of a known party.
     pub fn has_only_known_peers(&self) -> bool {
         self.peers.are_all_known

@@ -77,7 +77,8 @@ async fn restart(
         return Err(refuse_with("nodes", "", "no node responds", hint));
     };
     let view = NetworkView::observe(runner, probe, &states).await;
-    if view.has_lost_quorum() {
+    // The validators of another party are absent while that party runs this operation.
+    if view.has_lost_quorum() && view.absent().any(|member| member.is_own) {
         return Err(vec![view.quorum_error(probe, |_| false)]);
     }
     runner.sleep(CHAIN, "checking for new blocks", 0).await;

@@ -123,6 +123,9 @@ pub(crate) struct StoredChain {
     /// The replaced node IDs, if the client has no list of permitted nodes.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub banned_nodes: BTreeSet<String>,
+    /// The node IDs of removed parties.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub former_nodes: BTreeSet<String>,
     /// The votes that wait for other parties, by the lowercase address that is voted on.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub open_votes: BTreeMap<String, OpenVote>,

@@ -7,6 +7,7 @@ mod besu_folder;
 mod genesis;
 mod genesis_tool;
 mod recognized;
+pub mod static_nodes;
 mod unread_keys;
 
 use chain_plugin_sdk::descriptor::{CompanionLocation, Format};
@@ -51,7 +52,7 @@ impl Client {
         }
     }
 
-    /// The formats that the client's stack reads. If a folder has files of several formats, the host takes the first.
+    /// The formats that the client's stack reads or writes. If a folder has files of several formats, the host takes the first.
     pub fn formats(self) -> Vec<Format> {
         let owned = |words: &[&str]| words.iter().map(|it| (*it).to_owned()).collect();
         let format = |name: &str, detect: &[&str], keys: &[&str], read| Format {
@@ -62,8 +63,12 @@ impl Client {
             write: false,
         };
         let tool = format(GENESIS_TOOL, &genesis_tool::FILES, &[], true);
+        let static_nodes = Format {
+            write: true,
+            ..format(static_nodes::STATIC_NODES, &[], &[], false)
+        };
         if self == Self::GoQuorum {
-            return vec![tool];
+            return vec![tool, static_nodes];
         }
         let config_files = ["qbftConfigFile.json", "ibftConfigFile.json"];
         let genesis_keys = ["config alloc", "config extraData", "config gasLimit"];
@@ -73,6 +78,7 @@ impl Client {
             format(BESU_FOLDER, &[], &genesis_keys, true),
             format(BEVEL, &[], &recognized::BEVEL_KEYS, false),
             format(HELM_VALUES, &[], &recognized::HELM_KEYS, false),
+            static_nodes,
         ]
     }
 

@@ -114,6 +114,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         findings.extend(raft::check(probe, &states, args));
     } else {
         findings.extend(validators::without_node(probe, view, top));
+        findings.extend(parties::missing_connections(probe, view));
         findings.extend(votes::check(probe, view, &states, &top.validators));
     }
     let gas_warning = if needs_network {

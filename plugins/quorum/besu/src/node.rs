@@ -12,9 +12,9 @@ use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::members_call::check_same_client;
 pub use quorum_service::nodes::min_peers;
 use quorum_service::nodes::plain_enode;
-use quorum_service::rpc_proxy;
 use quorum_service::transitions::FILE as WITH_TRANSITIONS;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, MONITOR, Nodes, P2P, container};
+use quorum_service::{admission, rpc_proxy, static_peers};
 use serde_json::{Value, json};
 
 use crate::discovery::Discovery;
@@ -104,7 +104,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
         .file(LIST, list.render())
-        .file(START, include_str!("start.sh"));
+        .file(START, include_str!("start.sh"))
+        .file(static_peers::NAME, static_peers::SCRIPT);
     if !options.allowed_accounts.is_empty() {
         // One that stands there twice, in whatever case, ends the client at its start.
         let given = options.allowed_accounts.iter();
@@ -173,10 +174,8 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     }));
     let discovery = Discovery::of(&options);
     let mut peering = discovery.arguments(bootnodes::advertised_host(nodes, node));
-    let banned = quorum_service::rotation::banned_node_ids(at.host);
-    if !banned.is_empty() {
-        peering.push(("banned-node-ids", banned.join(",")));
-    }
+    peering.extend(admission_arguments(&options, nodes, at)?);
+    let identity: ClientFacts = at.fact(&node.id, CLIENT)?;
     let mut pool = pool::arguments(&options, consensus.block_period_ms, version.as_ref());
     // Nodes from earlier releases keep their pods.
     if quorum_service::funded_account::has_keys_since(3, at) {
@@ -192,6 +191,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
             {"name": "CHAIN_NODES", "value": format!("{FILES}/nodes/{LIST}")},
             {"name": "CHAIN_MEMORY_MIB", "valueFrom": memory},
             {"name": "HOME", "value": DATA},
+            {"name": "THIS_ENODE", "value": identity.node_id},
         ],
         "ports": container::ports(&ports()),
         "startupProbe": probe("/liveness", 1, probes),
@@ -220,6 +220,32 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     Ok(bind_files(builder, at, &options, genesis_file).build())
 }
 
+/// The arguments that decide which nodes may connect.
+///
+/// Besu's own allowlist compares addresses instead of keys, so it fails behind NAT. Static peers are known by their keys, and are
+/// exempt from the peer limit. A limit of 0 therefore admits only them.
+fn admission_arguments(
+    options: &Options,
+    nodes: &Nodes,
+    at: &CallContext<'_>,
+) -> Result<Vec<(&'static str, String)>, Diagnostics> {
+    let mut arguments = Vec::new();
+    let mut banned = quorum_service::rotation::banned_node_ids(at.host);
+    if options.permissioned {
+        let mut limits = ["--max-peers", "--p2p-peer-upper-bound"].into_iter();
+        if let Some(flag) = limits.find(|flag| options.extra_arg(flag).is_some()) {
+            let message = format!("{flag} in `extraArgs` would turn off `permissioned`");
+            let hint = "remove the argument; nodes in the node list are exempt from the peer limit";
+            return Err(refuse_with("permissioned", "/extraArgs", message, hint));
+        }
+        arguments.push(("max-peers", "0".to_owned()));
+    } else {
+        banned.extend(admission::former_node_ids(nodes, at.host));
+    }
+    arguments.extend((!banned.is_empty()).then(|| ("banned-node-ids", banned.join(","))));
+    Ok(arguments)
+}
+
 /// The files that the container reads. `genesis_file` is the one that stands for the genesis file.
 fn bind_files(
     mut builder: RenderedBuilder,
@@ -237,8 +263,7 @@ fn bind_files(
         let file = at.own_of(CHAIN, PERMISSIONS);
         builder = builder.bind(CONTAINER, &path, file, Delivery::SeedStart, roll);
     }
-    builder
-        // It is read at the start; a node that is added later dials the others.
+    static_peers::mount(builder, at, CONTAINER, FILES)
         .bind(
             CONTAINER,
             &format!("{FILES}/nodes/{LIST}"),

@@ -5,12 +5,12 @@ use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
 use quorum_formats::transaction::Signed;
 use quorum_service::fault::refuse;
-use quorum_service::metrics;
 use quorum_service::rotation;
 use quorum_service::{
     accept, drop_transaction, restart_validators, resync, transition_check, validators, vote,
     voting,
 };
+use quorum_service::{admission, genesis_file, metrics};
 
 use crate::options::CONTAINER;
 use crate::upgrade;
@@ -43,6 +43,11 @@ impl Operate for RunningOperation {
                 AsyncOperation::ready(metrics::describe(topology, &request, host, metrics::BESU))
             }
             rotation::NAME => rotation::start(topology, &request, host, false)?,
+            admission::CHECK => admission::check(topology, &request, host)?,
+            admission::REMOVE_PARTY => admission::remove_party(topology, &request, host, true)?,
+            genesis_file::NAME => {
+                genesis_file::start(request, host, crate::schedule::genesis_file)?
+            }
             "accept" => accept::start(topology, &request, host)?,
             transition_check::NAME => transition_check::start(topology, &request, host)?,
             upgrade::SCHEDULE => upgrade::schedule(topology, &request, host)?,
@@ -69,6 +74,8 @@ impl Operate for RunningOperation {
 /// The operations for the descriptor.
 pub fn operations() -> Vec<Operation> {
     let mut all = voting::operations();
+    all.extend(admission::operations());
+    all.push(genesis_file::operation());
     all.push(transition_check::operation());
     all.extend(upgrade::operations());
     all.push(metrics::operation());

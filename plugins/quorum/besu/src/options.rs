@@ -76,6 +76,9 @@ pub struct Options {
     /// addresses that may send transactions; an empty list allows all
     #[schemars(inner(pattern(ADDRESS)))]
     pub allowed_accounts: Vec<String>,
+    /// accept connections only from the chain's nodes, other parties' nodes and `bootnodes`
+    #[schemars(extend("default" = null))]
+    pub permissioned: bool,
     /// enode URLs of nodes outside the chain; with `genesis`, the chain joins their network
     #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)))]
     pub bootnodes: Vec<String>,

@@ -334,7 +334,10 @@ fn options_become_arguments() {
     assert!(!args.contains("--profile"));
     let (chain, _) = pod(4, 0, 4, CHAIN, &options);
     let names: Vec<&str> = chain.files.iter().map(|file| file.name.as_str()).collect();
-    assert_eq!(names, ["nodes.json", "start.sh", "permissions.toml"]);
+    assert_eq!(
+        names,
+        ["nodes.json", "start.sh", "peers.sh", "permissions.toml"]
+    );
 }
 
 #[test]
@@ -396,20 +399,17 @@ fn the_script_resolves_names_and_removes_a_dropped_transaction() {
         std::fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     };
-    // The second name has its address from the second question on.
-    program(
-        "getent",
-        "[ \"$1$2\" = ahostsv6six ] && echo 'fd00::6 STREAM six'\n[ \"$2\" = one ] && echo '10.0.0.1 STREAM one'\n[ \"$2\" = two ] && { [ -e \"$CHAIN_DATA/asked\" ] && echo '10.0.0.2 STREAM two'; : >\"$CHAIN_DATA/asked\"; }\ntrue",
-    );
+    program("getent", "[ \"$2\" = one ] && echo '10.0.0.1 STREAM one'");
     program("besu", "echo \"$BESU_OPTS$*\"");
-    let list = ["one", "two", "six", "gone"]
-        .map(|name| format!("  \"enode://aa@{name}:30303?discport=0\""));
+    let url = |host: &str| format!("enode://{}@{host}:30303?discport=0", "a".repeat(128));
+    let list = ["one", "gone"].map(|name| format!("  \"{}\"", url(name)));
     std::fs::write(
         home.join("nodes.json"),
         format!("[\n{}\n]\n", list.join(",\n")),
     )
     .unwrap();
     std::fs::write(home.join("start.sh"), include_str!("start.sh")).unwrap();
+    std::fs::write(home.join("peers.sh"), quorum_service::static_peers::SCRIPT).unwrap();
     std::fs::write(home.join("txpool.dump"), "127lwQE=\n127rggLA\n").unwrap();
     std::fs::write(home.join("drop-transaction"), "ggLA\n").unwrap();
     let path = std::env::var("PATH").unwrap_or_default();
@@ -419,13 +419,11 @@ fn the_script_resolves_names_and_removes_a_dropped_transaction() {
         .env("PATH", format!("{}:{path}", home.display()))
         .env("CHAIN_DATA", home)
         .env("CHAIN_NODES", home.join("nodes.json"))
-        .env("CHAIN_PATIENCE", "2")
+        .env("CHAIN_PAUSE", "never")
         .env("CHAIN_MEMORY_MIB", "1536")
         .env_remove("BESU_OPTS")
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(said.contains("left out: gone"), "{said}");
     let started = String::from_utf8_lossy(&output.stdout);
     assert_eq!(started, "-Xmx768m --host-allowlist=*\n");
     assert_eq!(
@@ -434,14 +432,7 @@ fn the_script_resolves_names_and_removes_a_dropped_transaction() {
     );
     let given = std::fs::read_to_string(home.join("static-nodes.json")).unwrap();
     let given: Value = from_str(&given).unwrap();
-    assert_eq!(
-        given,
-        json!([
-            "enode://aa@10.0.0.1:30303?discport=0",
-            "enode://aa@10.0.0.2:30303?discport=0",
-            "enode://aa@[fd00::6]:30303?discport=0"
-        ])
-    );
+    assert_eq!(given, json!([url("10.0.0.1")]));
 }
 
 #[test]

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{
-    Blob, CallContext, Configured, Convert, Diagnostics, Plugin, Provisioned, Rendered, Stack,
-    Subject, Topology, export_plugin,
+    Blob, CallContext, Configured, Convert, Diagnostics, Host, Plugin, Provisioned, Rendered,
+    Stack, Subject, Topology, export_plugin,
 };
 use quorum_service::{EVM, EVM_RELEASE, RELEASE, STACK};
 pub use quorum_stack::RunningOperation;
-use quorum_stack::convert::Client;
+use quorum_stack::convert::{Client, static_nodes};
 use quorum_stack::{Network, StackProfile};
 
 /// What distinguishes this stack.
@@ -68,6 +68,10 @@ impl Stack for Evm {
 impl Convert for Evm {
     fn read(format: &str, files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
         Client::Besu.convert(format, files)
+    }
+
+    fn write(_format: &str, all: Topology, host: &dyn Host) -> Result<Vec<Blob>, Diagnostics> {
+        static_nodes::write(all, host)
     }
 }
 

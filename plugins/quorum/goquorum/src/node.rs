@@ -17,7 +17,7 @@ use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::members_call::check_same_client;
 use quorum_service::{
     CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, METRICS_PORT, MONITOR, Nodes, P2P, PRIVACY, RAFT_PORT,
-    SOCKET_VOLUME, bootnodes, container, rpc_proxy,
+    SOCKET_VOLUME, bootnodes, container, rpc_proxy, static_peers,
 };
 use serde_json::{Value, json};
 
@@ -58,7 +58,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
         .file(peers::LIST, list.render())
-        .file(START, include_str!("start.sh"));
+        .file(START, include_str!("start.sh"))
+        .file(static_peers::NAME, static_peers::SCRIPT);
     for file in helpers::files(nodes, at)? {
         builder = builder.add(File {
             name: file.name.to_owned(),
@@ -313,7 +314,7 @@ fn bind_files(
 ) -> RenderedBuilder {
     let of_chain = |name: &str| at.own_of(CHAIN, name);
     let (mounted, roll) = (Delivery::Mounted, Change::Roll);
-    let mut builder = builder
+    let mut builder = static_peers::mount(builder, at, CONTAINER, "/opt/quorum")
         .bind(
             CONTAINER,
             &format!("/opt/quorum/{START}"),
@@ -369,6 +370,8 @@ fn further_arguments(options: &Options, version: &Version, nodes: &Nodes) -> Vec
         "--keystore".to_owned(),
         format!("{KEYS}/{}", keys::KEYSTORE),
         format!("{vhosts}=*"),
+        // A node dials at most a third of this number. With the default of 50, more than 17 nodes may not form a full mesh.
+        "--maxpeers=1000".to_owned(),
     ];
     if !options.cors_origins.is_empty() {
         all.push(format!("{cors}={}", options.cors_origins));

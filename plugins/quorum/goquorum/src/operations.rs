@@ -8,12 +8,12 @@ use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, T
 use quorum_formats::transaction::Signed;
 use quorum_service::container::need;
 use quorum_service::fault::refuse;
-use quorum_service::metrics;
 use quorum_service::rotation;
 use quorum_service::{
     CHAIN, CONSENSUS, PRIVACY, accept, contract, drop_transaction, restart_validators, resync,
     timeout, transition_check, validators, vote, voting,
 };
+use quorum_service::{admission, genesis_file, metrics};
 use serde_json::json;
 
 use crate::options::CONTAINER;
@@ -52,6 +52,11 @@ impl Operate for RunningOperation {
                     host,
                     options.get("permissioned") != Some(&json!(false)),
                 )?
+            }
+            admission::CHECK => admission::check(topology, &request, host)?,
+            admission::REMOVE_PARTY => admission::remove_party(topology, &request, host, false)?,
+            genesis_file::NAME => {
+                genesis_file::start(request, host, crate::transitions::genesis_file)?
             }
             "accept" => accept::start(topology, &request, host)?,
             transition_check::NAME => transition_check::start(topology, &request, host)?,
@@ -96,6 +101,8 @@ pub fn operations() -> Vec<Operation> {
     };
     let none = json!({"type": "object", "additionalProperties": false, "properties": {}});
     let mut all = voting::operations();
+    all.extend(admission::operations());
+    all.push(genesis_file::operation());
     all.extend([
         transition_check::operation(),
         metrics::operation(),

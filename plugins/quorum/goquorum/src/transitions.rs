@@ -50,14 +50,22 @@ pub fn add_files(
     };
     let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
     check(&all, &consensus, &Options::of(at)?.version(at)?)?;
+    let builder = builder.file(FILE, extended(at, &all)?);
+    Ok(builder.file(SCRIPT, include_str!("transitions.sh")))
+}
+
+/// Returns the genesis file with the transitions, if the chain has any.
+pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics> {
+    let all = transitions::of(at)?;
+    all.map(|all| extended(at, &all)).transpose()
+}
+
+fn extended(at: &CallContext<'_>, all: &[Transition]) -> Result<String, Diagnostics> {
     let text = at
         .kept_text(genesis::FILE)
         .ok_or_else(|| refuse("genesis", PATH, "the chain has no genesis file"))?;
     let made = Summary::parse(&text).map_err(fault_at("genesis", PATH))?;
-    let text = transitions::with_config(&text, |config| extend(config, &all, made.qbft_from))?;
-    Ok(builder
-        .file(FILE, text)
-        .file(SCRIPT, include_str!("transitions.sh")))
+    transitions::with_config(&text, |config| extend(config, all, made.qbft_from))
 }
 
 /// The transitions for the pod of a node, whose version must know them.

@@ -21,7 +21,7 @@ use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology, companion_fil
 use quorum_formats::qubernetes::{NodeEntry, Qubernetes, QubernetesError};
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::{CLIENT, CONSENSUS, EXPLORER, MONITOR, PRIVACY, RELEASE, STACK};
-use quorum_stack::convert::{Client, GENESIS_TOOL};
+use quorum_stack::convert::{Client, GENESIS_TOOL, static_nodes};
 use serde_json::{Map, Value, json};
 
 use self::keys::FoundKeys;
@@ -103,6 +103,9 @@ impl Convert for Converter {
     }
 
     fn write(format: &str, all: Topology, host: &dyn Host) -> Result<Vec<Blob>, Diagnostics> {
+        if format == static_nodes::STATIC_NODES {
+            return static_nodes::write(all, host);
+        }
         known(format)?;
         external::write(all, host)
     }

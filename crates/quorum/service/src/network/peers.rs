@@ -1,6 +1,6 @@
 //! The connections of this party's nodes to other operators, and the newest block that each of these peers has announced.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
 use quorum_formats::enode::NodeId;
@@ -23,6 +23,8 @@ pub(super) struct Peer {
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     by_id: BTreeMap<String, Peer>,
+    /// The IDs of the peers of each node that listed its peers.
+    pub of_node: BTreeMap<String, BTreeSet<String>>,
     /// Whether any node listed its peers.
     pub are_listed: bool,
     /// Whether every node listed its peers, and all of them are nodes of known parties.
@@ -51,19 +53,30 @@ impl Peers {
                 .map(|state| probe.call(runner, &state.id, "admin_peers", &params)),
         )
         .await;
-        let lists: Vec<&Vec<Value>> = answers
+        let lists: Vec<(&NodeState, &Vec<Value>)> = states
             .iter()
-            .flatten()
-            .filter_map(Value::as_array)
+            .zip(&answers)
+            .filter_map(|(state, answer)| Some((state, answer.iter().find_map(Value::as_array)?)))
             .collect();
         let mut peers = Self {
             by_id: BTreeMap::new(),
+            of_node: lists
+                .iter()
+                .map(|(state, _)| (state.id.clone(), BTreeSet::new()))
+                .collect(),
             are_listed: !lists.is_empty(),
             are_all_known: lists.len() == states.len(),
         };
         let mut heads: BTreeMap<String, Head<'_>> = BTreeMap::new();
-        for entry in lists.into_iter().flatten() {
+        let entries = lists.into_iter();
+        for (node, entry) in entries.flat_map(|(state, list)| list.iter().map(|it| (&state.id, it)))
+        {
             let id = peer_id(probe, entry).unwrap_or_default();
+            peers
+                .of_node
+                .entry(node.clone())
+                .or_default()
+                .insert(id.clone());
             match probe.nodes.subject(&id) {
                 Ok(node) if !node.foreign => continue,
                 Ok(_) => {}

@@ -5,6 +5,9 @@ use serde_json::{Value, json};
 /// Two rules share this reason, so that `doctor` prints one finding.
 const UNLOCKED: &str = "any client can send transactions from a node's account";
 
+const UNKNOWN_PEERS: &str =
+    "any node that reaches a peer port can read the ledger and send transactions";
+
 const PUBLISHED: &str = "JSON-RPC is published without authentication";
 
 /// Returns a schema with the option `profile`.
@@ -82,6 +85,17 @@ pub(super) fn schema() -> Value {
             "path": "/options/rpcAdmin", "value": false,
             "when": {"/options/rpcProxy": [true]},
             "reason": "other pods can administer the nodes and vote for validators",
+        }),
+        // An existing chain, or one that joins a running network, may have peers that are not in its node list.
+        json!({
+            "path": "/services/client/options/permissioned", "value": true, "createOnly": true,
+            "when": {"/services/client/plugin": ["besu"], "/services/client/options/genesis": [null], "/services/client/options/bootnodes": [null, []]},
+            "reason": UNKNOWN_PEERS,
+        }),
+        json!({
+            "path": "/services/client/options/permissioned", "value": true, "checkOnly": true,
+            "when": {"/expose/type": ["NodePort", "LoadBalancer"]},
+            "reason": UNKNOWN_PEERS,
         }),
         // Clique signs with the unlocked account, and a genesis file may select Clique after the profile is applied.
         json!({

@@ -1,8 +1,10 @@
-//! Health checks that compare this party's ledger with the ledgers of other parties.
+//! Health checks of the connections to other parties, and of their ledgers.
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::health::PERMANENT;
-use chain_plugin_sdk::{Diagnostic, error};
+use chain_plugin_sdk::quorum::Liveness;
+use chain_plugin_sdk::{Diagnostic, Diagnostics, error, warning};
+use quorum_service::P2P;
 use quorum_service::fork::{Rejection, rejection};
 use quorum_service::network::{NetworkView, parties};
 use quorum_service::probe::{ChainProbe, NodeState};
@@ -42,4 +44,36 @@ pub fn fork_remedy(probe: &ChainProbe, other: &str) -> String {
         probe.nodes.chain_command("backup"),
         parties([other]).unwrap_or_else(|| "the other operators".to_owned())
     )
+}
+
+/// A warning for each running voter of another party that some of this party's voters reach only through other nodes.
+pub fn missing_connections(probe: &ChainProbe, view: &NetworkView) -> Diagnostics {
+    let nodes = &probe.nodes;
+    // A network that the chain joins through bootnodes need not be a full mesh.
+    if probe.joins_network || nodes.all().all(|node| !node.foreign) {
+        return Diagnostics::new();
+    }
+    let running = view.others();
+    let running = running.filter(|member| member.votes && member.state == Liveness::Alive);
+    let notes = running.filter_map(|voter| {
+        let own: Vec<&str> = view.voters_without(&voter.id).collect();
+        own.first()?;
+        let node = nodes.subject(&voter.id).ok();
+        let address = node.and_then(|node| nodes.address_outside(node, P2P));
+        let place = address.map_or_else(
+            || ", which is in no bundle that you have joined".to_owned(),
+            |(host, port)| format!(" at {host}:{port}"),
+        );
+        let message = format!(
+            "no connection from {} to the voter {}{place}; the chain can halt if a node between them stops",
+            nodes.names(&own),
+            nodes.describe(&voter.id)
+        );
+        let hint = format!(
+            "new peers connect within a minute; otherwise exchange current bundles with {}, and check the firewalls",
+            parties([voter.id.as_str()]).unwrap_or_else(|| "every party".to_owned())
+        );
+        Some(warning("no-connection", "", message).hint(hint))
+    });
+    notes.collect()
 }
