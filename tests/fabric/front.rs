@@ -23,6 +23,9 @@ use super::listener::{self, Listening};
 use super::mounts::{self, Pod};
 use super::plane::ControlPlane;
 
+/// The `sh` of peers and orderers.
+const SHELL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fabric/sh");
+
 /// The model with its listeners; all end with it.
 pub struct Front {
     shared: Arc<Shared>,
@@ -156,10 +159,9 @@ impl Running {
     /// Leads the pod's ports here. Whatever was in the folder may have gone with an earlier pod of this name.
     fn lead(&self, pods: &Path) {
         let folder = pods.join(&self.pod.namespace).join(&self.pod.name);
-        if self.pod.kind == kind::PEER {
-            // Commands in pods run on this computer, which must not dial the addresses in a spec.
+        if [kind::PEER, kind::ORDERER].contains(&self.pod.kind.as_str()) {
             let _ = std::fs::create_dir_all(folder.join("bin"));
-            let _ = std::os::unix::fs::symlink("/usr/bin/false", folder.join("bin/bash"));
+            let _ = std::os::unix::fs::symlink(SHELL, folder.join("bin/sh"));
         }
         for it in &self.listening {
             route(&folder, it.number, it.here);

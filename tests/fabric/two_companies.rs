@@ -51,3 +51,86 @@ async fn the_guide_leads_to_a_shared_transaction() {
     }
     assert_eq!(front.ledger().audit.raised.len(), 2);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_member_gets_the_chaincode_definition_and_needs_its_own_msp_id() {
+    let (alpha, beta) = (
+        Operator::new(plane(), "adoptalpha").await,
+        Operator::new(plane(), "adoptbeta").await,
+    );
+    let chaincode = r#"{name: kv, image: "kv:3", version: "3.1", policy: "OR('Org1MSP.peer')",
+        collections: [{name: secret, policy: "OR('Org1MSP.member')"}]}"#;
+    let spec = "stack: fabric, options: {namespaces: one}, orderers: 1, orgs: 1, peers: 1, channels: [{name: ch}]";
+    alpha.write_file(
+        "chain.yaml",
+        &format!("spec: {{{spec}, chaincodes: [{chaincode}]}}"),
+    );
+    alpha.run("create adopt -f chain.yaml --wait=false");
+    beta.write_file(
+        "alpha.yaml",
+        &alpha.run("export --party alpha --reach cluster"),
+    );
+
+    let join = "join -f alpha.yaml --namespaces one --channel ch --chaincode kv=mirror.example/kv:3 --wait=false";
+    beta.fails(join)
+        .assert_contains("have the MSP ID Org1MSP, but different CAs");
+    beta.run(&format!("{join} --orgs shop"));
+    let stored = beta.run("get adopt -o yaml");
+    for expected in [
+        "mirror.example/kv:3",
+        "3.1",
+        "OR('Org1MSP.peer')",
+        "name: secret",
+    ] {
+        stored.assert_contains(expected);
+    }
+
+    // The founder refuses the ID of its own organization too.
+    alpha.write_file(
+        "beta.yaml",
+        &beta.run("export --party beta --reach cluster"),
+    );
+    alpha.run("apply adopt --orgs org1,shop --wait=false");
+    alpha
+        .fails("join -f beta.yaml")
+        .assert_contains("have the MSP ID ShopMSP");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_old_address_of_moved_orderers_can_be_routed_to_their_pods() {
+    let user = Operator::new(plane(), "oldaddress").await;
+    let write = |host: &str| {
+        let orderers = (0..3).map(|n| format!("{{name: orderer{n}, host: '{host}:710{n}'}}"));
+        let orderers = orderers.collect::<Vec<_>>().join(", ");
+        let orgs = format!(
+            "[{{name: ord, ordering: true, orderers: [{orderers}]}}, {{name: org1, peers: 1}}]"
+        );
+        let spec = format!(
+            "stack: fabric, options: {{namespaces: one}}, channels: [{{name: ch}}], orgs: {orgs}"
+        );
+        user.write_file("chain.yaml", &format!("spec: {{{spec}}}"));
+    };
+    let routes = async || {
+        let services = user.of_chain("", "Service").await.into_values();
+        let routed = services.filter(|service| service["spec"]["externalIPs"].is_array());
+        let route = |service: serde_json::Value| {
+            format!(
+                "{}:{}",
+                service["spec"]["externalIPs"][0].as_str().unwrap(),
+                service["spec"]["ports"][0]["port"]
+            )
+        };
+        routed.map(route).collect::<Vec<_>>()
+    };
+    write("192.0.2.1");
+    let (_, _, messages) =
+        user.output("create moved -f chain.yaml --route-old-addresses --wait=false");
+    messages.assert_contains("3 of 3 orderers dial each other at 192.0.2.1");
+    assert_eq!(routes().await, [""; 0]);
+    write("192.0.2.2");
+    user.run("apply moved -f chain.yaml --route-old-addresses --wait=false");
+    assert_eq!(
+        routes().await,
+        ["192.0.2.1:7100", "192.0.2.1:7101", "192.0.2.1:7102"]
+    );
+}

@@ -77,6 +77,13 @@ fn options_schema() -> Value {
             "text": ["version", "committedVersion", "initArgs", "command", "env"],
         }});
         keywords.insert("x-chain-scalars".to_owned(), scalars);
+        let definition = json!({
+            "version": [], "policy": [], "initRequired": [], "collections": ["collectionsFile"],
+        });
+        keywords.insert(
+            "x-chain-shared-keys".to_owned(),
+            json!({(key::CHAINCODES): definition}),
+        );
     }
     schema
 }
@@ -122,7 +129,10 @@ pub fn descriptor() -> Descriptor {
         // `health` and `repair` read the logs of orderers and peers that crash.
         permissions: [dial::CONTAINER, kind::PEER]
             .map(|container| format!("exec:{container}"))
-            .to_vec(),
+            .into_iter()
+            // For the option `routeOldAddresses`.
+            .chain(["externalIPs".to_owned()])
+            .collect(),
         formats: convert::formats(),
         beside: convert::key_folder::locations(),
         releases: Release::ALL
@@ -212,6 +222,15 @@ fn needs() -> Vec<chain_plugin_sdk::descriptor::Need> {
         for phase in [Phase::Configure, Phase::Operate] {
             all.push(need(phase, role, Phase::Provision, kind, optional));
         }
+    }
+    for of_kind in [kind::ORG, kind::ORDERER] {
+        all.push(need(
+            Phase::Render,
+            role::MSP,
+            Phase::Provision,
+            of_kind,
+            false,
+        ));
     }
     all.push(need(
         Phase::Operate,

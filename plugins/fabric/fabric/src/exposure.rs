@@ -4,12 +4,15 @@
 //! user's file as `host` of the node, since blocks are made before any Service is there. What leads there is a second Service
 //! (`expose`), an Ingress that passes TLS through to the pod (`ingress`), or a way of the user's own.
 
-use chain_plugin_sdk::{Diagnostic, Diagnostics, RenderedBuilder, Subject, warning};
+use std::net::IpAddr;
+
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, RenderedBuilder, Subject, warning};
 use fabric_service::fault::refuse_with;
 use fabric_service::{Network, kind, port};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::config::addresses::known_address;
 use crate::names::comma_separated;
 use crate::objects::selector;
 use crate::options::{Ingress, Options};
@@ -215,6 +218,34 @@ impl Exposure {
         }
         builder
     }
+}
+
+/// Returns a host that is an IP address.
+pub fn ip_address(host: &str) -> Option<IpAddr> {
+    host.trim_matches(['[', ']']).parse().ok()
+}
+
+/// Returns a Service that serves the IP address by which the channels still know an orderer, if the spec has another address.
+///
+/// Changing an address in a channel needs a quorum, and the consenters dial each other at their old addresses until then.
+pub fn old_address(network: &Network, host: &dyn Host, node: &Subject) -> Option<Value> {
+    let endpoint = node.endpoints.iter().find(|it| it.port == port::ORDERER)?;
+    let (old_host, old_port) = split(&known_address(network, host, node)?);
+    let (address, number) = (ip_address(&old_host)?, old_port?);
+    if Network::outside(node, port::ORDERER) == Some((old_host, number)) {
+        return None;
+    }
+    let name = node.workload.as_deref()?.rsplit('/').next()?;
+    Some(json!({
+        "apiVersion": "v1", "kind": "Service",
+        "metadata": {"name": format!("{name}-old")},
+        "spec": {
+            "type": "ClusterIP",
+            "externalIPs": [address],
+            "selector": selector(network, node),
+            "ports": [{"name": "old", "port": number, "targetPort": endpoint.number, "protocol": "TCP"}],
+        },
+    }))
 }
 
 /// Host and port of a text such as `peer0.example.com`, `peer0.example.com:443`, `[fd00::1]:7051` or `fd00::1`.

@@ -89,6 +89,12 @@ impl Plugin for Fabric {
                 .to_string();
             let exposure = Exposure::of(&self.network.session.expose, &self.options)?;
             given.notes.extend(exposure.unnamed(&self.network));
+            // The nonce is generated once, so only a new chain gets this warning.
+            if !given.keep.is_empty() {
+                given
+                    .notes
+                    .extend(remarks::shared_ip_address(&self.network));
+            }
         }
         Ok(given)
     }
@@ -125,7 +131,11 @@ impl Plugin for Fabric {
                 let revoked: RevokedIdentities = remembered(at.host, &subject.id);
                 builder = builder.file(item::REVOKED, revoked.list);
             }
-            return Ok(builder.build());
+            let conflicts = remarks::shared_msp_id(&self.network, at.host, subject)?;
+            return Ok(conflicts
+                .into_iter()
+                .fold(builder, RenderedBuilder::note)
+                .build());
         }
         let labels = objects::pod_labels(&self.network, subject)?;
         builder = builder.pod(&json!({"metadata": {"labels": labels}}));
@@ -134,6 +144,11 @@ impl Plugin for Fabric {
             return Ok(builder.object(&budget).build());
         }
         builder = objects::service(builder, &self.network, subject);
+        if self.options.route_old_addresses
+            && let Some(service) = exposure::old_address(&self.network, at.host, subject)
+        {
+            builder = builder.object(&service);
+        }
         Ok(exposure.render(builder, &self.network, subject).build())
     }
 }

@@ -111,6 +111,9 @@ pub struct Options {
     /// add each organization's revocation list to the local MSP of its peers, which read it at startup
     #[schemars(extend("default" = null))]
     pub revocation_lists: bool,
+    /// until `address-update` has run, route each orderer's old IP address to its pod, with a Service that has `externalIPs`
+    #[schemars(extend("default" = null))]
+    pub route_old_addresses: bool,
     /// make `backup` and schedules copy one of the nodes that store the same ledgers
     #[schemars(extend("default" = null))]
     #[schemars(extend("x-chain-applies-to" = "new backups"))]

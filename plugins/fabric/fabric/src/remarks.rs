@@ -2,15 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, Subject, warning};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Severity, Subject, warning};
 use fabric_channel::policy::{
     MemberSet, parse_implicit, parse_signature, policy_members, satisfiable_signature,
 };
 use fabric_proto::policies::SignaturePolicyEnvelope;
-use fabric_service::{Network, Release, extra, kind, role};
+use fabric_service::facts::OrgIdentity;
+use fabric_service::{Network, Release, extra, kind, port, role};
 
+use crate::client::context::fact;
 use crate::data;
-use crate::exposure::main_port;
+use crate::exposure::{ip_address, main_port};
 use crate::names::{self, comma_separated};
 
 /// The state database without indexes of the user's.
@@ -70,6 +72,70 @@ pub fn shared_addresses(network: &Network) -> Diagnostics {
         notes.push(warning("host", "/orgs", message).hint("give the node its own `host`"));
     }
     notes
+}
+
+/// Warns if so many orderers share an IP address that the others have no quorum. Moving an orderer needs a quorum.
+pub fn shared_ip_address(network: &Network) -> Option<Diagnostic> {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for orderer in network.of_kind(kind::ORDERER).filter(|it| !it.foreign) {
+        let host = Network::outside(orderer, port::ORDERER);
+        if let Some(address) = host.and_then(|(host, _)| ip_address(&host)) {
+            *counts.entry(address).or_default() += 1;
+        }
+    }
+    let (address, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
+    let all = network.of_kind(kind::ORDERER).count();
+    let is_bft = network
+        .service(role::ORDERER)
+        .is_some_and(|it| it.plugin == "orderer_bft");
+    let needed = if is_bft {
+        fabric_channel::tree::bft_quorum(all)
+    } else {
+        all / 2 + 1
+    };
+    (count > 1 && all - count < needed).then(|| {
+        let message = format!(
+            "{count} of {all} orderers dial each other at {address}, so ordering halts if that address changes, as when a Kubernetes node is replaced"
+        );
+        warning("host", "/orgs", message).hint("set `host` to a DNS name that you can point to another address")
+    })
+}
+
+/// Reports the organizations of other parties that have the MSP ID of `org`, but another CA. The host refuses such a conflict if
+/// either organization is new.
+pub fn shared_msp_id(
+    network: &Network,
+    host: &dyn Host,
+    org: &Subject,
+) -> Result<Diagnostics, Diagnostics> {
+    let identity = |org: &Subject| fact::<OrgIdentity>(host, &org.id, role::MSP);
+    let mut notes = Diagnostics::new();
+    for other in network.of_kind(kind::ORG).filter(|it| it.foreign) {
+        let (Some(ours), Some(theirs)) = (identity(org)?, identity(other)?) else {
+            continue;
+        };
+        let trusts = |one: &OrgIdentity, other: &OrgIdentity| {
+            one.ca_certificate == other.ca_certificate
+                || one.trusted_cas.contains(&other.ca_certificate)
+        };
+        if ours.msp_id != theirs.msp_id || trusts(&ours, &theirs) || trusts(&theirs, &ours) {
+            continue;
+        }
+        let message = format!(
+            "organization {} and {} of another party have the MSP ID {}, but different CAs; a channel has only one organization for each ID",
+            org.name, other.name, ours.msp_id
+        );
+        let hint = "an MSP ID cannot change later, so the party that joins needs an organization with another name (`--orgs NAME`) or `mspId`";
+        notes.push(
+            warning(
+                "subject-conflict",
+                &format!("{} {}", org.id, other.id),
+                message,
+            )
+            .hint(hint),
+        );
+    }
+    Ok(notes)
 }
 
 /// Why a policy has no effect that [`needs_later_release`].

@@ -6,11 +6,18 @@ use chain_plugin_sdk::{Act, Exec, Step};
 /// The container of an orderer's pod from which addresses are tried.
 pub const CONTAINER: &str = "orderer";
 
-/// Looks the host `$1` up, and connects to its port `$2` if there is one. It needs no more than Fabric's images have.
-const SCRIPT: &str = r#"hash getent timeout || exit 1
+/// Looks the host `$1` up, and connects to its port `$2` if there is one. Fabric's images have either bash or the `nc` of `BusyBox`.
+const SCRIPT: &str = r#"has() { command -v "$1" >/dev/null; }
+if has getent; then
 getent ahosts "$1" >/dev/null
 [ $? != 2 ] || exit 20
-[ -z "$2" ] || timeout 5 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" || exit 21"#;
+[ -n "$2" ] || exit 0
+fi
+[ -n "$2" ] || exit 1
+if has bash && has timeout; then timeout 5 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" || exit 21
+elif has nc; then nc -w 5 -- "$1" "$2" </dev/null || exit 21
+else exit 1
+fi"#;
 
 /// Longest wait for the script, in milliseconds.
 const TIMEOUT_MS: u32 = 30_000;
@@ -42,7 +49,7 @@ impl Dialled {
 fn command(host: &str, port: Option<u16>) -> Vec<String> {
     let host = host.trim_matches(['[', ']']);
     let port = port.map(|it| it.to_string()).unwrap_or_default();
-    Vec::from(["bash", "-c", SCRIPT, "dial", host, &port].map(str::to_owned))
+    Vec::from(["sh", "-c", SCRIPT, "dial", host, &port].map(str::to_owned))
 }
 
 /// Tries an address from the orderer or peer with the id `from`. Without a port the name is only looked up.
@@ -95,6 +102,8 @@ mod tests {
             dialled("PATH=/none\n", "127.0.0.1", port),
             Dialled::NotTried
         );
+        let busybox = "PATH=/none\nnc() { return 1; }\n";
+        assert_eq!(dialled(busybox, "127.0.0.1", port), Dialled::Unanswered);
         let unknown = "getent() { return 2; }\n";
         assert_eq!(dialled(unknown, "127.0.0.1", port), Dialled::Unresolved);
     }

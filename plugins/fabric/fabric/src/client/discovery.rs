@@ -25,7 +25,13 @@ pub struct EndorsementPlan(Vec<EndorsementDescriptor>);
 impl EndorsementPlan {
     /// Whether a combination exists without the `unavailable` peers. Discovery also lists peers that are behind, and peers that
     /// stopped up to half a minute ago.
-    pub fn is_met_without(&self, network: &Network, unavailable: &[&Node]) -> bool {
+    /// `unreachable` has the addresses of other parties' peers that accept no connection.
+    pub fn is_met_without(
+        &self,
+        network: &Network,
+        unavailable: &[&Node],
+        unreachable: &[&str],
+    ) -> bool {
         let subjects = unavailable
             .iter()
             .flat_map(|node| network.subject(&node.id));
@@ -38,6 +44,7 @@ impl EndorsementPlan {
         let excluded: Vec<String> = addresses
             .flatten()
             .map(|(host, port)| format!("{host}:{port}"))
+            .chain(unreachable.iter().map(|address| (*address).to_owned()))
             .collect();
         let is_available =
             |peer: &&Peer| endpoint(peer).is_none_or(|endpoint| !excluded.contains(&endpoint));

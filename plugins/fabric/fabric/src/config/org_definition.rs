@@ -1,6 +1,6 @@
 //! Reads an organization's definition from the output of `configtxgen -printOrg` or of the operation `org-definition`.
 
-use chain_plugin_sdk::{Blob, Diagnostics};
+use chain_plugin_sdk::{Blob, Diagnostic, Diagnostics, warning};
 use fabric_channel::json::organization_from_json;
 use fabric_channel::model::{Organization, Release};
 use fabric_channel::read::{msp_of, subgroup};
@@ -38,6 +38,67 @@ impl OrgDefinition {
         if subgroup(section, &self.name).is_none() {
             section.groups.insert(self.name.clone(), self.group.clone());
         }
+    }
+
+    /// Compares the definition with the channel's member of the same name or MSP ID, which [`Self::add_to`] would keep.
+    /// Fails if that member has no CA in common with this organization. Returns warnings.
+    pub fn check(&self, root: &ConfigGroup, section: &str) -> Result<Vec<Diagnostic>, Diagnostics> {
+        let Some(msp) = msp_of(&self.group) else {
+            return Ok(Vec::new());
+        };
+        let mut notes = Vec::new();
+        let groups = root
+            .groups
+            .get(section)
+            .into_iter()
+            .flat_map(|it| &it.groups);
+        let mut members = groups.filter_map(|(name, group)| Some((name, msp_of(group)?)));
+        match members.find(|(name, member)| **name == self.name || member.name == msp.name) {
+            Some((_, member))
+                if !member.root_certs.iter().any(|ca| {
+                    msp.root_certs
+                        .iter()
+                        .any(|it| it.trim_ascii() == ca.trim_ascii())
+                }) =>
+            {
+                let message = format!(
+                    "the channel already has an organization {} with another CA",
+                    member.name
+                );
+                let hint = "a new organization needs its own MSP ID; a member replaces its CA with a channel update that it signs";
+                return Err(refuse_with("org", "/org", message, hint));
+            }
+            Some((_, member))
+                if (
+                    &member.root_certs,
+                    &member.tls_root_certs,
+                    &member.intermediate_certs,
+                ) != (
+                    &msp.root_certs,
+                    &msp.tls_root_certs,
+                    &msp.intermediate_certs,
+                ) =>
+            {
+                let message = format!(
+                    "{} is already a member, and keeps its CA certificates, which differ from this definition",
+                    msp.name
+                );
+                notes.push(
+                    warning("org", "/org", message)
+                        .hint("only the organization's own party can update its definition"),
+                );
+            }
+            None if msp.tls_root_certs.is_empty() => {
+                let message = format!(
+                    "{} has no TLS root certificate, so no node will accept a connection with its nodes",
+                    msp.name
+                );
+                let hint = "ask its party to copy the TLS CA's certificate to `tlscacerts` in the MSP folder, and to send a new definition";
+                notes.push(warning("org", "/org", message).hint(hint));
+            }
+            _ => {}
+        }
+        Ok(notes)
     }
 
     /// Reads a file in either format.
@@ -97,6 +158,29 @@ mod tests {
         for json in [json!(org), group_json(&expected.group).unwrap()] {
             assert_eq!(read(&json.to_string()).unwrap(), expected);
         }
+    }
+
+    #[test]
+    fn a_definition_is_compared_with_the_member_of_the_same_id() {
+        let define = |edit: fn(&mut Organization)| {
+            let mut org = org3();
+            edit(&mut org);
+            OrgDefinition::new(&org, Release::V2_5, false).unwrap()
+        };
+        let messages = |notes: Vec<Diagnostic>| {
+            Vec::from_iter(notes.into_iter().map(|it| it.message)).concat()
+        };
+        let (member, mut root) = (define(|_| {}), ConfigGroup::default());
+        let without_tls = define(|org| org.msp.tls_root_certs.clear());
+        assert!(messages(without_tls.check(&root, "Application").unwrap()).contains("no TLS root"));
+
+        member.add_to(&mut root, "Application");
+        assert_eq!(messages(member.check(&root, "Application").unwrap()), "");
+        assert!(
+            messages(without_tls.check(&root, "Application").unwrap()).contains("keeps its CA")
+        );
+        let stranger = define(|org| org.msp.root_certs.clone_from(&org.msp.tls_root_certs));
+        assert!(messages(stranger.check(&root, "Application").unwrap_err()).contains("another CA"));
     }
 
     #[test]

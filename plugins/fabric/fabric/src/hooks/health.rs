@@ -10,6 +10,7 @@ pub mod lag;
 mod notes;
 mod party_notes;
 mod private_data;
+mod routes;
 pub mod survey;
 pub mod view;
 

@@ -257,7 +257,7 @@ impl ChannelTest<'_> {
             .endorsement_plan(channel, lifecycle::NAME, gateway)
             .await?;
         let unavailable = self.unavailable();
-        if plan.is_met_without(&context.network, &unavailable) {
+        if plan.is_met_without(&context.network, &unavailable, &[]) {
             return Ok(lifecycle::definitions(&channel.name));
         }
         // Applications do not need this policy. If all peers run, they only need time to discover each other.
@@ -288,7 +288,7 @@ impl ChannelTest<'_> {
             .endorsement_plan(state.channel, name, gateway)
             .await?;
         let mut unavailable = self.unavailable();
-        if !plan.is_met_without(&context.network, &unavailable) {
+        if !plan.is_met_without(&context.network, &unavailable, &[]) {
             return Err(if unavailable.is_empty() && !state.has_anchor_peers() {
                 Failure::Untestable(
                     "it has no anchor peers, so a Gateway cannot find endorsers".to_owned(),
@@ -308,7 +308,7 @@ impl ChannelTest<'_> {
                 Ok(response) => responses.push(response),
                 Err(mut error) => {
                     unavailable.push(peer);
-                    if !plan.is_met_without(&context.network, &unavailable) {
+                    if !plan.is_met_without(&context.network, &unavailable, &[]) {
                         error.message = format!("cannot call chaincode {name}: {}", error.message);
                         return Err(error.into());
                     }

@@ -136,6 +136,13 @@ pub async fn add(
             return Err(refuse_with("org", "/org", message, hint));
         }
     };
+    // A member's own keys are ahead of the channel while it replaces its CA.
+    let notes = if own.is_some() {
+        Vec::new()
+    } else {
+        let config = crate::client::blocks::configuration(context, channel).await?;
+        definition.check(&config.group, group_name(ordering))?
+    };
     let changed = if ordering {
         change::apply(context, channel, |root| {
             definition.add_to(root, ORDERER);
@@ -147,6 +154,7 @@ pub async fn add(
     };
     let open = matches!(changed, ChangeOutcome::Pending(_));
     let mut done = change_report(channel, changed);
+    done.notes.extend(notes);
     if let (false, false, Some(org)) = (open, ordering, own) {
         join_and_record(context, channel, org, &mut done).await?;
     }

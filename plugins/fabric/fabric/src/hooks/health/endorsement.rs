@@ -19,8 +19,12 @@ pub struct Chaincodes {
     pub blocked: Vec<String>,
 }
 
-/// Returns `None` if no peer can be asked.
-pub async fn discover(context: &OperationContext, state: &ChannelState<'_>) -> Option<Chaincodes> {
+/// Peers at the addresses `unreachable` do not count. Returns `None` if no peer can be asked.
+pub async fn discover(
+    context: &OperationContext,
+    state: &ChannelState<'_>,
+    unreachable: &[&str],
+) -> Option<Chaincodes> {
     let peers: Vec<_> = state.working_peers().take(MAX_PEERS).collect();
     let deployed = context
         .deployed_chaincodes(state.channel, *peers.first()?, state.has_lifecycle())
@@ -44,7 +48,7 @@ pub async fn discover(context: &OperationContext, state: &ChannelState<'_>) -> O
         let verdicts = plans
             .iter()
             .flatten()
-            .map(|plan| plan.is_met_without(&context.network, &down));
+            .map(|plan| plan.is_met_without(&context.network, &down, unreachable));
         if !verdicts.min()? {
             blocked.push(name.clone());
         }

@@ -7,7 +7,7 @@ use fabric_channel::policy;
 
 use super::consensus::{Outage, active, with_known_height};
 use super::survey::{ChannelState, Member, Problem, Survey, greatest_height};
-use super::{NAME, endorsement, gateway, gossip, party_notes, private_data};
+use super::{NAME, endorsement, gateway, gossip, party_notes, private_data, routes};
 use crate::client::context::{Node, OperationContext};
 use crate::client::hint;
 use crate::client::probe::{Availability, Probe};
@@ -28,11 +28,16 @@ pub async fn of_survey(
     let mut findings: Diagnostics = nodes
         .filter_map(|(node, probe)| of_node(context, node, probe))
         .collect();
+    // One channel at a time, which limits the number of processes in a peer's container.
+    let mut unreachable = Vec::new();
+    for state in &survey.channels {
+        let addresses = routes::unreachable_peers(context, state).await;
+        findings.extend(routes::of_peers(state, &addresses));
+        unreachable.push(addresses);
+    }
+    let channels = survey.channels.iter().zip(&unreachable);
     let chaincodes = join_all(
-        survey
-            .channels
-            .iter()
-            .map(|state| endorsement::discover(context, state)),
+        channels.map(|(state, addresses)| endorsement::discover(context, state, addresses)),
     )
     .await;
     let mut outages = Vec::new();
@@ -40,7 +45,13 @@ pub async fn of_survey(
         outages.extend((note.severity == Severity::Error).then(|| note.message.clone()));
     };
     for (state, chaincodes) in survey.channels.iter().zip(&chaincodes) {
-        findings.extend(of_outage(context, survey, state).inspect(&mut note_outage));
+        let cause = Box::pin(routes::of_orderers(context, state)).await;
+        let mut outage = of_outage(context, survey, state);
+        if let Some((outage, cause)) = outage.as_mut().zip(cause) {
+            outage.message = format!("{}: {}", outage.message, cause.message);
+            outage.hint = cause.hint;
+        }
+        findings.extend(outage.inspect(&mut note_outage));
         if matches!(state.outage, Some(Outage::NotCreated | Outage::LedgerLost)) {
             continue;
         }

@@ -28,7 +28,7 @@ pub struct Remote {
     pub id: String,
     /// The name in messages.
     pub name: String,
-    /// The address of an orderer, if it is known.
+    /// The address of an orderer or of a running peer, if it is known.
     pub address: String,
     /// The MSP ID of its organization, if that is known.
     pub msp_id: String,
@@ -216,6 +216,7 @@ async fn discover_peers(
             .chain([found.height])
             .max();
         (alive.state, alive.height) = (Liveness::Alive, height);
+        alive.address.clone_from(&found.endpoint);
         peers.push(alive);
     }
 }
