@@ -32,12 +32,18 @@ type chain struct {
 	// partyName is empty unless the network has several parties. Only alpha has partners.
 	partyName string
 	partners  []*chain
+	// admin is the kubeconfig of the cluster's administrator.
+	admin string
+	// host is the address of a Kubernetes node in a party's cluster.
+	host string
 }
 
-func newChain(n network) *chain {
+func newChain(n network) *chain { return newChainIn(kubeconfig, n) }
+
+func newChainIn(admin string, n network) *chain {
 	namespace := fmt.Sprintf("%s-%s-%s", prefix, strings.ReplaceAll(n.name, ".", "-"), strings.ToLower(rand.Text()[:4]))
 	ctx, cancel := context.WithCancel(interrupted)
-	return &chain{network: n, cluster: client.Watch(ctx, kubeconfig, namespace, chainName), cancel: cancel}
+	return &chain{network: n, cluster: client.Watch(ctx, admin, namespace, chainName), cancel: cancel, admin: admin}
 }
 
 // nodes returns the nodes that must have every block.
@@ -143,7 +149,7 @@ func (c *chain) remove() {
 		c.exec(context.Background(), binary, "delete", chainName, "--purge", "-y")
 	} else {
 		// A party cannot delete its own namespace.
-		c.cluster.Kubeconfig = kubeconfig
+		c.cluster.Kubeconfig = c.admin
 		defer os.RemoveAll(c.cluster.Home)
 	}
 	// The next scenario needs the NodePorts before the namespace has terminated.

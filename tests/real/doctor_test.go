@@ -27,12 +27,18 @@ func (f finding) commandMatching(pattern *regexp.Regexp) []string {
 		return nil
 	}
 	args := strings.Fields(match[1])
-	// The suite adds the namespace to every command, and has no terminal for a confirmation.
-	if index := slices.Index(args, "-n"); index >= 0 {
-		args = slices.Delete(args, index, index+2)
-	}
+	args = withoutNamespace(args)
+	// The suite has no terminal for a confirmation.
 	if args[0] == "repair" {
 		args = append(args, "-y")
+	}
+	return args
+}
+
+// withoutNamespace removes -n from a printed command, because the suite adds it to every command.
+func withoutNamespace(args []string) []string {
+	if index := slices.Index(args, "-n"); index >= 0 {
+		return slices.Delete(args, index, index+2)
 	}
 	return args
 }

@@ -16,9 +16,10 @@ import (
 )
 
 // Each party has its own namespace, ServiceAccount and home directory, and reaches the others through NodePorts.
+// A party in CHAIN_TEST_PARTY_KUBECONFIGS also has its own cluster.
 // The run of a scenario acts for alpha, whose nodes receive the traffic.
 
-// nodePortHost is the address of a Kubernetes node. becomeParty sets it.
+// nodePortHost is the address of a Kubernetes node in alpha's cluster. becomeParty sets it.
 var nodePortHost string
 
 // quorumParties has two QBFT validators at alpha, and one each at beta and gamma.
@@ -68,7 +69,10 @@ func (r *run) becomeParty(name string) {
 	r.kubectl("create", "serviceaccount", name)
 	r.kubectl("apply", "-f", "../../docs/reference/rbac/operator.yaml")
 	r.kubectl("create", "rolebinding", name, "--role=kubectl-chain-operator", "--serviceaccount="+namespace+":"+name)
-	nodePortHost = r.stdout("kubectl", "get", "nodes", "-o", `jsonpath={.items[0].status.addresses[?(@.type=="InternalIP")].address}`)
+	r.host = r.stdout("kubectl", "get", "nodes", "-o", `jsonpath={.items[0].status.addresses[?(@.type=="InternalIP")].address}`)
+	if r.parent == nil {
+		nodePortHost = r.host
+	}
 	var config object
 	r.decode(&config, "kubectl", "config", "view", "--minify", "--flatten")
 	config["users"].([]any)[0].(object)["user"] = object{"token": r.stdout("kubectl", "create", "token", name, "--duration=24h")}
@@ -96,6 +100,16 @@ func (r *run) stdout(program string, args ...string) string {
 	return strings.TrimSpace(string(output))
 }
 
+// partyKubeconfig applies CHAIN_TEST_PARTY_KUBECONFIGS, a comma-separated list of PARTY=PATH.
+func partyKubeconfig(party string) string {
+	for entry := range strings.SplitSeq(os.Getenv("CHAIN_TEST_PARTY_KUBECONFIGS"), ",") {
+		if path, ok := strings.CutPrefix(entry, party+"="); ok {
+			return path
+		}
+	}
+	return kubeconfig
+}
+
 // parties returns this run, and a run for each partner.
 func (r *run) parties() []*run {
 	all := []*run{r}
@@ -114,7 +128,7 @@ func (r *run) party(name string) *run {
 	}
 	n := r.network
 	n.name, n.voters, n.others = name, 0, r.partnerNodes[name]
-	party := &run{chain: newChain(n), t: r.t, parent: r}
+	party := &run{chain: newChainIn(partyKubeconfig(name), n), t: r.t, parent: r}
 	party.traffic, r.partners = r.traffic, append(r.partners, party.chain)
 	party.becomeParty(name)
 	return party
@@ -123,7 +137,7 @@ func (r *run) party(name string) *run {
 // exportBundle returns the path of this party's current bundle.
 func (r *run) exportBundle() string {
 	path := filepath.Join(r.cluster.Home, r.partyName+".yaml")
-	bundle := r.stdout(binary, "export", chainName, "--party", r.partyName, "--host", nodePortHost)
+	bundle := r.stdout(binary, "export", chainName, "--party", r.partyName, "--host", r.host)
 	r.check(os.WriteFile(path, []byte(bundle+"\n"), 0o600))
 	return path
 }
@@ -173,7 +187,7 @@ func admitToQuorum(r *run) {
 
 func admitToFabric(r *run) {
 	beta := r.party("beta")
-	beta.must("join", "-f", r.exportBundle(), "--orgs", "org3="+nodePortHost, "--peers", strconv.Itoa(len(beta.others)),
+	beta.must("join", "-f", r.exportBundle(), "--orgs", "org3="+beta.host, "--peers", strconv.Itoa(len(beta.others)),
 		"--channel", client.FabricChannel, "--chaincode", client.FabricChaincode+"="+image("chain-test/chaincode:1.0"),
 		"--namespaces=one", "--expose-type=NodePort", "--expose-port=30200", "--peer-image", image("hyperledger/fabric-peer:2.5.16"),
 		"--wait", timeoutFlag())

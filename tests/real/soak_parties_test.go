@@ -146,7 +146,7 @@ func (s *soak) drainTwoParties() {
 
 // evict does what `kubectl drain` does to one pod, as the administrator of the cluster.
 func (r *run) evict(pod client.Pod) outcome {
-	admin := &client.Cluster{Kubeconfig: kubeconfig, Namespace: r.cluster.Namespace}
+	admin := &client.Cluster{Kubeconfig: r.admin, Namespace: r.cluster.Namespace}
 	path := fmt.Sprintf("/api/v1/namespaces/%s/pods/%s/eviction", admin.Namespace, pod.Name)
 	command := admin.Command(interrupted, "kubectl", "create", "--raw", path, "-f", "-")
 	command.Stdin = strings.NewReader(fmt.Sprintf(`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pod.Name))

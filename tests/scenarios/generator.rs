@@ -121,6 +121,8 @@ const SHARED_STEPS: &[Choice] = &[
     (2, FABRIC, "alpha rewind"),
     (2, ALL, "alpha rewind beta"),
     (4, ALL, "heal"),
+    (3, QBFT, "{party} move"),
+    (3, QBFT, "{party} cut {other} {disruption}"),
 ];
 
 /// The commands that take a node down.

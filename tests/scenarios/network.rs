@@ -32,6 +32,10 @@ pub struct Network {
     node_keys: BTreeMap<String, String>,
     /// The text of the bundles that each party has received.
     pub bundles: BTreeMap<&'static str, String>,
+    /// The hosts of the parties that have moved. A bundle without that host has an address that leads nowhere.
+    pub hosts: BTreeMap<&'static str, String>,
+    /// The party whose link to the others is cut.
+    pub cut: Option<String>,
     /// The nodes that still ran when the network lost its quorum. The scenario takes the value after each step.
     pub quorum_loss: Option<BTreeSet<String>>,
     had_quorum: bool,
@@ -57,6 +61,8 @@ impl Network {
             lost_logs: BTreeMap::new(),
             node_keys: BTreeMap::new(),
             bundles: BTreeMap::new(),
+            hosts: BTreeMap::new(),
+            cut: None,
             quorum_loss: None,
             had_quorum: false,
             behind: BTreeSet::new(),
@@ -98,15 +104,25 @@ impl Network {
         }
     }
 
-    /// Nodes of two parties connect only if each party has a bundle with the key of the other node.
+    /// Nodes of two parties connect only if one dials the current address of the other, and each party has the other node's key.
     fn can_connect(&self, one: &str, other: &str) -> bool {
-        let accepts = |node: &str, peer: &str| {
-            self.bundles
-                .get(party_of(node))
-                .is_some_and(|bundles| bundles.contains(&self.node_keys[peer]))
+        let has = |node: &str, text: &str| {
+            let bundles = self.bundles.get(party_of(node));
+            bundles.is_some_and(|bundles| bundles.contains(text))
         };
-        let is_known =
-            party_of(one) == party_of(other) || (accepts(one, other) && accepts(other, one));
+        let accepts = |node: &str, peer: &str| has(node, &self.node_keys[peer]);
+        let dials = |node: &str, peer: &str| {
+            let host = self.hosts.get(party_of(peer));
+            host.is_none_or(|host| has(node, &format!("\"{host}:")))
+        };
+        let is_cut = [one, other]
+            .map(|node| Some(party_of(node)))
+            .contains(&self.cut.as_deref());
+        let is_known = party_of(one) == party_of(other)
+            || (accepts(one, other)
+                && accepts(other, one)
+                && (dials(one, other) || dials(other, one))
+                && !is_cut);
         is_known && !self.isolated.contains(one) && !self.isolated.contains(other)
     }
 
@@ -198,12 +214,14 @@ impl Network {
 
     /// Lets restored nodes fetch blocks from their peers. Fabric's orderers cannot do that.
     fn exchange_blocks(&mut self) {
-        self.ledger.isolated = self
-            .running
-            .iter()
-            .filter(|node| self.peers(node).is_empty())
-            .cloned()
-            .collect();
+        // Only the largest group of connected nodes can have a quorum.
+        let group = |node: &String| {
+            let near = self.peers(node).into_iter();
+            let all = near.flat_map(|peer| self.peers(peer).into_iter().chain([peer]));
+            all.cloned().collect::<BTreeSet<_>>()
+        };
+        let largest = self.running.iter().map(group).max_by_key(BTreeSet::len);
+        self.ledger.isolated = &self.running - &largest.unwrap_or_default();
         for node in &self.behind & &self.running {
             if self
                 .peers(&node)

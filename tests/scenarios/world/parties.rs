@@ -8,6 +8,7 @@ use super::World;
 use super::remedies::MAX_REMEDIES;
 use crate::scenarios::chains::{Chain, Origin, kubectl_output};
 use crate::scenarios::invariants::{Checked, require};
+use crate::scenarios::network::Network;
 use crate::scenarios::process::Process;
 use crate::scenarios::snapshot::{entries, items, text};
 use crate::scenarios::wait_until;
@@ -149,6 +150,8 @@ impl Parties {
         match words[..] {
             ["heal"] => self.heal()?,
             [party, "rotation", node] => self.rotate(party, node)?,
+            [party, "move"] => self.move_all(party)?,
+            [party, "cut", other] => self.during_cut(party, other)?,
             [party, "rewind"] => self.rewind(party, None)?,
             [party, "rewind", absent] => self.rewind(party, Some(absent))?,
             [party, "during-backup", other] => self.during_backup(party, other)?,
@@ -165,9 +168,7 @@ impl Parties {
         let services = kubectl_output("get services -A -o json", String::new());
         let services: Value = serde_json::from_slice(&services).unwrap();
         let ports = items(&services["items"]).flat_map(|service| items(&service["spec"]["ports"]));
-        let open: Vec<String> = ports
-            .map(|port| format!("{HOST}:{}", port["nodePort"]))
-            .collect();
+        let open: Vec<String> = ports.map(|port| format!(":{}", port["nodePort"])).collect();
         for (party, bundle) in self
             .worlds
             .iter()
@@ -179,7 +180,7 @@ impl Parties {
                 let address = text(&endpoint["address"]).to_owned();
                 require!(
                     "addresses",
-                    open.contains(&address),
+                    open.iter().any(|port| address.ends_with(port)),
                     "{party} no longer listens at {address}"
                 );
             }
@@ -210,6 +211,74 @@ impl Parties {
         self.names()
             .into_iter()
             .try_for_each(|name| self.party(name).step("start --all").map(drop))
+    }
+
+    /// Changes the network without a command, which may cost its quorum.
+    fn disturb(&mut self, change: impl FnOnce(&mut Network)) {
+        let network = self.worlds[0].network();
+        let mut network = network.lock().unwrap();
+        change(&mut network);
+        network.advance();
+        network.quorum_loss = None;
+    }
+
+    /// Gives every party a new host. The bundle of `first` alone must connect all nodes, without a restart.
+    fn move_all(&mut self, first: &str) -> Checked {
+        self.start_all()?;
+        let mut names = self.names();
+        names.sort_by_key(|name| *name != first);
+        let generation = self.counts().get("move").copied().unwrap_or_default();
+        self.party(first).count("move");
+        let host = |name: &str| format!("{name}{generation}.example");
+        self.disturb(|network| {
+            network.hosts = names.iter().map(|name| (*name, host(name))).collect()
+        });
+        let is_complete =
+            |parties: &Self| parties.worlds[0].network().lock().unwrap().is_complete();
+        require!(
+            "addresses",
+            !is_complete(self),
+            "nodes are connected without an address"
+        );
+        let pods = |parties: &Self| {
+            let pods = parties
+                .worlds
+                .iter()
+                .flat_map(|world| world.now.pods.values());
+            pods.map(|pod| pod["metadata"]["uid"].clone())
+                .collect::<Vec<_>>()
+        };
+        let before = pods(self);
+        for name in names {
+            self.send_bundle(name, &format!("export --host {} > bundle.yaml", host(name)))?;
+            require!(
+                "addresses",
+                is_complete(self),
+                "the bundle of {name} has not connected the nodes"
+            );
+        }
+        require!(
+            "scope",
+            pods(self) == before,
+            "a new address has restarted a node"
+        );
+        Ok(())
+    }
+
+    /// Runs `OTHER-PARTY COMMAND` while the link of `party` is cut.
+    fn during_cut(&mut self, party: &str, other: &str) -> Checked {
+        self.start_all()?;
+        self.disturb(|network| network.cut = Some(party.to_owned()));
+        let (other, line) = other.split_once(' ').unwrap();
+        let output = self.party(other).run("doctor").output;
+        require!(
+            "diagnosis",
+            output.contains(&format!("{party}-node0")),
+            "`doctor` of {other} does not name the nodes of {party}"
+        );
+        self.party(other).step(&format!("try {line}"))?;
+        self.disturb(|network| network.cut = None);
+        self.heal()
     }
 
     /// Runs `OTHER-PARTY COMMAND` while a backup of `party` has paused a node.
@@ -426,4 +495,14 @@ fn a_fabric_party_keeps_its_keys_until_it_has_left_the_channel() {
     let submit = format!("run channel-submit ch --file {}", update.display());
     parties.party("beta").succeed(&submit).unwrap();
     assert!(purge(&mut parties).succeeded());
+}
+
+#[test]
+fn the_network_follows_new_addresses_and_survives_a_cut_link() {
+    let mut parties = Parties::new(Chain::find("goquorum-parties"));
+    for step in ["beta move", "gamma cut beta stop node0"] {
+        parties
+            .step(step)
+            .unwrap_or_else(|error| panic!("{error:?}\n{}", parties.log()));
+    }
 }
