@@ -206,7 +206,7 @@ impl<'a> ExternalCertificate<'a> {
         let key = kept(host, self.subject, key_item)
             .ok_or_else(|| issue::missing_item(&self.subject.id, key_item))?;
         let key = PrivateKey::parse_pem(&key).map_err(fault_at("key", ""))?;
-        let hosts = issue::hosts(self.subject, self.org, self.usage)?;
+        let hosts = issue::renewed_hosts(self.subject, self.org, self.usage, &self.current)?;
         let request = SigningRequest::for_successor(&self.current, &hosts, &key)
             .map_err(fault_at("certificate", ""))?;
         Ok(Blob {

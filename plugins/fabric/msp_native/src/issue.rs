@@ -336,6 +336,31 @@ pub fn hosts(
     })
 }
 
+/// Adds the names of a certificate that `hosts` lacks.
+pub fn add_names_of(certificate: &Certificate, hosts: &mut Vec<String>) {
+    let addresses = certificate.ip_addresses().iter().map(ToString::to_string);
+    for name in certificate.dns_names().iter().cloned().chain(addresses) {
+        if !hosts.contains(&name) {
+            hosts.push(name);
+        }
+    }
+}
+
+/// Returns the names for the successor of a certificate. An orderer keeps its earlier names: the other consenters dial the address
+/// in the channel, which only a quorum can change.
+pub fn renewed_hosts(
+    subject: &Subject,
+    org: &Subject,
+    usage: CertificateUse,
+    old: &Certificate,
+) -> Result<Vec<String>, Diagnostics> {
+    let mut names = hosts(subject, org, usage)?;
+    if subject.kind == kind::ORDERER && usage == CertificateUse::Tls {
+        add_names_of(old, &mut names);
+    }
+    Ok(names)
+}
+
 /// Returns the required host names of a node that its TLS certificate does not cover.
 pub fn missing_names(
     subject: &Subject,

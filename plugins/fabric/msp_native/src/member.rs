@@ -41,11 +41,11 @@ impl Member<'_> {
             Some(old) if !is_renewed => old.clone(),
             Some(old) if is_external => external_ca::accepted(self.at.host, self.subject, usage)
                 .unwrap_or_else(|| old.clone()),
-            Some(old) => self.renew(
-                usage,
-                &parse(old)?,
-                &issue::hosts(self.subject, self.org, usage)?,
-            )?,
+            Some(old) => {
+                let old = parse(old)?;
+                let hosts = issue::renewed_hosts(self.subject, self.org, usage, &old)?;
+                self.renew(usage, &old, &hosts)?
+            }
         };
         if stored.is_some() {
             self.check_existing(usage, &pem)?;
@@ -147,8 +147,7 @@ impl Member<'_> {
             // Other nodes connect to the Service. Channels identify an orderer by its TLS key, which stays the same.
             if !is_external && !hosts.iter().all(|host| certificate.covers(host)) {
                 hosts.retain(|host| !certificate.covers(host));
-                hosts.extend_from_slice(certificate.dns_names());
-                hosts.extend(certificate.ip_addresses().iter().map(ToString::to_string));
+                issue::add_names_of(&certificate, &mut hosts);
                 return self.renew(usage, &certificate, &hosts);
             }
             if certificate.validity().not_after < issue::unix_seconds(self.at.call.now_ms) {

@@ -20,10 +20,14 @@ fn call(subject: &str) -> Call {
 
 /// A host that knows the authorities of `org1`, and they.
 fn authorities() -> (TestHost, Vec<Item>) {
+    authorities_of("org/org1")
+}
+
+fn authorities_of(org: &str) -> (TestHost, Vec<Item>) {
     let host = TestHost::new();
-    let call = call("org/org1");
+    let call = call(org);
     let born = plugin().provision(&host.at(&call)).unwrap();
-    (host.kept("org/org1", role::MSP, &born.keep), born.keep)
+    (host.kept(org, role::MSP, &born.keep), born.keep)
 }
 
 fn text<'a>(items: &'a [Item], name: &str) -> &'a str {
@@ -125,6 +129,38 @@ fn a_renewed_certificate_is_over_the_same_key() {
     assert_eq!(new.dns_names(), old.dns_names());
     assert!(new.validity().not_after > old.validity().not_after);
     assert_ne!(new.serial(), old.serial());
+}
+
+#[test]
+fn only_an_orderer_keeps_a_name_that_left_the_spec() {
+    for (id, is_kept) in [
+        ("orderer/orderer0.orderer", true),
+        ("peer/peer1.org1", false),
+    ] {
+        let at_address = |address: &str| {
+            let mut all = fixture::topology(Release::V2_5, Size::default(), &ROLES);
+            let subject = all.subjects.iter_mut().find(|it| it.id == id).unwrap();
+            subject.extra = json!({"host": "node", "sans": [address]}).to_string();
+            Msp::open(all).unwrap()
+        };
+        let org = format!("org/{}", id.rsplit('.').next().unwrap());
+        let (mut call, (host, _)) = (call(id), authorities_of(&org));
+        let mut kept = at_address("192.0.2.1")
+            .provision(&host.at(&call))
+            .unwrap()
+            .keep;
+        call.renew = vec![item::TLS_CERT.to_owned()];
+        // An interrupted `cert-renew` runs twice.
+        for _ in 0..2 {
+            let host = authorities_of(&org).0.kept(id, role::MSP, &kept);
+            let made = at_address("192.0.2.2").provision(&host.at(&call)).unwrap();
+            kept.retain(|it| it.name != item::TLS_CERT);
+            kept.extend(made.keep);
+            let renewed = Certificate::parse_pem(text(&kept, item::TLS_CERT)).unwrap();
+            assert!(renewed.covers("192.0.2.2"), "{id}");
+            assert_eq!(renewed.covers("192.0.2.1"), is_kept, "{id}");
+        }
+    }
 }
 
 /// A host that came into the spec later: every run says so, and a renewal brings it into the certificate.

@@ -19,6 +19,8 @@ const KEYS: &[&str] = &[
     "x-chain-applies-to",
     "x-chain-change-hint",
     "x-chain-enabled-by",
+    "x-chain-exposes-peers",
+    "x-chain-shared-keys",
     "x-chain-bulk",
     "x-chain-cached",
     "x-chain-secret",
