@@ -139,6 +139,9 @@ fn chain_line(chain: &ChainStatus) -> String {
         "{}/{nodes} nodes ready",
         chain.ready.saturating_sub(ready)
     );
+    if !chain.unreached.is_empty() {
+        line.push_str(" in the reachable clusters");
+    }
     if count > 0 {
         let _ = write!(line, ", {ready}/{count} add-on pods ready");
     }

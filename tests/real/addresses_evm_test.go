@@ -123,7 +123,7 @@ func (r *run) expectFullMesh(cause string) {
 func (r *run) withoutRestarts(steps func()) {
 	processes := func() (all []string) {
 		for _, party := range r.parties()[1:] {
-			all = append(all, party.stdout("kubectl", "get", "pod", chainName+"-node0-0", "-o", "jsonpath={.status.containerStatuses[*].containerID}"))
+			all = append(all, party.stdout("kubectl", "get", "pod", party.pod("node0").Name, "-o", "jsonpath={.status.containerStatuses[*].containerID}"))
 		}
 		return all
 	}

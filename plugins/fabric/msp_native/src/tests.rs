@@ -151,7 +151,8 @@ fn only_an_orderer_keeps_a_name_that_left_the_spec() {
             .keep;
         call.renew = vec![item::TLS_CERT.to_owned()];
         // An interrupted `cert-renew` runs twice.
-        for _ in 0..2 {
+        for days in 1..=2 {
+            call.now_ms = BORN + days * 24 * 3_600_000;
             let host = authorities_of(&org).0.kept(id, role::MSP, &kept);
             let made = at_address("192.0.2.2").provision(&host.at(&call)).unwrap();
             kept.retain(|it| it.name != item::TLS_CERT);

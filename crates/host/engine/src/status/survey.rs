@@ -223,10 +223,12 @@ impl Survey {
                 findings.push(Code::NoQuorum.error(message, hint.clone()));
             }
         }
+        let unreached: BTreeSet<String> = chain.unreached_nodes().collect();
         for (id, description) in &self.broken {
             let warning = Code::VoterAbsent.warning(description.clone(), hint.clone());
             match examined {
-                Some(examined) if examined.failing.contains(id) => {}
+                // The node's cluster has its own finding, and no command could restart the node.
+                Some(examined) if examined.failing.contains(id) || unreached.contains(id) => {}
                 Some(_) if view.state(id) == Some(Liveness::Down) => {
                     let lead =
                         "check the network policies and firewalls between the nodes, and then run";

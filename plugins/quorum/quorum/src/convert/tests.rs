@@ -50,7 +50,7 @@ fn refused(text: &str) -> (String, String) {
 #[test]
 fn the_descriptor_says_what_is_read_and_written() {
     let formats = crate::descriptor::descriptor().formats;
-    assert_eq!(formats.len(), 2);
+    assert_eq!(formats.len(), 3);
     assert!(formats[0].read && formats[0].write);
     assert!(formats[0].keys.contains(&"external_nodes".to_owned()));
 }

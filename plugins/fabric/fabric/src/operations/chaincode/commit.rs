@@ -83,7 +83,7 @@ pub async fn commit(
                 channel,
                 (&call, signer),
                 &peers,
-                &says,
+                &format!("endorsing the commit of chaincode {}", definition.name),
                 &wanted,
             )
             .await;
