@@ -127,6 +127,7 @@ async fn the_old_address_of_moved_orderers_can_be_routed_to_their_pods() {
         user.output("create moved -f chain.yaml --route-old-addresses --wait=false");
     messages.assert_contains("3 of 3 orderers dial each other at 192.0.2.1");
     assert_eq!(routes().await, [""; 0]);
+    user.run("stop moved --all");
     write("192.0.2.2");
     user.run("apply moved -f chain.yaml --route-old-addresses --wait=false");
     assert_eq!(
