@@ -35,6 +35,12 @@ const NOT_INHERITED: [&str; 4] = [
     "prometheus.io/",
 ];
 
+/// The annotations that keep Cluster Autoscaler and Karpenter from evicting the pod during a copy.
+const NO_EVICTION: [(&str, &str); 2] = [
+    ("cluster-autoscaler.kubernetes.io/safe-to-evict", "false"),
+    ("karpenter.sh/do-not-disrupt", "true"),
+];
+
 pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
     let VolumePod {
         workload,
@@ -113,7 +119,10 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
     for (key, value) in [(MANAGED_BY, MANAGER), (UID, uid), (RECORD, VOLUMES)] {
         labels.insert(key.to_owned(), value.into());
     }
-    let mut metadata = json!({"name": name, "namespace": namespace, "labels": labels, "annotations": inherited("annotations")});
+    let mut annotations = inherited("annotations");
+    annotations.extend(NO_EVICTION.map(|(key, value)| (key.to_owned(), value.into())));
+    let mut metadata =
+        json!({"name": name, "namespace": namespace, "labels": labels, "annotations": annotations});
     if [&spec, &container]
         .iter()
         .all(|part| part.pointer("/securityContext/runAsUser").is_none())
@@ -195,7 +204,10 @@ mod tests {
         );
         let path = at("/spec/containers/0/volumeMounts/0/mountPath");
         assert_eq!(path, "/volumes/c-0-data");
-        assert_eq!(at("/metadata/annotations"), json!({}));
+        assert_eq!(
+            at("/metadata/annotations"),
+            json!({"cluster-autoscaler.kubernetes.io/safe-to-evict": "false", "karpenter.sh/do-not-disrupt": "true"})
+        );
         let workload = &json!({"spec": {"template": {"spec": {"containers": [{"name": "main"}]}}}});
         let without_id = manifest(
             "c-0-volumes",
