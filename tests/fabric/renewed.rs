@@ -1,9 +1,11 @@
 //! Certificates are made again over the same key, by one operation.
 
 use chain_cluster::object_api::ApiKind;
+use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;
 
 use super::Operator;
+use super::front::Front;
 use super::plane::plane;
 
 /// A certificate that an orderer's pod reads, from the `ConfigMap`s of its files.
@@ -75,4 +77,41 @@ async fn a_renewed_certificate_is_another_over_the_same_key() {
     // A second run of the same chain makes nothing again.
     one.run("apply renew --stack fabric --orgs nsr --orderer-org nso --peers 1 --namespaces one");
     assert_eq!(certificate(&one, TLS).await, after);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expiring_ca_is_reported_with_the_command_that_renews_it() {
+    let _front = Front::of(plane(), "aging");
+    let one = Operator::new(plane(), "fabricaging").await;
+    one.run(
+        "create aging --stack fabric --namespaces one --orgs 1 --peers 1 --orderers 1 --channel ch --wait \
+         --msp-authority-days 10 --msp-days 365",
+    );
+    let rotate = |org: &str| format!("rotate {org} --key ca-certificates --chain aging");
+    let (_, status, warnings) = one.output("status aging --probe");
+    status.assert_contains(" 9d ");
+    warnings.assert_contains("certificate ca-cert, tlsca-cert of org/org1 expires on");
+    let (_, diagnosis, _) = one.output("doctor aging");
+    diagnosis.assert_contains(&rotate("org1"));
+    diagnosis.assert_lacks("cert-renew");
+    one.run("metrics aging")
+        .assert_contains("a certificate of a CA of ");
+
+    one.run("apply aging --msp-authority-days 3650");
+    one.run(&rotate("org1"));
+    let (_, diagnosis, _) = one.output("doctor aging");
+    diagnosis.assert_contains(&rotate("orderer"));
+    diagnosis.assert_lacks("org/org1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_certificates_of_a_revoked_user_may_expire() {
+    let _front = Front::of(plane(), "revoked");
+    let one = Operator::new(plane(), "fabricrevoked").await;
+    one.run("create revoked --stack fabric --namespaces one --orgs 1 --peers 1 --orderers 1 --channel ch --wait --msp-days 10");
+    one.run("run identity-revoke User1@org1 --chain revoked -y");
+    one.run("status revoked").assert_contains("expires on");
+    one.run("apply revoked --msp-days 365");
+    one.run("run cert-renew --chain revoked");
+    one.output("doctor revoked").1.assert_lacks("expires");
 }

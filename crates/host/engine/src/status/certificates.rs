@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
-use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, CertificateRevocationListDer};
 use x509_cert::Certificate;
+use x509_cert::crl::CertificateList;
 use x509_cert::der::Decode as _;
 
 use crate::stored::ChainContext;
@@ -35,7 +36,76 @@ fn own_expiries(chain: &ChainContext) -> Vec<Expiry<'_>> {
         .iter()
         .filter(|subject| !subject.foreign);
     let own: BTreeSet<&str> = own.map(|subject| subject.id.as_str()).collect();
-    expiries(&chain.public, |id| own.contains(id))
+    let mut all = expiries(&chain.public, |id| own.contains(id));
+    // Nobody can renew a revoked identity, and nothing depends on a user's.
+    let revoked = revoked(chain);
+    let is_revoked =
+        |it: &&Expiry<'_>| revoked.contains(&it.id) && !is_essential(chain, it.subject);
+    let users: BTreeSet<&str> = all.iter().filter(is_revoked).map(|it| it.subject).collect();
+    all.retain(|expiry| !users.contains(expiry.subject));
+    all
+}
+
+/// Returns the certificates on the revocation lists in public items, and in the fields of the state that operations have stored.
+fn revoked(chain: &ChainContext) -> BTreeSet<CertificateId> {
+    let items = chain
+        .public
+        .items
+        .values()
+        .flat_map(BTreeMap::values)
+        .flat_map(BTreeMap::values);
+    let items = items.filter_map(|content| STANDARD.decode(content).ok());
+    let states = chain
+        .head
+        .subjects
+        .values()
+        .flat_map(|record| record.state.values());
+    let fields = states.filter_map(|state| state.as_object()).flatten();
+    let fields = fields.filter_map(|(_, value)| Some(value.as_str()?.as_bytes().to_vec()));
+    items.chain(fields).flat_map(|pem| listed(&pem)).collect()
+}
+
+/// Returns the certificates on the revocation lists in a PEM file.
+fn listed(pem: &[u8]) -> Vec<CertificateId> {
+    let lists = CertificateRevocationListDer::pem_slice_iter(pem).map_while(Result::ok);
+    let lists = lists.filter_map(|der| <CertificateList>::from_der(&der).ok());
+    let entries = lists.flat_map(|list| {
+        let issuer = list.tbs_cert_list.issuer.to_string();
+        let entries = list
+            .tbs_cert_list
+            .revoked_certificates
+            .into_iter()
+            .flatten();
+        entries.map(move |entry| (issuer.clone(), entry.serial_number.as_bytes().to_vec()))
+    });
+    entries.collect()
+}
+
+/// Returns the `rotate` command that renews a certificate, if a plugin declares a key with that item and without a secret.
+fn rotation(chain: &ChainContext, expiry: &Expiry<'_>) -> Option<Remedy> {
+    let subject = chain
+        .topology
+        .subjects
+        .iter()
+        .find(|it| it.id == expiry.subject)?;
+    let key = chain.services.iter().find_map(|service| {
+        let descriptor = &service.plugin.descriptor;
+        let is_public = |item: &String| {
+            descriptor
+                .kept
+                .iter()
+                .any(|it| it.name == *item && !it.secret)
+        };
+        descriptor.keys().into_iter().find(|(_, key)| {
+            key.refusal.is_none()
+                && key.items.iter().any(|it| it == expiry.item)
+                && key.items.iter().all(is_public)
+        })
+    });
+    Some(Remedy::Rotate {
+        name: subject.name.clone(),
+        key: key?.0,
+    })
 }
 
 /// Returns the IDs of the nodes and CAs that have an expired certificate.
@@ -64,29 +134,51 @@ pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
     let remedy = whole.map_or(Remedy::Manual, |operation| Remedy::Run {
         operation: operation.name.clone(),
     });
-    let found = findings(
-        &own_expiries(chain),
-        |id| is_essential(chain, id),
-        chain_cluster::clock::now(),
-        hint.as_ref(),
-    );
-    found
-        .into_iter()
-        .map(|finding| Finding {
-            remedy: remedy.clone(),
-            ..finding
-        })
-        .collect()
+    let now = chain_cluster::clock::now();
+    let mut groups: Vec<(Option<Remedy>, Vec<Expiry<'_>>)> = Vec::new();
+    for expiry in own_expiries(chain).into_iter().filter(|it| it.is_due(now)) {
+        // A rotation needs a working network, which an expired CA does not allow.
+        let rotation = rotation(chain, &expiry).filter(|_| expiry.is_valid(now));
+        match groups.iter_mut().find(|(other, _)| *other == rotation) {
+            Some((_, group)) => group.push(expiry),
+            None => groups.push((rotation, vec![expiry])),
+        }
+    }
+    let mut all = Vec::new();
+    for (rotation, group) in groups {
+        let found = findings(&group, |id| is_essential(chain, id), now);
+        all.extend(found.into_iter().map(|finding| match &rotation {
+            Some(rotation) => finding.resolved_by(
+                rotation.clone(),
+                &chain.head.chain,
+                &chain.resolved.namespace,
+            ),
+            None => Finding {
+                hint: hint.clone(),
+                remedy: remedy.clone(),
+                ..finding
+            },
+        }));
+    }
+    all
 }
+
+/// The issuer and the serial number of a certificate.
+type CertificateId = (String, Vec<u8>);
 
 /// The end of one certificate.
 struct Expiry<'a> {
     subject: &'a str,
     item: &'a str,
     end: Timestamp,
+    id: CertificateId,
 }
 
 impl Expiry<'_> {
+    fn is_due(&self, now: Timestamp) -> bool {
+        self.end.duration_since(now) < SOON
+    }
+
     /// A certificate is valid throughout its last second (RFC 5280, section 4.1.2.5).
     fn is_valid(&self, now: Timestamp) -> bool {
         now.as_second() <= self.end.as_second()
@@ -99,8 +191,13 @@ fn expiries(public: &PublicData, is_own: impl Fn(&str) -> bool) -> Vec<Expiry<'_
         let items = roles.values().flatten();
         let items = items.filter(|(name, _)| !name.starts_with(chain_plugin_sdk::rotate::STAGED));
         all.extend(items.filter_map(|(item, content)| {
-            let end = expiry(&STANDARD.decode(content).ok()?)?;
-            Some(Expiry { subject, item, end })
+            let (end, id) = expiry(&STANDARD.decode(content).ok()?)?;
+            Some(Expiry {
+                subject,
+                item,
+                end,
+                id,
+            })
         }));
     }
     all
@@ -111,13 +208,9 @@ fn findings(
     expiries: &[Expiry<'_>],
     is_essential: impl Fn(&str) -> bool,
     now: Timestamp,
-    hint: Option<&String>,
 ) -> Vec<Finding> {
     let mut ending: BTreeMap<bool, Vec<&Expiry<'_>>> = BTreeMap::new();
-    for expiry in expiries
-        .iter()
-        .filter(|expiry| expiry.end.duration_since(now) < SOON)
-    {
+    for expiry in expiries.iter().filter(|expiry| expiry.is_due(now)) {
         ending.entry(expiry.is_valid(now)).or_default().push(expiry);
     }
     let findings = ending.into_iter().filter_map(|(is_valid, group)| {
@@ -142,17 +235,26 @@ fn findings(
         } else {
             Severity::Warning
         };
-        Some(Code::CertificateExpiry.finding(severity, message, hint.cloned()))
+        Some(Code::CertificateExpiry.finding(severity, message, None))
     });
     findings.collect()
 }
 
-/// Returns when the first certificate in a PEM file expires, or `None` if the file has no certificate.
-fn expiry(pem: &[u8]) -> Option<Timestamp> {
-    let der = CertificateDer::from_pem_slice(pem).ok()?;
-    let certificate = Certificate::from_der(&der).ok()?;
-    let not_after = certificate.tbs_certificate().validity().not_after;
-    Timestamp::from_second(not_after.to_unix_duration().as_secs().try_into().ok()?).ok()
+/// Returns the certificate in a PEM file that expires first, or `None` if the file has no certificate.
+fn expiry(pem: &[u8]) -> Option<(Timestamp, CertificateId)> {
+    let ends = CertificateDer::pem_slice_iter(pem)
+        .map_while(Result::ok)
+        .filter_map(|der| {
+            let certificate = Certificate::from_der(&der).ok()?;
+            let fields = certificate.tbs_certificate();
+            let seconds = fields.validity().not_after.to_unix_duration().as_secs();
+            let id = (
+                fields.issuer().to_string(),
+                fields.serial_number().as_bytes().to_vec(),
+            );
+            Some((Timestamp::from_second(seconds.try_into().ok()?).ok()?, id))
+        });
+    ends.min()
 }
 
 #[cfg(test)]
@@ -175,12 +277,7 @@ mod tests {
         .unwrap();
         let told = |now: &str| {
             let now = now.parse().unwrap();
-            let found = findings(
-                &expiries(&public, |id| id != "peer/far"),
-                |_| true,
-                now,
-                None,
-            );
+            let found = findings(&expiries(&public, |id| id != "peer/far"), |_| true, now);
             let found = found.into_iter().map(|it| (it.severity, it.message));
             found.collect::<Vec<_>>()
         };

@@ -8,7 +8,7 @@ use fabric_service::facts::NodeIdentity;
 use fabric_service::{Network, Release, kind, port, role};
 use serde_json::json;
 
-use super::status::expires_at;
+use super::status::{ca_expires_at, expires_at};
 use crate::report::report;
 
 /// The name of the hook.
@@ -39,12 +39,16 @@ pub fn metrics(all: &Topology, host: &dyn Host) -> Result<Report, Diagnostics> {
     let ends = nodes.filter(|it| !it.foreign).filter_map(|node| {
         let (_, text) = host.facts(&node.id, role::MSP).into_iter().next()?;
         let identity: NodeIdentity = serde_json::from_str(&text).ok()?;
-        Some((expires_at(&identity)?, node.name.as_str()))
+        Some((expires_at(&identity)?, node.name.clone()))
     });
+    let orgs = network.of_kind(kind::ORG).filter(|it| !it.foreign);
+    let ends = ends.chain(
+        orgs.filter_map(|org| Some((ca_expires_at(host, org)?, format!("a CA of {}", org.name)))),
+    );
     let (mut alerts, mut panels) = (alerts(&network), panels());
     alerts.extend(bft::alerts(&network));
     panels.extend(bft::panels(&network));
-    alerts.extend(ends.min().map(|(end, node)| certificate(end, node)));
+    alerts.extend(ends.min().map(|(end, node)| certificate(end, &node)));
     let answer = Answer {
         endpoints: endpoints.into_iter().flatten().collect(),
         alerts,

@@ -10,12 +10,13 @@ use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Report, Request, Subject, Topology, error, warning,
 };
 use fabric_identity::certificate::Certificate;
-use fabric_service::facts::NodeIdentity;
+use fabric_service::facts::{NodeIdentity, OrgIdentity};
 use fabric_service::{Network, kind, port, role};
 use fabric_transaction::metrics::{Channel, Metrics};
 use fabric_transaction::participation::{Relation, State};
 use serde_json::{Value, json};
 
+use crate::client::context::fact;
 use crate::client::metrics::{fetch_metrics, height};
 use crate::config::addresses::known_address;
 use crate::config::system_channel::ended_system_channel;
@@ -39,6 +40,8 @@ pub struct Status {
     orderers: Vec<String>,
     /// When the first of its certificates expires, in seconds since 1970.
     expires_at: Option<i64>,
+    /// The same for the CAs of its organization.
+    ca_expires_at: Option<i64>,
     now: i64,
     /// By which address channels know it.
     address: Option<String>,
@@ -58,6 +61,7 @@ impl Status {
         let mut others = identities::notes(&network, &subject, org, host, now)?;
         let address = known_address(&network, host, &subject);
         others.extend(moved(&network, &subject, address.as_deref()));
+        let ca_expires_at = ca_expires_at(host, org);
         let org = org.name.clone();
         let own = network.of_kind(kind::ORDERER).filter(|it| !it.foreign);
         let orderers = own.map(|it| it.id.clone()).collect();
@@ -66,6 +70,7 @@ impl Status {
             facts.and_then(|(_, text)| serde_json::from_str(&text).ok());
         Ok(Self {
             expires_at: identity.and_then(|it| expires_at(&it)),
+            ca_expires_at,
             now,
             subject,
             org,
@@ -149,7 +154,14 @@ impl Status {
             );
             warning("certificate", "", message)
         });
-        (format!("{days}d"), note)
+        // The node is trusted only as long as its CAs are.
+        let first = self
+            .ca_expires_at
+            .map_or(expires_at, |ca| ca.min(expires_at));
+        (
+            format!("{}d", first.saturating_sub(self.now).div_euclid(DAY)),
+            note,
+        )
     }
 }
 
@@ -175,6 +187,15 @@ pub(super) fn expires_at(identity: &NodeIdentity) -> Option<i64> {
         .filter_map(|text| Certificate::parse_pem(text).ok())
         .map(|it| it.validity().not_after)
         .min()
+}
+
+/// Returns when the first CA of an organization expires, in seconds since 1970.
+pub(super) fn ca_expires_at(host: &dyn Host, org: &Subject) -> Option<i64> {
+    let identity: OrgIdentity = fact(host, &org.id, role::MSP).ok()??;
+    let roots = [&identity.ca_certificate, &identity.tls_ca_certificate];
+    let files = roots.into_iter().chain(&identity.intermediates);
+    let certificates = files.flat_map(|pem| Certificate::parse_pem_all(pem).unwrap_or_default());
+    certificates.map(|it| it.validity().not_after).min()
 }
 
 /// One cell: `channel=value`, with commas.
