@@ -7,12 +7,14 @@
 //! voters.
 
 mod group;
+mod pace;
 mod requirement;
 mod view;
 
 use serde::{Deserialize, Serialize};
 
 pub use group::{Group, Groups, Rule};
+pub use pace::Pace;
 pub use requirement::{Condition, Requirement, SPREAD_GROUP};
 pub use view::{Liveness, Member, ViewArguments, Wait};
 

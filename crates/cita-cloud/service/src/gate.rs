@@ -4,6 +4,7 @@
 //! restarting the next node would prolong the pause.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner};
+use chain_plugin_sdk::quorum::Pace;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Report, Request, Topology, warning};
 use plugin_pods::fault::refuse_with;
 
@@ -79,7 +80,7 @@ async fn run(runner: &StepRunner, chain: &ChainInfo, node: &str) -> Result<Repor
     }
 }
 
-/// Polls a node until it has the block `target`, and returns its height. After the timeout, returns the node's state.
+/// Polls a node until it has the block `target`, and returns its height. After the timeout without a new block, returns the node's state.
 async fn wait_for_block(
     runner: &StepRunner,
     node: &str,
@@ -87,10 +88,16 @@ async fn wait_for_block(
     timeout_ms: u64,
 ) -> Result<u64, String> {
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, timeout_ms).report_changes();
+    let mut pace = Pace::default();
     loop {
         let state = match query::height(runner, node).await {
             Ok(height) if height >= target => return Ok(height),
-            Ok(height) => format!("the node is at block {height}"),
+            Ok(height) => {
+                if pace.record(runner.now_ms(), height, target) {
+                    retry.reset_timeout(timeout_ms);
+                }
+                format!("the node is at block {height}{}", pace.suffix())
+            }
             Err(reason) => reason,
         };
         let progress = format!("waiting for block {target}: {state}");

@@ -253,6 +253,13 @@ async fn update_group<H: Hooks>(
         let late = in_flight
             .iter()
             .find(|(_, since)| since.elapsed() >= timeout);
+        if let Some((id, _)) = late
+            && Box::pin(applier.hooks.extend_wait(id)).await
+        {
+            progress = Instant::now();
+            in_flight.values_mut().for_each(|since| *since = progress);
+            continue;
+        }
         let is_final_look = late.is_some() || progress.elapsed() >= timeout;
         if reasons.explain(applier, &mut down, is_final_look).await {
             let waited_for = down.iter().filter(|(id, _)| in_flight.contains_key(*id));

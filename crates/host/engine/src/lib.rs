@@ -8,6 +8,7 @@
 
 pub mod acceptance;
 pub mod backup;
+mod catch_up;
 pub mod change;
 pub mod connect;
 pub mod delete;

@@ -5,6 +5,9 @@ use chain_plugin_sdk::descriptor::KeptSpec;
 pub use plugin_pods::container::{port, ports, requests};
 pub use plugin_pods::descriptor::{need, text_item as item};
 
+/// How long a client may take to start: one week. A database migration or a block import begins again after a kill.
+pub const STARTUP_SECONDS: u32 = 604_800;
+
 /// The descriptor's entry for an item that is kept for each node.
 pub fn kept(name: &str, secret: bool) -> KeptSpec {
     KeptSpec {

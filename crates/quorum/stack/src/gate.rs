@@ -8,6 +8,7 @@ use std::fmt;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::quorum::Pace;
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_service::fault::refuse_with;
 use quorum_service::network::NetworkView;
@@ -29,8 +30,11 @@ const MAX_FAILED_REQUESTS: u8 = 5;
 /// The pause after a failed request.
 const RETRY_PAUSE_MS: u32 = 1000;
 
-/// The time after which the check fails.
+/// The time after which the check fails. It starts again with each block that a lagging node imports.
 const TIMEOUT_MS: u64 = 600_000;
+
+/// The time between two messages about a lagging node.
+const REPORT_EVERY_MS: u64 = 15_000;
 
 /// How long to wait for connections. GoQuorum dials a peer again after 35 s, Besu after 60 s.
 const PEERS_TIMEOUT_MS: u64 = 90_000;
@@ -124,6 +128,8 @@ impl Gate<'_> {
         let gap = probe.timing.max_gap_ms(true, 1).unwrap_or(MAX_WATCH_MS);
         let (mut height, mut due_ms) = (self.start_height, self.started_ms.saturating_add(gap));
         let (mut failed_requests, mut missed_blocks, mut announced) = (0, 0, None);
+        let (mut pace, mut advanced_ms, mut reported_ms) =
+            (Pace::default(), self.started_ms, self.started_ms);
         while failed_requests < MAX_FAILED_REQUESTS {
             let Some(state) = probe.state(runner, self.id).await else {
                 failed_requests += 1;
@@ -149,12 +155,24 @@ impl Gate<'_> {
                     return Ok(unverified(format!("{name} cannot {missing}: {reason}")));
                 }
             }
-            if now_ms.saturating_sub(self.started_ms) > TIMEOUT_MS {
+            let is_importing = matches!(missing, Missing::Blocks(target) if pace.record(now_ms, state.height, target));
+            if is_importing {
+                advanced_ms = now_ms;
+            } else if now_ms.saturating_sub(advanced_ms) > TIMEOUT_MS {
                 let message = format!("{name} did not {missing} in {} s", TIMEOUT_MS / 1000);
                 let hint = probe.nodes.command(&format!("logs {name}"));
                 return Err(refuse_with(NAME, "", message, hint));
             }
             let says = match announced.replace(missing) {
+                _ if is_importing && now_ms.saturating_sub(reported_ms) >= REPORT_EVERY_MS => {
+                    reported_ms = now_ms;
+                    format!(
+                        "waiting: {name} has {} of {} blocks{}",
+                        state.height,
+                        self.start_height,
+                        pace.suffix()
+                    )
+                }
                 Some(before) if before == missing => String::new(),
                 _ => format!("waiting for {name} to {missing}"),
             };

@@ -49,11 +49,6 @@ const LISTS: [&str; 7] = [
 /// Seconds that the client may take to write what it holds in memory.
 const GRACE_PERIOD_SECONDS: u32 = 120;
 
-/// How many startup probes, one per second, may fail: 10 minutes.
-const START_PROBES: u32 = 600;
-/// The same for a node that imports and executes all blocks: one week.
-const IMPORT_PROBES: u32 = 604_800;
-
 /// The first release that limits the block range of `eth_getLogs`.
 const FIRST_WITH_LOG_RANGE: Version = Version::new(22, 10, 3);
 
@@ -163,11 +158,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     };
     // A node that comes later has the blocks from its peers.
     let imports = options.from_goquorum && nodes.is_founder(node);
-    let (script, probes) = if imports {
-        (IMPORT, IMPORT_PROBES)
-    } else {
-        (START, START_PROBES)
-    };
+    let script = if imports { IMPORT } else { START };
     let pod = RenderedBuilder::new().pod(&json!({
         "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": CONTAINER}},
         "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
@@ -194,7 +185,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
             {"name": "THIS_ENODE", "value": identity.node_id},
         ],
         "ports": container::ports(&ports()),
-        "startupProbe": probe("/liveness", 1, probes),
+        "startupProbe": probe("/liveness", 1, container::STARTUP_SECONDS),
         "livenessProbe": liveness_probe(nodes),
         "readinessProbe": probe(&ready, 1, 10),
     });

@@ -193,7 +193,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         "args": arguments,
         "env": environment,
         "ports": container::ports(&ports()),
-        "startupProbe": probe(1, 600),
+        "startupProbe": probe(1, container::STARTUP_SECONDS),
         "readinessProbe": probe(10, 3),
     });
     let host = bootnodes::advertised_host(nodes, node);

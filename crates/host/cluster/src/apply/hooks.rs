@@ -109,6 +109,11 @@ pub trait Hooks {
         false
     }
 
+    /// Called when an updated member is not ready in time. Waits while it makes progress, and returns whether the timeout starts again.
+    fn extend_wait(&self, _member: &ObjectId) -> impl Future<Output = bool> {
+        async { false }
+    }
+
     /// The plugin's health gate, after `member` of `group` is ready again and before the next one is touched.
     fn gate(
         &self,

@@ -141,6 +141,11 @@ impl Hooks for ApplyReporter<'_> {
         self.hooks.is_gate_pending(member)
     }
 
+    async fn extend_wait(&self, member: &ObjectId) -> bool {
+        let Rollout { plan, progress, .. } = self.rollout;
+        plan.follow_catch_up(&|id| id == member, progress).await
+    }
+
     async fn gate(&self, _group: &str, member: &ObjectId) -> HookResult<()> {
         Ok(self.hooks.gate(member).await?)
     }

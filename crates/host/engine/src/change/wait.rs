@@ -1,8 +1,8 @@
 //! Waits until all workloads are ready.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use chain_cluster::watch;
+use chain_cluster::{ClusterError, watch};
 use chain_model::state::ObjectId;
 use chain_render::chain_update::draining::is_draining;
 use chain_runtime::contract::Subject;
@@ -12,7 +12,7 @@ use super::disruption::workload;
 use super::images::unpulled_images;
 use super::{ChangeEvent, Plan};
 use crate::operate::hooks::subject_of;
-use crate::{Progress, Result, with_causes};
+use crate::{Error, Progress, Result, catch_up, with_causes};
 
 /// Reports the end of a wait when it is dropped, so that a canceled wait ends too.
 struct WaitGuard<'a>(&'a Progress);
@@ -49,7 +49,40 @@ impl Plan {
             .collect()
     }
 
+    /// Waits while the nodes of these workloads catch up, unless the user has set a timeout. Returns whether they have caught up.
+    pub(super) async fn follow_catch_up(
+        &self,
+        is_wanted: &dyn Fn(&ObjectId) -> bool,
+        progress: &Progress,
+    ) -> bool {
+        let (changes, quiet) = (&self.prepared.changes, Progress::default());
+        let running: BTreeMap<String, ObjectId> = self
+            .own_subjects()
+            .filter(|node| !changes.stopped.contains(&node.id))
+            .filter_map(|node| Some((node.id.clone(), workload(node)?)))
+            .collect();
+        let asked = running.keys().cloned().collect();
+        let observe = async || Box::pin(self.view(changes, &asked, &quiet)).await.ok();
+        let is_awaited = |id: &str| running.get(id).is_some_and(is_wanted);
+        self.request.hook_timeout.is_none() && catch_up::follow(observe, is_awaited, progress).await
+    }
+
     pub(super) async fn wait_for_workloads(
+        &self,
+        is_wanted: &dyn Fn(&ObjectId) -> bool,
+        progress: &Progress,
+    ) -> Result<()> {
+        match Box::pin(self.wait_with_timeout(is_wanted, progress)).await {
+            Err(Error::Cluster(error))
+                if is_late(&error) && Box::pin(self.follow_catch_up(is_wanted, progress)).await =>
+            {
+                Box::pin(self.wait_with_timeout(is_wanted, progress)).await
+            }
+            result => result,
+        }
+    }
+
+    async fn wait_with_timeout(
         &self,
         is_wanted: &dyn Fn(&ObjectId) -> bool,
         progress: &Progress,
@@ -103,6 +136,14 @@ impl Plan {
             }
         }
         Ok(result.map(drop)?)
+    }
+}
+
+/// Whether a wait for workloads has reached its timeout.
+fn is_late(error: &ClusterError) -> bool {
+    match error {
+        ClusterError::InCluster { source, .. } => is_late(source),
+        _ => matches!(error, ClusterError::ManyNotReady { .. }),
     }
 }
 

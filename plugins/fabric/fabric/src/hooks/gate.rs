@@ -8,6 +8,7 @@ mod listener;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{Retry, StepRunner, join, join_all};
+use chain_plugin_sdk::quorum::Pace;
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Subject, Topology, reference, warning};
 use fabric_channel::tree::bft_quorum;
 use fabric_service::facts::NodeIdentity;
@@ -33,7 +34,7 @@ pub const GATE: &str = "-gate";
 
 /// How long a node may make no progress, in milliseconds. Elections take up to 20 seconds.
 const NO_PROGRESS_MS: u64 = 120_000;
-/// How long it may take in total, in milliseconds.
+/// How long it may take after the last block that it lacked, in milliseconds.
 const GIVE_UP_AFTER_MS: u64 = 1_800_000;
 /// Time before the first message about the wait, and between two of them, in milliseconds.
 const REPORT_AFTER_MS: u64 = 10_000;
@@ -197,6 +198,7 @@ impl Gate {
         let mut silent = Some(String::new());
         let (mut targets, mut targets_ms) = (TargetHeights::default(), runner.now_ms());
         let (mut gossip_until, mut has_asked_again) = (None, false);
+        let (mut import, mut last_why) = (Import::new(&runner), String::new());
         let (mut expired, mut next_expiry_check) = (BTreeSet::new(), runner.now_ms());
         loop {
             let mut snapshot = self.take_snapshot(&runner, &mut silent).await;
@@ -261,9 +263,15 @@ impl Gate {
                     ..report(String::new(), &json!({}))
                 });
             }
-            if retry.elapsed_ms() >= GIVE_UP_AFTER_MS
+            let pace =
+                snapshot.map_or_else(String::new, |it| import.record(&runner, &it, &targets));
+            if why != last_why {
+                retry.reset_timeout(self.patience_ms);
+                last_why.clone_from(&why);
+            }
+            if runner.now_ms().saturating_sub(import.advanced_ms) >= GIVE_UP_AFTER_MS
                 || !retry
-                    .wait_unless_stalled(&self.subject.id, &why, self.patience_ms)
+                    .wait(&self.subject.id, &format!("waiting: {why}{pace}"))
                     .await
             {
                 let because = silent.map_or_else(String::new, |it| format!(" ({it})"));
@@ -414,6 +422,47 @@ impl Gate {
             size / 2 + 1
         };
         size.saturating_sub(expired.count()) < quorum
+    }
+}
+
+/// The progress of a node that lacks blocks.
+struct Import {
+    pace: Pace,
+    /// When the node last got such a block.
+    advanced_ms: u64,
+}
+
+impl Import {
+    fn new(runner: &StepRunner) -> Self {
+        Self {
+            pace: Pace::default(),
+            advanced_ms: runner.now_ms(),
+        }
+    }
+
+    /// Returns the rate and the remaining time for all channels together, or nothing if the node lacks no block.
+    fn record(
+        &mut self,
+        runner: &StepRunner,
+        snapshot: &Snapshot,
+        targets: &TargetHeights,
+    ) -> String {
+        let (mut own, mut lag) = (0_u64, 0_u64);
+        for (name, channel) in &snapshot.mine.channels {
+            let height = height(channel).unwrap_or(0);
+            own = own.saturating_add(height);
+            lag = lag.saturating_add(targets.of(name, &snapshot.expired).saturating_sub(height));
+        }
+        if lag == 0 {
+            return String::new();
+        }
+        if self
+            .pace
+            .record(runner.now_ms(), own, own.saturating_add(lag))
+        {
+            self.advanced_ms = runner.now_ms();
+        }
+        self.pace.suffix()
     }
 }
 

@@ -249,3 +249,15 @@ fn the_gate_also_waits_for_the_blocks_that_came_during_a_long_catch_up() {
     run_operation(&mut network, &mut ledger, "peer-gate", PEER, &json!({}));
     assert_eq!((ledger.clock_ms() - start_ms) / 16_000, 3);
 }
+
+#[test]
+fn the_gate_has_no_time_limit_while_blocks_arrive() {
+    let (mut network, mut ledger) = brought_up(alone());
+    for _ in 0..20 {
+        assert_commits(&mut network, &mut ledger);
+    }
+    ledger.slow_down(PEER, 1, 100_000);
+    let start_ms = ledger.clock_ms();
+    run_operation(&mut network, &mut ledger, "peer-gate", PEER, &json!({}));
+    assert!(ledger.clock_ms() - start_ms >= 20 * 100_000);
+}

@@ -67,6 +67,16 @@ fn a_node_without_a_vote_waits_for_a_new_block_only_if_one_is_due() {
 }
 
 #[test]
+fn a_node_that_imports_blocks_has_no_time_limit() {
+    let mut network = Network::voting("qbft", 2, 1);
+    network.ledger.height += 1000;
+    network.ledger.lagging.insert(RESTARTED.to_owned(), 700);
+    let (result, seconds) = gate(&mut network);
+    assert_eq!(result, Ok(Vec::new()));
+    assert!(seconds > 600, "{seconds}");
+}
+
+#[test]
 fn a_node_that_stays_behind_stops_the_restarts() {
     let mut network = Network::voting("qbft", 4, 4);
     network.ledger.stuck.insert(RESTARTED.to_owned(), 2);
