@@ -44,6 +44,10 @@ func createCitaTogether(r *run) {
 		party.must("create", chainName, "-f", "party.yaml", "--expose-peers-only", "--authorities", strings.Join(accounts, ","),
 			"--super-admin", accounts[0], "--controller-genesis-timestamp=1700000000000")
 	}
+	// The nodes learn of each other only after they have started.
+	for _, party := range r.parties() {
+		party.kubectl("rollout", "status", "statefulset/"+chainName+"-0", timeoutFlag())
+	}
 	r.shareAllBundles()
 	var err error
 	beta.ledger, err = client.Open(beta.cluster, r.protocol)

@@ -88,7 +88,11 @@ impl Peers {
         let this = self.nodes.subject(&at.call.subject)?;
         let site = site(this);
         let all = self.dialled_from(&site)?;
-        let run = container.run.fresh(LIST_PATH, NetworkConfig::FILE_NAME);
+        // A node without new blocks may need a peer that is only in the new list.
+        let run = container
+            .run
+            .follow(LIST_PATH, NetworkConfig::FILE_NAME)
+            .idle("blocks");
         container.run = run.without(self.peer(this, this)?.line());
         // For the node's folder, as the original writes it.
         let others = self.nodes.all().zip(all);

@@ -66,13 +66,13 @@ impl Run {
         self.argument("--private", file.to_owned())
     }
 
-    /// Copies a file that changes while the pod lives into the node's folder, just before the start.
+    /// Delays the restart of [`Run::follow`] until a folder has not changed for a minute.
     #[must_use]
-    pub fn fresh(self, from: &str, file: &str) -> Self {
-        self.argument("--fresh", format!("{from}:{file}"))
+    pub fn idle(self, folder: &str) -> Self {
+        self.argument("--idle", folder.to_owned())
     }
 
-    /// Copies a file as [`Run::fresh`] does, and restarts the service in its container when the file changes.
+    /// Copies a file into the node's folder before each start, and restarts the service in its container when the file changes.
     #[must_use]
     pub fn follow(self, from: &str, file: &str) -> Self {
         self.argument("--follow", format!("{from}:{file}"))

@@ -488,12 +488,12 @@ fn what_changes_while_the_pod_lives_is_copied_at_every_start() {
         for now in ["four peers", "three peers"] {
             fs::write(&from, now).unwrap();
             let copy = "cp network-config.toml seen";
-            let mut network = pod.start("network", &["--fresh", &fresh], copy);
+            let mut network = pod.start("network", &["--follow", &fresh], copy);
             assert_eq!(network.end().code(), Some(0));
             assert_eq!(fs::read_to_string(pod.path("data/seen")).unwrap(), now);
         }
         fs::remove_file(&from).unwrap();
-        let mut network = pod.start("network", &["--fresh", &fresh], "echo >never");
+        let mut network = pod.start("network", &["--follow", &fresh], "echo >never");
         assert_eq!(network.end().code(), Some(1));
         assert!(network.said().contains("cannot copy"), "{}", network.said());
         assert!(!pod.path("data/never").exists());
@@ -506,7 +506,7 @@ fn a_whole_line_is_left_out_of_the_copy() {
         let from = pod.path("peers.toml");
         fs::write(&from, "[\n  \"a.1\"\n  \"a-1\"\n  \"a.1\"0\n]\n").unwrap();
         let fresh = format!("{}:own.toml", from.display());
-        let arguments = ["--fresh", &fresh, "--without", "  \"a.1\""];
+        let arguments = ["--follow", &fresh, "--without", "  \"a.1\""];
         let mut network = pod.start("network", &arguments, "true");
         assert_eq!(network.end().code(), Some(0));
         let own = fs::read_to_string(pod.path("data/own.toml")).unwrap();
@@ -549,6 +549,37 @@ fn a_file_that_is_followed_starts_its_service_anew_in_its_container() {
         exchange.signal("-TERM");
         assert_eq!(exchange.end().code(), Some(143), "{}", exchange.said());
         assert_eq!(seen().lines().count(), 3, "it was told to end");
+    });
+}
+
+#[test]
+fn a_changed_file_restarts_a_service_only_when_its_folder_is_idle() {
+    in_every_shell(|pod| {
+        let (from, blocks) = (pod.path("peers.toml"), pod.path("data/blocks"));
+        let follow = format!("{}:peers.toml", from.display());
+        fs::create_dir_all(&blocks).unwrap();
+        fs::write(&from, "no peer").unwrap();
+        let _network = pod.start(
+            "network",
+            &["--follow", &follow, "--idle", "blocks"],
+            &lasting("starts"),
+        );
+        there(&pod.path("data/starts"));
+        let starts = || {
+            fs::read_to_string(pod.path("data/starts"))
+                .unwrap()
+                .lines()
+                .count()
+        };
+        fs::write(&from, "one peer").unwrap();
+        thread::sleep(Duration::from_secs(2));
+        assert_eq!(starts(), 1);
+        let earlier = std::time::SystemTime::now() - Duration::from_mins(3);
+        fs::File::open(&blocks)
+            .unwrap()
+            .set_modified(earlier)
+            .unwrap();
+        until("a restart", || (starts() == 2).then_some(()));
     });
 }
 

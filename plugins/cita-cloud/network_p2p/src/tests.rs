@@ -84,11 +84,9 @@ fn a_new_peer_restarts_nobody_and_is_read_by_a_container_that_starts_anew() {
         (binding.delivery, binding.on_change),
         (Delivery::Live, Change::Wait)
     );
-    assert!(
-        rendered.fragments[0]
-            .body
-            .contains(r#""--fresh","/etc/cita-cloud/peers.toml:network-config.toml""#)
-    );
+    assert!(rendered.fragments[0].body.contains(
+        r#""--follow","/etc/cita-cloud/peers.toml:network-config.toml","--idle","blocks""#
+    ));
 }
 
 #[test]
