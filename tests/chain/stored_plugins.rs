@@ -98,6 +98,12 @@ async fn a_schedule_runs_only_approved_builds_and_does_not_block_the_role_edit()
     editor.run("doctor demo --no-probe --as eddie --accept-plugin plain_client");
 
     author.kubectl(&["create", "job", "manual"], "--from=cronjob/demo-task");
+    // The simulated Job succeeds. Kubernetes records seconds, so the failure must come a second later.
+    author.kubectl(
+        &["wait", "--for=condition=Complete", "--timeout=2m"],
+        "job/manual",
+    );
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
     fail_job(&author, "manual");
     editor
         .run("status demo --as eddie")

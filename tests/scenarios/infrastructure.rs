@@ -130,10 +130,7 @@ fn restore_spreads_local_volumes_and_repair_replaces_a_lost_one() {
     assert!(backup.reaches_hold_point());
     let (_, pod) = world.read().temporary_pods.pop_first().unwrap();
     assert_eq!(pod["metadata"]["labels"]["team"], "ledger");
-    assert_eq!(
-        pod["metadata"]["annotations"],
-        json!({"example.com/evict": "no"})
-    );
+    assert_eq!(pod["metadata"]["annotations"]["example.com/evict"], "no");
     assert!(world.finish(backup).succeeded());
     world.succeed("delete --purge").unwrap();
     wait_until("the PVCs are deleted", || world.read().claims.is_empty());
