@@ -175,7 +175,9 @@ async fn resolve_file(
                 printer.note(&format!("reading {path} again"));
             }
         }
-        if let Some(PartyChange::Joins(bundle)) = &options.party {
+        if let Some(PartyChange::Joins(bundle)) = &options.party
+            && stored_kinds.is_none()
+        {
             for rule in rules::adopt(&mut loaded.file.spec, &bundle.spec, &mut engine.catalog)? {
                 printer.note(&format!("shared rule from the bundle: {rule}"));
             }

@@ -74,6 +74,9 @@ impl Export {
                 chain_model::spec::redact::hide_url_passwords(host)
             );
         }
+        if let Some(host) = &self.host {
+            check_host(host, Settings::of(&chain).host.as_deref(), context)?;
+        }
         let export = export::Export::read(&chain, &settings).await?;
         if !export.unreachable.is_empty() {
             let expose = export.publish_hint.as_deref().unwrap_or(
@@ -143,6 +146,28 @@ impl Export {
         }
         settings
     }
+}
+
+/// Refuses an address that nobody can dial. Warns about a loopback address, and about a host that replaces the `last` one.
+fn check_host(host: &str, last: Option<&str>, context: &Context) -> anyhow::Result<()> {
+    let host = host.trim_matches(['[', ']']);
+    let address = host.parse::<std::net::IpAddr>().ok();
+    if address.is_some_and(|it| it.is_unspecified() || it.is_multicast()) {
+        bail!(
+            "--host `{host}`: other parties cannot connect to this address\nhint: pass the external address of a Kubernetes node"
+        );
+    }
+    if address.is_some_and(|it| it.is_loopback()) || host == "localhost" {
+        context.printer.warning(&format!(
+            "--host `{host}` leads each node of another party to its own pod"
+        ));
+    }
+    if let Some(last) = last.filter(|last| *last != host) {
+        context.printer.note(&format!(
+            "later exports also use the host {host} instead of {last}"
+        ));
+    }
+    Ok(())
 }
 
 /// Prints the digest, which covers the whole bundle. Files of other tools have none.

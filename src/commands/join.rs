@@ -12,7 +12,7 @@ use crate::cli::change::{Change, DryRun};
 use crate::cli::files;
 use crate::cli::spec_flags::{self, Overlay, stack_name};
 use chain_cluster::Connection;
-use chain_engine::target::stored_file;
+use chain_engine::target::{in_folder, stored_file};
 use chain_engine::transaction::exclusive;
 use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
 use chain_model::state::bundle::{Bundle, BundleMetadata};
@@ -84,8 +84,14 @@ impl Join {
         if let (Some(party), Some(chain)) = (self.remove, self.chain.as_deref()) {
             let Some(file) = locked_file(chain, &settings, context).await? else {
                 bail!(
-                    "chain `{chain}` does not exist in this namespace\nhint: to list the chains, run: {}",
-                    suggest!("get")
+                    "chain `{chain}` does not exist in {}",
+                    settings.folder.as_ref().map_or_else(
+                        || format!(
+                            "this namespace\nhint: to list the chains, run: {}",
+                            suggest!("get")
+                        ),
+                        |folder| folder.path.display().to_string()
+                    )
                 );
             };
             if settings.dry_run == DryRun::Client {
@@ -100,7 +106,15 @@ impl Join {
                 );
             }
             settings.options.party = Some(PartyChange::Leaves(party));
-            return run_stored(file, &settings, context).await;
+            if settings.folder.is_none() {
+                return run_stored(file, &settings, context).await;
+            }
+            let input = Input {
+                name: Some(chain.to_owned()),
+                files: Vec::new(),
+                flags: Overlay::new(flags, &context.matches),
+            };
+            return change::run(input, &settings, context).await;
         }
         if self.filename.is_empty() {
             bail!(
@@ -129,6 +143,7 @@ impl Join {
             .filter(|_| flags.stack.is_none());
         flags.stack = flags.stack.or(file_stack.clone());
         flags.release = flags.release.or(spec.and_then(|spec| spec.release.clone()));
+        settings.options.verb = Verb::Create;
         if let Some(file) = locked_file(&chain, &settings, context).await? {
             if let Some(stack) = &file.spec.stack {
                 let release = file.spec.release.as_ref();
@@ -139,7 +154,11 @@ impl Join {
                     &mut context.engine.catalog,
                 );
             }
-            if !has_flags && own.is_none() {
+            if settings.folder.is_some() {
+                // As in `apply`, the flags change the stored spec.
+                settings.options.verb = Verb::Apply;
+            } else if !has_flags && own.is_none() {
+                settings.options.verb = Verb::Apply;
                 settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
                 return run_stored(file, &settings, context).await;
             }
@@ -174,7 +193,6 @@ impl Join {
         }
         // A path in the file is relative to that file.
         flags.stack.take_if(|_| file_stack.is_some());
-        settings.options.verb = Verb::Create;
         settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
         let input = Input {
             name: Some(chain),
@@ -192,6 +210,11 @@ async fn locked_file(
     context: &Context,
 ) -> anyhow::Result<Option<ChainFile>> {
     let engine = &context.engine;
+    if let Some(folder) = &settings.folder {
+        let target = in_folder(folder, Some(chain)).await?;
+        // Only a chain with a revision has a namespace.
+        return Ok(target.namespace.map(|_| target.file));
+    }
     if settings.changes_cluster() {
         engine
             .lock(

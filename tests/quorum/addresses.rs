@@ -180,3 +180,37 @@ async fn load_balancers_get_source_ranges_and_are_compared_with_their_hosts() {
     user.run("export --host 203.0.113.7");
     doctor().assert_lacks("address-mismatch");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn join_keeps_the_settings_of_a_chain_in_a_folder() {
+    let alpha = Operator::new(plane(), "folder-a").await;
+    let beta = Operator::new(plane(), "folder-b").await;
+    for chain in ["kept", "other"] {
+        alpha.run(&format!(
+            "create {chain} --stack evm --nodes 1 --expose-type NodePort --expose-peers-only"
+        ));
+        let bundle = alpha.run(&format!("export {chain} --party alpha --host 192.0.2.5"));
+        beta.write_file(&format!("{chain}.yaml"), &bundle);
+    }
+    alpha
+        .fails("export kept --host 0.0.0.0")
+        .assert_contains("cannot connect to this address");
+    messages(&alpha, "export kept --host 127.0.0.1").assert_contains("instead of 192.0.2.5");
+
+    messages(
+        &beta,
+        "join -f kept.yaml --nodes 5 --storage-size 77Gi --client-chain-id 5 --output-dir out",
+    )
+    .assert_contains("the option `chainId` is 5");
+    let settings = || beta.run("apply kept --output-dir out -o spec");
+    let before = settings();
+    before.assert_contains("77Gi");
+    beta.run("join -f kept.yaml --output-dir out");
+    assert_eq!(settings(), before);
+    beta.fails("join -f other.yaml --chain kept --output-dir out")
+        .assert_contains("fingerprint");
+    beta.run("join --remove alpha --chain kept --output-dir out");
+    assert_eq!(settings(), before);
+    beta.fails("join --remove alpha --chain kept --output-dir out")
+        .assert_contains("alpha");
+}

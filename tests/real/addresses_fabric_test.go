@@ -36,7 +36,7 @@ func externalServiceOf(node string) string {
 	return chainName + "-" + strings.ReplaceAll(node, ".", "-") + "-outside"
 }
 
-// fileWithHosts writes the chain file of this party. `hosts` are the addresses in the channel, and `assigned` those of the Services.
+// fileWithHosts writes the chain file of this party. `hosts` has the channel's addresses, and `assigned` has the Services' addresses.
 func (r *run) fileWithHosts(hosts, assigned map[string]string) string {
 	spec, orgs, patches := fabricSpec("2.5", "2.5.16", r.settings), map[string]object{}, []object{}
 	delete(spec, "orderers")
@@ -154,5 +154,4 @@ func moveOrderers(r *run) {
 		r.must(withoutNamespace(strings.Fields(command[1]))...)
 	}
 	r.shareBundle(r)
-	r.must("apply", chainName, "--route-old-addresses=false", timeoutFlag())
 }

@@ -257,7 +257,9 @@ async fn update_group<H: Hooks>(
             && Box::pin(applier.hooks.extend_wait(id)).await
         {
             progress = Instant::now();
-            in_flight.values_mut().for_each(|since| *since = progress);
+            for since in in_flight.values_mut() {
+                *since = progress;
+            }
             continue;
         }
         let is_final_look = late.is_some() || progress.elapsed() >= timeout;

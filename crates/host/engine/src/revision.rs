@@ -101,7 +101,7 @@ pub async fn earlier(
     let mut then = read(&store, &head, number).await?;
     let public_now = store.read_public(&now.public).await?;
     let public_then = store.read_public(&then.public).await?;
-    let mut stays = stays((&then, &public_then), (&now, &public_now));
+    let mut stays = stays(&head.chain, (&then, &public_then), (&now, &public_now));
     newer_options::reset(&mut then.spec, &now.spec, &engine.catalog);
     let recorded = then.spec.clone();
     volume_sizes::keep(&mut then.spec, &now.spec);
@@ -143,7 +143,11 @@ pub(crate) async fn previous_configuration<S: Store>(
 
 /// Lists what a rollback does not restore. Keys and the genesis block are created once, renewed certificates stay, other parties
 /// decide for themselves, and built-in plugins belong to the binary.
-fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<String> {
+fn stays(
+    chain: &str,
+    then: (&Revision, &PublicData),
+    now: (&Revision, &PublicData),
+) -> Vec<String> {
     let mut lines = vec!["keys, the genesis block and all data of the chain".to_owned()];
     let (old, new) = (then.1, now.1);
     let renewed = new.items.iter().filter(|(subject, items)| {
@@ -160,7 +164,7 @@ fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<S
         .keys()
         .filter(|party| !old.parties.contains_key(*party));
     lines.extend(joined.map(|party| {
-        let remove = suggest!("join", "--remove", party);
+        let remove = suggest!("join", "--remove", party, "--chain", chain);
         format!("party {party}, which joined later; to remove it, run: {remove}")
     }));
     let left = old
@@ -202,7 +206,7 @@ mod tests {
         };
         let item = |bytes: &str| json!({"peer/a": {"msp": {"cert": bytes}}});
         let (old, new) = (public(item("x")), public(item("y")));
-        let lines = stays((&revision("a"), &old), (&revision("b"), &new));
+        let lines = stays("c", (&revision("a"), &old), (&revision("b"), &new));
         assert_eq!(
             lines,
             [
@@ -212,7 +216,7 @@ mod tests {
             ]
         );
         assert_eq!(
-            stays((&revision("a"), &old), (&revision("a"), &old)).len(),
+            stays("c", (&revision("a"), &old), (&revision("a"), &old)).len(),
             1
         );
     }

@@ -206,10 +206,10 @@ pub async fn prepare_from<S: Store>(
     let inputs = crate::local_inputs::check(resolved, last.as_ref(), settings.granted)?;
     key_warnings.extend(inputs);
     head.release.clone_from(&resolved.release);
-    let party = Update::new(settings.party, &public.parties, &head.chain)?;
+    let sender = Update::new(settings.party, &public.parties, &head.chain)?;
     let stack = resolved.stack.plugin.name();
     key_warnings.extend(
-        party
+        sender
             .warnings
             .into_iter()
             .map(|note| (stack.to_owned(), note)),
@@ -219,7 +219,7 @@ pub async fn prepare_from<S: Store>(
     let own = before.iter().flat_map(|head| head.subjects.keys());
     let known_ids = own.chain(known_foreign.iter().map(|subject| &subject.id));
     let known_ids: BTreeSet<String> = known_ids.cloned().collect();
-    match &party.change {
+    match &sender.change {
         Some(PartyChange::Joins(bundle)) => join(&mut public, &mut head, resolved, bundle)?,
         Some(PartyChange::Leaves(party)) => {
             leave(&mut public, party, head.applied < head.revision)?;
@@ -246,7 +246,7 @@ pub async fn prepare_from<S: Store>(
         creation_time(before.as_ref(), now_ms),
         settings.runtime,
     )?;
-    if let Some(PartyChange::Joins(bundle)) = &party.change {
+    if let Some(PartyChange::Joins(bundle)) = &sender.change {
         let without_bundle = match last {
             Some(_) => expand(
                 resolved,
@@ -329,7 +329,7 @@ pub async fn prepare_from<S: Store>(
         .notes
         .extend(advice::limited_effects(resolved, last.as_ref()));
     check_conflicts(&outcome, &known_ids)?;
-    let mut changed_defaults = party.lines;
+    let mut changed_defaults = sender.lines;
     for replacement in &replacements {
         replacement.check_outcome(&known.public, &mut outcome)?;
         changed_defaults.push(replacement.describe());

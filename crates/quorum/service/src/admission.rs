@@ -118,7 +118,7 @@ pub fn remove_party(
         return Ok(AsyncOperation::ready(Report::from_text("")));
     };
     if asked.plan {
-        let mut notes = Diagnostics::new();
+        let mut warnings = Diagnostics::new();
         if !is_permissioned(&options) {
             let message = if can_ban {
                 format!(
@@ -131,7 +131,7 @@ pub fn remove_party(
             };
             let command = nodes.chain_command("apply --client-permissioned=true");
             let hint = format!("to accept only known nodes, run: {command}");
-            notes.push(warning(OPTION, "", message).hint(hint));
+            warnings.push(warning(OPTION, "", message).hint(hint));
         }
         if let Some(others) = parties(
             nodes
@@ -144,10 +144,13 @@ pub fn remove_party(
                 "ask {others} to run: kubectl chain join --remove {party} --chain {} -n NAMESPACE",
                 nodes.topology.chain
             );
-            notes.push(warning("party", "", message).hint(hint));
+            warnings.push(warning("party", "", message).hint(hint));
         }
         let text = Report::from_text("");
-        return Ok(AsyncOperation::ready(Report { notes, ..text }));
+        return Ok(AsyncOperation::ready(Report {
+            notes: warnings,
+            ..text
+        }));
     }
     let mut stored = StoredChain::read(host);
     let keys = removed.iter().filter_map(|id| node_id(host, id));

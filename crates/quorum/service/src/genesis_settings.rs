@@ -256,6 +256,15 @@ pub fn default_chain_id(name: &str) -> u64 {
     1_000_000 + hash % 2_000_000_000
 }
 
+/// Returns a warning if the option `chainId` differs from the ID in a genesis block that came from another party.
+pub fn ignored_chain_id(option: Option<u64>, actual: u64) -> Option<chain_plugin_sdk::Diagnostic> {
+    let option = option.filter(|option| *option != actual)?;
+    let message = format!(
+        "the option `chainId` is {option}, but the shared chain has the ID {actual}, which clients must use"
+    );
+    Some(chain_plugin_sdk::warning("chain-id", "/chainId", message))
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

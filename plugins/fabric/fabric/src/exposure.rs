@@ -238,7 +238,8 @@ pub fn old_address(network: &Network, host: &dyn Host, node: &Subject) -> Option
     let name = node.workload.as_deref()?.rsplit('/').next()?;
     Some(json!({
         "apiVersion": "v1", "kind": "Service",
-        "metadata": {"name": format!("{name}-old")},
+        // The name follows `-outside` in the alphabet, so that Service keeps its selector.
+        "metadata": {"name": format!("{name}-prior")},
         "spec": {
             "type": "ClusterIP",
             "externalIPs": [address],

@@ -144,12 +144,13 @@ impl Plugin for Fabric {
             return Ok(builder.object(&budget).build());
         }
         builder = objects::service(builder, &self.network, subject);
+        builder = exposure.render(builder, &self.network, subject);
         if self.options.route_old_addresses
             && let Some(service) = exposure::old_address(&self.network, at.host, subject)
         {
             builder = builder.object(&service);
         }
-        Ok(exposure.render(builder, &self.network, subject).build())
+        Ok(builder.build())
     }
 }
 

@@ -124,6 +124,11 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     if !options.from_goquorum && !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));
+    } else if let Some(note) = quorum_service::genesis_settings::ignored_chain_id(
+        options.chain_id,
+        at.fact::<ClientChain>(CHAIN, CLIENT)?.chain_id,
+    ) {
+        builder = builder.note(note);
     }
     Ok(builder.build())
 }

@@ -109,6 +109,20 @@ impl Plan {
     ) -> Result<()> {
         let chain = &self.prepared.head.chain;
         for quorum in view.needs.quorums.iter().filter(|quorum| !quorum.follows) {
+            // The other party may be gone, so its removal must stay possible.
+            let foreign = changes
+                .removed
+                .iter()
+                .filter(|node| node.foreign && quorum.voters.contains(&node.id));
+            for node in foreign {
+                let doctor = chain_process::suggestion::suggest!("doctor", chain)
+                    .in_namespace(&self.request.resolved.namespace);
+                let message = format!(
+                    "{} keeps its vote, and now counts as permanently down; for the command that removes the vote, run: {doctor}",
+                    node.name
+                );
+                warn(message, progress);
+            }
             let mut removed = changes.removed.iter().rev();
             let Some(leaving) =
                 removed.find(|node| !node.foreign && quorum.voters.contains(&node.id))

@@ -54,10 +54,10 @@ pub(super) fn check(
     for subject in own_subjects(subjects) {
         let mut endpoints = subject.endpoints.iter();
         let found = endpoints.find_map(|endpoint| {
-            let (host, _) = endpoint.outside.as_deref()?.rsplit_once(':')?;
+            let host = host_of(endpoint.outside.as_deref()?)?;
             dialed
                 .contains(endpoint.port.as_str())
-                .then_some((endpoint, host.trim_matches(['[', ']'])))
+                .then_some((endpoint, host))
         });
         let Some((endpoint, host)) =
             found.filter(|(_, host)| settings.host.as_deref() != Some(host))
@@ -69,9 +69,12 @@ pub(super) fn check(
                 let name = &subject.name;
                 let message = format!("{name} has the `host` {host}, but its load balancer has the address {actual}");
                 let export = suggest!("export", chain.head.chain, "--host", host).in_namespace(&chain.resolved.namespace);
-                let hint = format!(
-                    "set `host` to {actual} or to a DNS name, and apply the chain file; if {host} does lead to {name}, as with NAT, run: {export} > bundle.yaml"
-                );
+                let mut hint = format!("set `host` to {actual} or to a DNS name, and apply the chain file");
+                // An export confirms only one host.
+                let mut addresses = own_subjects(subjects).flat_map(|it| &it.endpoints).filter_map(|it| it.outside.as_deref());
+                if addresses.all(|it| host_of(it) == Some(host)) {
+                    hint = format!("{hint}; if {host} does lead to {name}, as with NAT, run: {export} > bundle.yaml");
+                }
                 Code::AddressMismatch.warning(message, hint)
             }));
         } else if kind.is_some_and(|kind| kind != "ClusterIP")
@@ -92,6 +95,10 @@ pub(super) fn check(
         findings.push(Code::AddressMismatch.warning(message, hint));
     }
     findings
+}
+
+fn host_of(address: &str) -> Option<&str> {
+    Some(address.rsplit_once(':')?.0.trim_matches(['[', ']']))
 }
 
 /// Returns the address of a load balancer that has replaced `host`. Another DNS name may be an alias, so it counts only if it has

@@ -21,7 +21,12 @@ pub(super) fn make_distinct(objects: &mut [Finished], head: &mut Head) {
     if head.parsed_mark("chain", MARK) != Some(true) {
         return;
     }
-    let pods = LazyCell::new(|| Vec::from_iter(objects.iter().filter_map(Finished::pod_labels)));
+    let pods = LazyCell::new(|| {
+        objects
+            .iter()
+            .filter_map(Finished::pod_labels)
+            .collect::<Vec<_>>()
+    });
     // The ports in use, by place, selector and added labels.
     let mut taken = BTreeMap::<_, BTreeSet<u64>>::new();
     let mut changed = Vec::new();

@@ -98,6 +98,8 @@ impl Update {
                     return refuse(message, format!("if both are the same party, add `--party {other}`, or first run: {}", remove(other)));
                 }
             }
+            // A later check reports that the bundle belongs to another chain.
+            Some(known) if known.fingerprint.as_ref().zip(sent.fingerprint.as_ref()).is_some_and(|(one, other)| one != other) => {}
             Some(known) if !known.uid.is_empty() && !is_sender(known) => {
                 let hint = format!(
                     "if this is another party, choose a name with --party; if `{name}` has deleted its chain and joined again, first run: {}",

@@ -55,7 +55,7 @@ pub fn missing_connections(probe: &ChainProbe, view: &NetworkView) -> Diagnostic
     }
     let running = view.others();
     let running = running.filter(|member| member.votes && member.state == Liveness::Alive);
-    let notes = running.filter_map(|voter| {
+    let warnings = running.filter_map(|voter| {
         let own: Vec<&str> = view.voters_without(&voter.id).collect();
         own.first()?;
         let node = nodes.subject(&voter.id).ok();
@@ -75,5 +75,5 @@ pub fn missing_connections(probe: &ChainProbe, view: &NetworkView) -> Diagnostic
         );
         Some(warning("no-connection", "", message).hint(hint))
     });
-    notes.collect()
+    warnings.collect()
 }

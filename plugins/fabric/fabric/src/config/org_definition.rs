@@ -167,9 +167,8 @@ mod tests {
             edit(&mut org);
             OrgDefinition::new(&org, Release::V2_5, false).unwrap()
         };
-        let messages = |notes: Vec<Diagnostic>| {
-            Vec::from_iter(notes.into_iter().map(|it| it.message)).concat()
-        };
+        let messages =
+            |notes: Vec<Diagnostic>| notes.into_iter().map(|it| it.message).collect::<String>();
         let (member, mut root) = (define(|_| {}), ConfigGroup::default());
         let without_tls = define(|org| org.msp.tls_root_certs.clear());
         assert!(messages(without_tls.check(&root, "Application").unwrap()).contains("no TLS root"));

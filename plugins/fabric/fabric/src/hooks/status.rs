@@ -174,8 +174,9 @@ fn moved(network: &Network, node: &Subject, known: Option<&str>) -> Option<Diagn
     let wanted = format!("{host}:{number}");
     let known = known.filter(|it| *it != wanted)?;
     let message = format!(
-        "the address of {} is {known} in channels, but {wanted} in the spec; to update the channels, run: kubectl chain run address-update",
-        node.name
+        "the address of {} is {known} in channels, but {wanted} in the spec; to update the channels, run: {}",
+        node.name,
+        crate::client::hint::command(network, "run address-update")
     );
     Some(warning("address", "", message))
 }

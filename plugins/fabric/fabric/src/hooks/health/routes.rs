@@ -99,10 +99,11 @@ pub async fn of_orderers(
     let message = format!("the orderers cannot connect to {}", places.join(", "));
     let command = |words: &str| hint::command(&context.network, words);
     let steps = format!(
-        "run `{}`, `{}` and `{}`",
+        "run `{}`, `{}`, `{}` and `{}`",
         command("apply --route-old-addresses"),
         command("run cert-renew"),
-        command("run address-update")
+        command("run address-update"),
+        command("apply --route-old-addresses=false")
     );
     let hint = if ip_address(&split(first).0).is_none() {
         "point the DNS name at an address that reaches the orderers, also from inside the cluster"
