@@ -292,6 +292,11 @@ mod tests {
         let follower = "INFO became follower at term 5, term: 5, raft_id: 3, tag: peer_3\n";
         for (before, during, receivers) in [
             (String::new(), election("2, 1").repeat(2), &[1, 2][..]),
+            (
+                String::new(),
+                "WARN raft step failed: `StepLocalMsg`, tag: peer_3\n".to_owned(),
+                &[1],
+            ),
             // Raft logs at most seven voters per line.
             (String::new(), election("1") + &election("200"), &[1, 200]),
             (String::new(), election("2001000000"), &[2_001_000_000]),

@@ -59,11 +59,13 @@ resend_proposal() {
 # Raft sends to the network session on which it last heard a peer, even after an outage has closed that session. A node that
 # hears no leader requests votes. If this node has done so since the last call, it broadcasts a message to each voter that it
 # asked. The voter's Raft rejects the message, but records its session. This is harmless while a link or a peer is down.
+# A new node knows no voters and never requests votes, so it answers such a message with one to the founder, whose ID is 1.
 announce_to_voters() {
 	local start=$announced id receiver
 	announced=$(log_size "$LOG")
 	((announced >= start)) || start=0
-	for id in $(tail -c "+$((start + 1))" "$LOG" | tail -c 1048576 | grep -a 'broadcasting vote request' |
+	for id in $(tail -c "+$((start + 1))" "$LOG" | tail -c 1048576 |
+		sed 's/.*StepLocalMsg.*/broadcasting vote request, to: [1]/' | grep -a 'broadcasting vote request' |
 		grep -aoE 'to: \[[0-9, ]+' | grep -oE '[0-9]+' | sort -u); do
 		# A protobuf varint, padded to five bytes.
 		printf -v receiver '\\x%02x' $((id & 127 | 128)) $((id >> 7 & 127 | 128)) $((id >> 14 & 127 | 128)) \
