@@ -64,10 +64,10 @@ pub(crate) async fn follow(
 mod tests {
     use super::*;
 
-    /// Follows a node with this height after a number of minutes. Returns the result, and the minutes until then.
+    /// Follows a node with this height after a number of seconds. Returns the result, and the minutes until then.
     async fn followed(height_at: impl Fn(u64) -> Option<u64>) -> (bool, u64) {
         let start = Instant::now();
-        let minutes = || start.elapsed().as_secs() / 60;
+        let seconds = || start.elapsed().as_secs();
         let member = |id: &str, height: u64| {
             let member = Member {
                 id: id.to_owned(),
@@ -84,7 +84,7 @@ mod tests {
         let observe = async || {
             Some(NetworkView {
                 own: [
-                    member("new", height_at(minutes())?),
+                    member("new", height_at(seconds())?),
                     member("old", 1000),
                     member("stuck", 1),
                 ]
@@ -94,20 +94,18 @@ mod tests {
         };
         (
             follow(observe, |id| id != "stuck", &Progress::default()).await,
-            minutes(),
+            seconds() / 60,
         )
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_wait_lasts_as_long_as_blocks_arrive() {
-        assert_eq!(followed(|minutes| Some(minutes * 5)).await, (true, 200));
-        assert_eq!(followed(|minutes| Some(minutes.min(30))).await, (false, 32));
+        assert_eq!(followed(|time| Some(time / 12)).await, (true, 200));
+        assert_eq!(followed(|time| Some(time.min(900))).await, (false, 17));
+        let with_gap = |time: u64| (time / 60 != 3).then_some(time * 10 / 6);
+        assert_eq!(followed(with_gap).await, (true, 10));
         assert_eq!(
-            followed(|minutes| (minutes != 3).then_some(minutes * 100)).await,
-            (true, 10)
-        );
-        assert_eq!(
-            followed(|minutes| (minutes < 3).then_some(minutes)).await,
+            followed(|time| (time < 180).then_some(time)).await,
             (false, 4)
         );
     }

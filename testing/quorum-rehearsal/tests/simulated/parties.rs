@@ -85,11 +85,12 @@ fn a_stopped_validator_is_down_at_once_even_during_a_halt() {
         notes(&mut network, "health", json!({})).assert_contains(
             "alpha-node0 (party alpha), gamma-node0 (party gamma) => ask alpha and gamma to start",
         );
+        // The absent parties may be running the same operation, so it restarts the node before it fails.
         assert!(matches!(
             turn(&mut network, "restart-validators", json!({})),
             Turn::Failed(_)
         ));
-        assert!(network.restarts.is_empty());
+        assert!(!network.restarts.is_empty());
         network.silent.extend([OWN.to_owned()]);
         assert_eq!(member(&mut network, ALPHA[1])["state"], "unknown");
     }

@@ -163,7 +163,9 @@ fn a_validator_without_a_node_is_an_error_unless_it_takes_part() {
     );
     open.external.insert(STRANGER.to_owned());
     (0..5).for_each(|_| open.sleep(1000));
-    assert!(notes(&mut open).0.is_empty());
+    // It proposes blocks, but no node lists its key among its peers.
+    let codes = notes(&mut open).0.into_iter().map(|note| note.code);
+    assert_eq!(codes.collect::<Vec<_>>(), ["no-connection"]);
 }
 
 #[test]
