@@ -231,7 +231,7 @@ impl Parties {
         self.party(first).count("move");
         let host = |name: &str| format!("{name}{generation}.example");
         self.disturb(|network| {
-            network.hosts = names.iter().map(|name| (*name, host(name))).collect()
+            network.hosts = names.iter().map(|name| (*name, host(name))).collect();
         });
         let is_complete =
             |parties: &Self| parties.worlds[0].network().lock().unwrap().is_complete();
