@@ -129,7 +129,13 @@ async fn the_old_address_of_moved_orderers_can_be_routed_to_their_pods() {
     assert_eq!(routes().await, [""; 0]);
     user.run("stop moved --all");
     write("192.0.2.2");
-    user.run("apply moved -f chain.yaml --route-old-addresses --wait=false");
+    let (code, _, later) =
+        user.output("apply moved -f chain.yaml --route-old-addresses --wait=false");
+    assert_eq!(code, Some(0), "{later}");
+    assert!(
+        messages.contains("has no effect") && !later.contains("has no effect"),
+        "{messages}{later}"
+    );
     assert_eq!(
         routes().await,
         ["192.0.2.1:7100", "192.0.2.1:7101", "192.0.2.1:7102"]

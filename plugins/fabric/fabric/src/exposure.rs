@@ -249,6 +249,16 @@ pub fn old_address(network: &Network, host: &dyn Host, node: &Subject) -> Option
     }))
 }
 
+/// Returns a warning if the option `routeOldAddresses` has nothing to route.
+pub fn unused_routes(network: &Network, host: &dyn Host) -> Option<Diagnostic> {
+    let mut own = network.of_kind(kind::ORDERER).filter(|node| !node.foreign);
+    own.all(|node| old_address(network, host, node).is_none()).then(|| {
+        let command = crate::client::hint::command(network, "apply --route-old-addresses=false");
+        let message = "`routeOldAddresses` has no effect, because no channel has an old IP address of an orderer";
+        warning("address", "/routeOldAddresses", message).hint(format!("to turn it off, run: {command}"))
+    })
+}
+
 /// Host and port of a text such as `peer0.example.com`, `peer0.example.com:443`, `[fd00::1]:7051` or `fd00::1`.
 pub fn split(text: &str) -> (String, Option<u16>) {
     if text.matches(':').count() > 1 && !text.starts_with('[') {

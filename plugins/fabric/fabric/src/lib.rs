@@ -131,6 +131,13 @@ impl Plugin for Fabric {
                 let revoked: RevokedIdentities = remembered(at.host, &subject.id);
                 builder = builder.file(item::REVOKED, revoked.list);
             }
+            let first = self.network.of_kind(kind::ORG).find(|org| !org.foreign);
+            if self.options.route_old_addresses
+                && first.is_some_and(|org| org.id == subject.id)
+                && let Some(note) = exposure::unused_routes(&self.network, at.host)
+            {
+                builder = builder.note(note);
+            }
             let conflicts = remarks::shared_msp_id(&self.network, at.host, subject)?;
             return Ok(conflicts
                 .into_iter()
