@@ -39,10 +39,10 @@ pub(crate) async fn edit_journal(
 
 /// Records temporary objects. Call this before you create them.
 pub(crate) async fn add_temporary(
-    chain: &ChainContext,
+    store: &ClusterStore,
     objects: &BTreeSet<ObjectId>,
 ) -> Result<(), ClusterError> {
-    let adding = edit_journal(&chain.store, |journal| {
+    let adding = edit_journal(store, |journal| {
         journal.temporary.extend(objects.clone());
     });
     Ok(adding.await?)
@@ -55,7 +55,15 @@ pub(crate) async fn remove_temporary(
     timeout: Duration,
 ) -> Result<(), ClusterError> {
     delete_temporary(&chain.clusters, &chain.head.uid, objects, timeout).await?;
-    let forgetting = edit_journal(&chain.store, |journal| {
+    forget_temporary(&chain.store, objects).await
+}
+
+/// Removes the entries of temporary objects that no longer exist.
+pub(crate) async fn forget_temporary(
+    store: &ClusterStore,
+    objects: &BTreeSet<ObjectId>,
+) -> Result<(), ClusterError> {
+    let forgetting = edit_journal(store, |journal| {
         journal.temporary.retain(|id| !objects.contains(id));
     });
     Ok(forgetting.await?)

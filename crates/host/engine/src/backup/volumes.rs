@@ -112,7 +112,7 @@ impl NodeVolumes {
             .object(chain, "", "Pod", &volume_pod::name_for(&self.workload))
             .into_iter()
             .collect();
-        journal::add_temporary(chain, &objects).await?;
+        journal::add_temporary(&chain.store, &objects).await?;
         let working = async {
             let interrupted = async {
                 let _ = interrupt.during(std::future::pending::<Result<()>>()).await;

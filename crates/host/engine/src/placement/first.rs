@@ -15,7 +15,7 @@ use futures::future::{join_all, try_join_all};
 use serde_json::Value;
 
 use crate::change::ChangeEvent;
-use crate::journal::{delete_temporary, edit_journal};
+use crate::journal::{add_temporary, delete_temporary, forget_temporary};
 use crate::{Interrupt, Progress};
 
 type Workload<'a> = (&'a ObjectId, &'a Value);
@@ -115,7 +115,7 @@ impl FirstPlacement<'_> {
         if pods.is_empty() {
             return Ok(());
         }
-        edit_journal(self.store, |journal| journal.temporary.extend(pods.clone())).await?;
+        add_temporary(self.store, &pods).await?;
         // An interrupted command may have left some.
         delete_temporary(self.clusters, self.uid, &pods, self.timeout).await?;
         let placing = async {
@@ -141,10 +141,7 @@ impl FirstPlacement<'_> {
             .during(async { crate::Result::<_>::Ok(Box::pin(placing).await) })
             .await;
         delete_temporary(self.clusters, self.uid, &pods, self.timeout).await?;
-        edit_journal(self.store, |journal| {
-            journal.temporary.retain(|id| !pods.contains(id));
-        })
-        .await?;
+        forget_temporary(self.store, &pods).await?;
         result.unwrap_or(Ok(()))
     }
 

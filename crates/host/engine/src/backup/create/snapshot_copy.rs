@@ -55,8 +55,11 @@ impl Copier<'_> {
         taking: impl Future<Output = Result<()>>,
     ) -> Result<bool> {
         for volume in &node.volumes {
-            journal::add_temporary(self.chain, &self.temporary_objects(node, &volume.claim))
-                .await?;
+            journal::add_temporary(
+                &self.chain.store,
+                &self.temporary_objects(node, &volume.claim),
+            )
+            .await?;
         }
         let (mut position, timeout) = (Position::default(), self.request.timeout);
         let copying = async {
