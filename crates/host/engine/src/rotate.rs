@@ -5,10 +5,11 @@ mod plan;
 use std::time::Duration;
 
 use chain_cluster::volume_pod;
+use chain_model::finding::rotate_command;
 pub use chain_model::state::rotation::Rotation;
 use chain_operate::operate::{ROTATE, hooks};
 use chain_plugin_sdk::rotate::{Action, Arguments};
-use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::suggestion::Suggestion;
 use chain_render::run::replace::{ACTIVATE, GENERATE};
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
@@ -84,10 +85,7 @@ pub enum RotateError {
 }
 
 fn command(chain: &ChainContext, name: &str, key: &str) -> Box<Suggestion> {
-    Box::new(
-        suggest!("rotate", name, "--key", key, "--chain", chain.head.chain)
-            .in_namespace(&chain.resolved.namespace),
-    )
+    Box::new(rotate_command(name, key, &chain.head.chain).in_namespace(&chain.resolved.namespace))
 }
 
 impl Engine {

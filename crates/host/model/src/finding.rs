@@ -184,7 +184,7 @@ impl Remedy {
             Self::Start { nodes } => suggest!("start").with(nodes).with(["--chain", chain]),
             Self::Restart { nodes } => suggest!("restart").with(nodes).with(["--chain", chain]),
             Self::Run { operation } => suggest!("run", operation, "--chain", chain),
-            Self::Rotate { name, key } => suggest!("rotate", name, "--key", key, "--chain", chain),
+            Self::Rotate { name, key } => rotate_command(name, key, chain),
             Self::Rebalance => suggest!("restart", chain, "--rebalance"),
             Self::Create => suggest!("create", chain),
             Self::Delete => suggest!("delete", chain),
@@ -192,6 +192,11 @@ impl Remedy {
         };
         Some(command.in_namespace(home))
     }
+}
+
+/// Returns the command that starts or resumes the rotation of a key.
+pub fn rotate_command(name: &str, key: &str, chain: &str) -> Suggestion {
+    suggest!("rotate", name, "--key", key, "--chain", chain)
 }
 
 /// A problem, and how to resolve it.

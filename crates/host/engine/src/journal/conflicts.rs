@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_model::finding::rotate_command;
 use chain_model::spec::schedule::RENEW_OPERATION;
 use chain_model::state::head::name_of_id;
 use chain_model::state::journal::Restore;
@@ -88,7 +89,7 @@ fn check_rotations(
         return Ok(());
     };
     let name = name_of_id(&id).to_owned();
-    let resume = suggest!("rotate", name, "--key", rotation.key, "--chain", head.chain);
+    let resume = rotate_command(&name, &rotation.key, &head.chain);
     Err(UnfinishedError::Rotation {
         name,
         resume: Box::new(resume.in_namespace(home)),
