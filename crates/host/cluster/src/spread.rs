@@ -7,14 +7,11 @@ use chain_model::object::{list, text};
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use serde_json::Value;
 
-use crate::labels::{NODE, SPREAD_ACROSS, ZONE, annotation, label, meta, selects};
+use crate::labels::{MIN_DOMAINS, NODE, SPREAD_ACROSS, ZONE, annotation, label, meta, selects};
 use crate::live::is_terminating;
 use crate::outage::host_of;
 use crate::scheduling::{self, admits, condition};
 use crate::{ClusterError, Connection, reasons};
-
-/// With fewer zones or Kubernetes nodes, each gets at most one pod of a group.
-pub(crate) const MIN_DOMAINS: usize = 3;
 
 fn template(workload: &Value) -> &Value {
     workload.pointer("/spec/template").unwrap_or_default()
@@ -163,13 +160,14 @@ fn is_blocked(pod: &Value, volumes: &[(String, Value)], all: &[&Value], hosts: &
                 && !is_terminating(other)
                 && selects(constraint.get("labelSelector").unwrap_or_default(), other)
         });
-        let occupied: Vec<&str> = group.map(|other| host_of(other)).collect();
+        let mut occupied = BTreeMap::<_, usize>::new();
+        for other in group {
+            *occupied.entry(host_of(other)).or_default() += 1;
+        }
         let mut counts = BTreeMap::<_, usize>::new();
         for host in &usable {
-            *counts.entry(label(host, key)).or_default() += occupied
-                .iter()
-                .filter(|name| **name == meta(host, "name"))
-                .count();
+            *counts.entry(label(host, key)).or_default() +=
+                occupied.get(meta(host, "name")).unwrap_or(&0);
         }
         let least = counts
             .values()

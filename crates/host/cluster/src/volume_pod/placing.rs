@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::manifest::placeholder;
 use super::{VolumePod, claims, placeholder_name};
+use crate::labels::MIN_DOMAINS;
 use crate::labels::{ZONE, annotation, meta};
 use crate::scheduling::{self, condition};
 use crate::wait::WaitError;
@@ -126,7 +127,7 @@ fn require_spread(pod: &mut Value, key: &str) {
     // Tainted Kubernetes nodes must not count as empty.
     override_with(
         constraint,
-        &json!({"minDomains": spread::MIN_DOMAINS, "nodeTaintsPolicy": "Honor", "whenUnsatisfiable": "DoNotSchedule"}),
+        &json!({"minDomains": MIN_DOMAINS, "nodeTaintsPolicy": "Honor", "whenUnsatisfiable": "DoNotSchedule"}),
     );
     // A constraint counts only the pods of one namespace, so a group that spans namespaces has an anti-affinity too.
     let group = constraint.get("labelSelector").cloned();

@@ -50,6 +50,8 @@ pub const ARCHITECTURE: &str = "kubernetes.io/arch";
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 /// The pod annotation with the topology key across which the first placement of the pod's volumes must spread.
 pub const SPREAD_ACROSS: &str = "chain.dev/spread-across";
+/// The `minDomains` of a required spread. With fewer zones or Kubernetes nodes, each gets at most one pod of a group.
+pub const MIN_DOMAINS: usize = 3;
 /// Annotation `true`: prune and delete leave the object where it is.
 pub const KEEP: &str = "chain.dev/keep";
 /// Annotation `true` of a head: a tool such as Argo CD or Flux applies the chain from Git.

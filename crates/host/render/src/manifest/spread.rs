@@ -13,7 +13,7 @@ use chain_runtime::contract::Subject;
 use serde_json::{Value, json};
 
 use super::input::ChainLayout;
-use super::labels::{CHAIN, SPREAD_ACROSS, ZONE};
+use super::labels::{CHAIN, MIN_DOMAINS, SPREAD_ACROSS, ZONE};
 
 const HOST: &str = "kubernetes.io/hostname";
 const CONSTRAINTS: &str = "topologySpreadConstraints";
@@ -66,7 +66,7 @@ pub(super) fn apply(
         if is_required {
             // Tainted Kubernetes nodes must not count as empty. `minDomains` then keeps a drain from doubling up a group.
             let constraint = json!({
-                "labelSelector": selector, "maxSkew": 1, "minDomains": 3, "nodeTaintsPolicy": "Honor",
+                "labelSelector": selector, "maxSkew": 1, "minDomains": MIN_DOMAINS, "nodeTaintsPolicy": "Honor",
                 "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule",
             });
             push(template, &["spec"], CONSTRAINTS, constraint);
