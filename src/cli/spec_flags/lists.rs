@@ -69,11 +69,9 @@ pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> any
         if wanted.is_empty() {
             continue;
         }
-        let is_wanted = |old: &str| {
-            wanted
-                .iter()
-                .any(|entry| name(entry).eq_ignore_ascii_case(old))
-        };
+        let key = |entry: &&Value| name(entry).to_ascii_lowercase();
+        let keys: BTreeSet<String> = wanted.iter().map(key).collect();
+        let is_wanted = |old: &str| keys.contains(&old.to_ascii_lowercase());
         let (existing, sets_value): (Vec<String>, _) = match listed(stored, kind) {
             Some(entries) => (
                 entries
@@ -101,10 +99,15 @@ pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> any
             value => format!("{}={value}", name(entry)),
         };
         let mut complete = existing.clone();
+        let positions: BTreeMap<_, _> = existing
+            .iter()
+            .map(|old| old.to_ascii_lowercase())
+            .zip(0..)
+            .collect();
         for entry in &wanted {
-            match complete
-                .iter_mut()
-                .find(|old| name(entry).eq_ignore_ascii_case(old))
+            match positions
+                .get(&key(entry))
+                .and_then(|at: &usize| complete.get_mut(*at))
             {
                 Some(old) => *old = word(entry),
                 None => complete.push(word(entry)),
@@ -150,7 +153,8 @@ fn generated_names(
     let after = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
     chain.spec.kinds.clone_from(stored);
     let before = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
-    let stays = |id: &str| after.iter().any(|new| new.id == id);
+    let ids: BTreeSet<&str> = after.iter().map(|new| new.id.as_str()).collect();
+    let stays = |id: &str| ids.contains(id);
     let mut seen = BTreeSet::new();
     let names = before
         .iter()
