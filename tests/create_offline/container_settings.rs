@@ -173,3 +173,16 @@ fn invalid_resources_of_a_chaincode_are_refused() {
         assert!(message.contains(error), "{message}");
     }
 }
+
+#[test]
+fn the_default_container_of_a_peer_with_couchdb_is_the_peer() {
+    let place = Place::new();
+    let command = "create x --stack fabric --state-db couchdb --dry-run=client -o json";
+    let objects = objects(&place.run(command));
+    let pods = objects.iter().map(|object| &object["spec"]["template"]);
+    let defaults: Vec<_> = pods
+        .filter(|pod| pod["spec"]["containers"][1].is_object())
+        .map(|pod| &pod["metadata"]["annotations"]["kubectl.kubernetes.io/default-container"])
+        .collect();
+    assert_eq!(defaults, ["peer"; 4]);
+}

@@ -173,7 +173,10 @@ impl Plugin for Peer {
         } else if let (Some(command), Some(own)) = (command, own.as_object_mut()) {
             own.insert("command".to_owned(), json!(["sh", "-c", command]));
         }
+        // The container of a state database or a builder can come first in the pod.
+        let annotations = json!({"kubectl.kubernetes.io/default-container": CONTAINER});
         let mut builder = RenderedBuilder::new()
+            .pod(&json!({"metadata": {"annotations": annotations}}))
             .container(&own)
             .volume(CONTAINER, DATA, LEDGER, "")
             .volume(CONTAINER, "/tmp", TMP, "");
