@@ -167,9 +167,10 @@ func createParties(r *run) {
 
 func admitToQuorum(r *run) {
 	bundle := r.exportBundle()
+	clientImage := r.spec(r.settings)["services"].(object)["client"].(object)["image"].(string)
 	for _, name := range slices.Sorted(maps.Keys(r.partnerNodes)) {
 		party := r.party(name)
-		party.must("join", "-f", bundle, "--nodes=1", "--expose-type=NodePort", "--client-image", image("quorumengineering/quorum:24.4.1"))
+		party.must("join", "-f", bundle, "--nodes=1", "--expose-type=NodePort", "--client-image", clientImage)
 		var err error
 		party.ledger, err = client.Open(party.cluster, r.protocol)
 		r.check(err)

@@ -85,7 +85,7 @@ func TestSoak(t *testing.T) {
 				}
 				if t.Failed() {
 					t.Logf("seed %s failed after %d steps; to replay them, run:\nCHAIN_TEST_OLD_BINARY='%s' CHAIN_TEST_REPLAY='%s' make test-soak RUN=%s",
-						seed, s.passed, os.Getenv("CHAIN_TEST_OLD_BINARY"), formatSteps(steps[:min(s.passed+1, len(steps))]), n.name)
+						seed, s.passed, oldBinary, formatSteps(steps[:min(s.passed+1, len(steps))]), n.name)
 				}
 				rows += fmt.Sprintf("%s\t%s\t%d of %d\t%d\t%d\t%d\t%d\n", n.name, seed, s.passed, len(steps),
 					results[len(results)-1].traffic.Acknowledged, s.private.count, s.disturbed, s.remedies)
@@ -135,7 +135,7 @@ func (s *soak) begin() {
 	}
 	s.kubernetesNodes()
 	s.becomeNewUser()
-	tested, old := binary, os.Getenv("CHAIN_TEST_OLD_BINARY")
+	tested, old := binary, oldBinary
 	defer func() { binary = tested }()
 	binary = cmp.Or(old, tested)
 	s.create()
