@@ -230,6 +230,11 @@ pub(crate) fn pod_reason(pod: &Value, events: &[Value]) -> Option<String> {
         ));
     }
     let waiting = condition("Initialized").or_else(|| condition("ContainersReady"))?;
+    if field(waiting, "type") == "Initialized"
+        && let Some(reason) = running_init(pod)
+    {
+        return Some(reason);
+    }
     let message = Some(one_line(field(waiting, "message"))).filter(|text| !text.is_empty())?;
     // Only events name the probe or the mount that fails. The scheduler's events are outdated by now.
     let is_cause =
@@ -238,6 +243,16 @@ pub(crate) fn pod_reason(pod: &Value, events: &[Value]) -> Option<String> {
         Some(event) => format!("{message}; {}", one_line(field(event, "message"))),
         None => message,
     })
+}
+
+/// Names the last init container that runs. Earlier ones that still run are sidecars.
+pub(crate) fn running_init(pod: &Value) -> Option<String> {
+    let mut inits = list(pod, &["status", "initContainerStatuses"]).iter();
+    let status = inits.rfind(|status| status.pointer("/state/running").is_some())?;
+    Some(format!(
+        "init container {} is running",
+        field(status, "name")
+    ))
 }
 
 /// Why a container is not running; `None` if it runs, is being created, or has succeeded.
@@ -446,6 +461,20 @@ mod tests {
             pod_reason(&waiting, &events).unwrap(),
             "Unschedulable: Insufficient memory"
         );
+    }
+
+    #[test]
+    fn a_running_init_container_is_named_until_the_pod_is_initialized() {
+        for (condition, expected) in [
+            ("Initialized", "init container build is running"),
+            ("ContainersReady", "the kubelet's message"),
+        ] {
+            let starting = pod(&json!({
+                "conditions": [{"type": condition, "status": "False", "message": "the kubelet's message"}],
+                "initContainerStatuses": [{"name": "build", "state": {"running": {}}}],
+            }));
+            assert_eq!(pod_reason(&starting, &[]).unwrap(), expected);
+        }
     }
 
     #[test]

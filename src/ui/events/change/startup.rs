@@ -27,9 +27,11 @@ pub(super) struct Startup(BTreeMap<String, Instant>);
 
 impl Startup {
     pub(super) fn hides(&mut self, node: &str, reason: &str, now: Instant) -> bool {
-        CONDITIONS
-            .iter()
-            .any(|condition| reason.contains(condition))
+        let is_initializing = reason.contains("init container ") && reason.ends_with(" is running");
+        (is_initializing
+            || CONDITIONS
+                .iter()
+                .any(|condition| reason.contains(condition)))
             && !tracing::enabled!(target: STEP, tracing::Level::INFO)
             && now < *self.0.entry(node.to_owned()).or_insert(now) + GRACE_PERIOD
     }
@@ -44,6 +46,11 @@ mod tests {
         let (mut startup, start) = (Startup::default(), Instant::now());
         let mount = "pod demo-0: FailedMount: failed to sync secret cache";
         assert!(startup.hides("node0", mount, start));
+        assert!(startup.hides(
+            "node0",
+            "pod demo-0: init container build is running",
+            start
+        ));
         assert!(!startup.hides("node0", "ImagePullBackOff", start));
         assert!(!startup.hides("node0", mount, start + GRACE_PERIOD));
         assert!(startup.hides("node1", mount, start + GRACE_PERIOD));

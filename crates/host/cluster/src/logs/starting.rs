@@ -10,9 +10,9 @@ use super::error::LogError;
 use super::line::{Lines, Read};
 use super::tail::{StopReason, Tail, TailResult};
 use crate::crash_logs::failed_init;
-use crate::readiness::{may_wait_for_volume, pod_reason};
+use crate::readiness::{may_wait_for_volume, pod_reason, running_init};
 use crate::scheduling::claims;
-use chain_model::object::{list, text};
+use chain_model::object::text;
 
 /// The number of lines that are shown from the log of a failed init container.
 const INIT_LINES: i64 = 100;
@@ -38,13 +38,8 @@ impl Tail {
             self.start_report = StartReport::Reason;
             self.show_init_log(text(status, &["name"])).await?;
         }
-        let mut inits = list(pod, &["status", "initContainerStatuses"]).iter();
-        let running = inits.rfind(|status| status.pointer("/state/running").is_some());
-        if let Some(status) = running {
-            return Ok(format!(
-                "init container {} is running",
-                text(status, &["name"])
-            ));
+        if let Some(reason) = running_init(pod) {
+            return Ok(reason);
         }
         let reason = pod_reason(pod, &self.events_about(pod).await);
         let mut reason = reason.unwrap_or_else(|| "the pod is pending".to_owned());
