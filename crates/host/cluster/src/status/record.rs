@@ -136,7 +136,7 @@ impl RecordedChain<'_> {
             (node.hint, node.remedy) = (finding.hint, finding.remedy);
         }
         if let (Some(revision), true) = (revision, now != ChangeState::UnderWay) {
-            objects(chain, revision, &apply, &at, |id| self.was_applied(id));
+            objects(chain, self, revision, &apply, &at);
         }
     }
 
@@ -144,6 +144,21 @@ impl RecordedChain<'_> {
     fn was_applied(&self, id: &ObjectId) -> bool {
         let applied = self.applied_objects.as_ref();
         self.head.applied > 0 && applied.is_none_or(|objects| objects.contains(id))
+    }
+
+    /// Returns the node that owns a PVC, which is named `WORKLOAD-VOLUME`. Workloads in different namespaces may have the same name.
+    fn owner_of<'n>(&self, claim: &ObjectId, nodes: &'n [NodeStatus]) -> Option<&'n NodeStatus> {
+        let is_beside_claim = |node: &NodeStatus| {
+            self.head.subjects.iter().any(|(id, it)| {
+                (it.kind.as_str(), name_of_id(id)) == (node.kind.as_str(), node.name.as_str())
+                    && (&it.cluster, &it.namespace) == (&claim.cluster, &claim.namespace)
+            })
+        };
+        let owners = nodes.iter().filter(|node| {
+            let rest = claim.name.strip_prefix(&node.workload);
+            rest.is_some_and(|rest| rest.starts_with('-')) && is_beside_claim(node)
+        });
+        owners.max_by_key(|node| node.workload.len())
     }
 
     fn error(&self, code: Code, message: String, lead: Option<String>, remedy: Remedy) -> Finding {
@@ -332,10 +347,10 @@ fn names_image(message: &str, spec: &Value) -> bool {
 /// Reports the objects of the revision that are missing or being deleted. The remedy `apply` creates them again.
 fn objects<'a>(
     chain: &mut ChainStatus,
+    record: &RecordedChain<'_>,
     revision: &Revision,
     apply: &Remedy,
     at: &impl Fn(&str, &str) -> Option<&'a NamespaceObjects>,
-    was_applied: impl Fn(&ObjectId) -> bool,
 ) {
     let (mut missing, mut leaving) = (Vec::new(), Vec::new());
     for id in &revision.inventory {
@@ -367,16 +382,11 @@ fn objects<'a>(
     let (volumes, others): (Vec<_>, Vec<_>) = missing
         .iter()
         .copied()
-        .partition(|id| has_data(id) && was_applied(id));
+        .partition(|id| has_data(id) && record.was_applied(id));
     chain.report_objects(Code::ObjectMissing, "missing", &others, None, apply.clone());
     let mut by_node: BTreeMap<Option<String>, Vec<&ObjectId>> = BTreeMap::new();
     for claim in volumes {
-        // A PVC is named WORKLOAD-VOLUME.
-        let owners = chain.nodes.iter().filter(|node| {
-            let rest = claim.name.strip_prefix(&node.workload);
-            rest.is_some_and(|rest| rest.starts_with('-'))
-        });
-        let owner = owners.max_by_key(|node| node.workload.len());
+        let owner = record.owner_of(claim, &chain.nodes);
         let claims = by_node.entry(owner.map(|node| node.name.clone()));
         claims.or_default().push(claim);
     }

@@ -358,6 +358,27 @@ fn a_volume_that_an_interrupted_run_has_not_created_is_not_lost() {
     }
 }
 
+#[test]
+fn a_lost_volume_belongs_to_the_node_in_its_own_namespace() {
+    let mut listed = whole(&[("node0", 1), ("node1", 1)]);
+    listed.workloads[1]["metadata"]["name"] = json!("c-node0");
+    let claim = json!({"metadata": {"name": "other"}});
+    listed.others.push(("", "PersistentVolumeClaim", claim));
+    for (elsewhere, owner) in [("node/node1", "node0"), ("node/node0", "node1")] {
+        let mut head = head(json!({}));
+        head.subjects.get_mut(elsewhere).unwrap().namespace = "org2".to_owned();
+        let faults = compared(&head, json!(false), &listed).faults;
+        let lost = faults
+            .iter()
+            .find(|fault| fault.message.contains("c-node0-data"));
+        let node = owner.to_owned();
+        assert_eq!(
+            lost.unwrap().remedy,
+            chain_model::finding::Remedy::Repair { node }
+        );
+    }
+}
+
 /// A `StatefulSet` of a node of the chain, with its pods.
 fn of_node(name: &str, replicas: i64) -> (Value, Option<Value>) {
     let mut set = set("c", name, replicas);
