@@ -15,7 +15,7 @@ async fn the_guide_leads_to_a_shared_transaction() {
         Operator::new(plane(), "guidebeta").await,
     );
     let page = std::fs::read_to_string("docs/guides/fabric-two-companies.md").unwrap();
-    // The scenarios with several parties test the last section.
+    // The last section has a placeholder and a question.
     let (page, _) = page.split_once("## Leave the channel").unwrap();
     let mut printed = String::new();
     for (language, block) in pages::fenced(page) {
@@ -50,6 +50,17 @@ async fn the_guide_leads_to_a_shared_transaction() {
         party.run("status").assert_lacks("waiting for");
     }
     assert_eq!(front.ledger().audit.raised.len(), 2);
+
+    alpha.run("run channel-remove-org orders org=ShopMSP");
+    let update = alpha.home.path().join("orders-update.pb");
+    beta.run(&format!(
+        "run channel-submit orders --file {}",
+        update.display()
+    ));
+    beta.run("delete trade --purge -y");
+    alpha.run("join --remove beta --chain trade");
+    // No other party depends on these orderers any longer.
+    alpha.run("stop trade --all");
 }
 
 #[tokio::test(flavor = "multi_thread")]

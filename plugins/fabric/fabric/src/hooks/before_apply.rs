@@ -22,8 +22,9 @@ use serde_json::json;
 
 use crate::client::context::{Channel, OperationContext, required_fact};
 use crate::client::hint;
+use crate::config::current::Source;
 use crate::config::revoked::{RevokedIdentities, remembered};
-use crate::config::{history, votes};
+use crate::config::{history, parties, votes};
 use crate::operations::rotate::pem;
 use crate::operations::{ADMIN_KEYS, secrets_of};
 use crate::report::report;
@@ -128,6 +129,9 @@ impl SpecChange {
                 .changed
                 .keys()
                 .any(|id| is_of(id, &[kind::ORDERER, kind::PEER, kind::CHANNEL]));
+        if !self.arguments.plan {
+            Box::pin(self.record_remaining_parties()).await?;
+        }
         let mut notes = self.notes.take();
         if needs_history && !self.arguments.plan {
             notes.extend(history::record(&self.context).await?);
@@ -136,6 +140,25 @@ impl SpecChange {
             notes,
             ..report(self.lines.take().join("\n"), &json!(answer))
         })
+    }
+
+    /// Reads the channels' members again when a party's bundle is removed. That party may have submitted its own removal, which no
+    /// operation here has seen. The record stays if no node responds.
+    async fn record_remaining_parties(&self) -> Result<(), Diagnostics> {
+        let context = &self.context;
+        let mut orgs = context.network.of_kind(kind::ORG);
+        if !orgs.any(|org| org.foreign && self.arguments.removed.contains(&org.id)) {
+            return Ok(());
+        }
+        for channel in &context.channels {
+            if parties::is_recorded(context, channel)
+                && let Some(source) = Source::find(context, channel).await
+                && let Some(current) = source.config().await
+            {
+                parties::record(context, channel, &current.group).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the `extra` of a stored subject after the change, or `None` if the change removes the subject.
