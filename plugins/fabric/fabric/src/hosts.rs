@@ -60,8 +60,8 @@ pub fn check_certificate_host(
     );
     let hint = if node.foreign {
         format!(
-            "the node's party must set `host: {host}` (or `sans`) in its chain.yaml, run `kubectl chain apply -n \
-             NAMESPACE` and `kubectl chain run cert-renew -n NAMESPACE`, and export again"
+            "the node's party must set `host: {host}` (or `sans`) in its chain.yaml, run `kubectl chain apply -f \
+             chain.yaml -n NAMESPACE` and `kubectl chain run cert-renew -n NAMESPACE`, and export again"
         )
     } else {
         let org = network.org(node)?.name.as_str();

@@ -28,7 +28,7 @@ pub async fn check_satisfiable(
             let name = context.qualified_name(channel, &definition.name);
             let message = format!("chaincode {name}: channel {}: {why}", channel.name);
             let hint = format!(
-                "change the `policy` of {name} in chain.yaml, then run `kubectl chain apply` and `kubectl chain run chaincode-deploy {name}`"
+                "change the `policy` of {name} in chain.yaml, then run `kubectl chain apply -f chain.yaml` and `kubectl chain run chaincode-deploy {name}`"
             );
             Err(refuse_with("policy", "", message, hint))
         }

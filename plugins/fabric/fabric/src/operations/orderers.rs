@@ -211,7 +211,7 @@ pub fn check_consensus_type(context: &OperationContext) -> Result<(), Diagnostic
         }
         RAFT | BFT => return Ok(()),
         _ => {
-            "orderers of this type are not consenters; change their number in chain.yaml, then run: kubectl chain apply"
+            "orderers of this type are not consenters; change their number in chain.yaml, then run: kubectl chain apply -f chain.yaml"
         }
     };
     Err(refuse_with(

@@ -301,7 +301,7 @@ pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report
     };
     let profile = directory.profile(of)?;
     let without_address = directory.without_address(&profile);
-    let hint = "to give a node an external address, its party sets `host` in chain.yaml, then runs `kubectl chain apply` and \
+    let hint = "to give a node an external address, its party sets `host` in chain.yaml, then runs `kubectl chain apply -f chain.yaml` and \
      `kubectl chain run cert-renew`";
     let asked = profile.organizations.get(&of.name);
     if asked.is_none_or(|it| it.peers.is_empty()) {

@@ -134,7 +134,7 @@ impl CaSession {
             );
             return Err(refuse("name", "/name", message));
         }
-        let server = server(network, request.org.as_deref())?;
+        let server = server(network, request.org.as_deref(), &request.name)?;
         let org = network.org(server)?;
         let kept = |from: &str, subject: &str, name: &str| {
             host.kept(&reference(from, subject, name))
@@ -465,7 +465,11 @@ impl CaSession {
 }
 
 /// The CA server of an organisation, or the only one of this party.
-fn server<'a>(network: &'a Network, org: Option<&str>) -> Result<&'a Subject, Diagnostics> {
+fn server<'a>(
+    network: &'a Network,
+    org: Option<&str>,
+    user: &str,
+) -> Result<&'a Subject, Diagnostics> {
     let own: Vec<&Subject> = network.of_kind(kind::CA).filter(|it| !it.foreign).collect();
     let found: Vec<&&Subject> = own
         .iter()
@@ -478,7 +482,10 @@ fn server<'a>(network: &'a Network, org: Option<&str>) -> Result<&'a Subject, Di
         ([one], _) => Ok(one),
         (_, true) => {
             let message = "no organization of this chain has a CA server";
-            let hint = "use `--ca fabric_ca` to give each organization one, or create a user without a CA server with `kubectl chain run identity-issue`";
+            let hint = format!(
+                "use `--ca fabric_ca` to give each organization one, or create a user without a CA server with `kubectl chain run identity-issue org={} name={user}`",
+                org.unwrap_or("ORG")
+            );
             Err(refuse_with("org", "/org", message, hint))
         }
         (found, false) => {

@@ -457,7 +457,7 @@ fn still_listed(subject: &Subject) -> Diagnostic {
     };
     let message = format!("{} is still in the spec: {what}", subject.name);
     warning("identity", "", message)
-        .hint("remove it from chain.yaml, then run: kubectl chain apply")
+        .hint("remove it from chain.yaml, then run: kubectl chain apply -f chain.yaml")
 }
 
 /// Whoever enrolled at a CA server has a password there, too.

@@ -123,7 +123,7 @@ async fn check_routes(context: &OperationContext) -> Result<BTreeSet<String>, Di
         };
         let message = format!("{of} has the address {why} the pod of {}", from.name);
         let hint = "pods in this cluster also use this address; fix its DNS or routing, or change `host` in chain.yaml and run \
-         `kubectl chain apply`, `kubectl chain run cert-renew` and `kubectl chain run address-update`";
+         `kubectl chain apply -f chain.yaml`, `kubectl chain run cert-renew` and `kubectl chain run address-update`";
         faults.push(error("host", "/orgs", message).hint(hint));
     }
     if faults.is_empty() {
