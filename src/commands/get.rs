@@ -98,6 +98,9 @@ impl Get {
             _ if found.is_empty() && self.selector.is_some() => {
                 printer.note("no chain matches the label selector");
             }
+            _ if found.is_empty() && self.all_namespaces => {
+                printer.note("no chains in any namespace");
+            }
             _ if found.is_empty() => {
                 printer.note(&format!("no chains in namespace {}", connection.namespace));
             }

@@ -71,7 +71,17 @@ async fn purge(plan: &Plan, chain: Option<&ChainContext>) -> Step {
         .objects
         .iter()
         .filter(|(id, outcome)| id.kind == "PersistentVolumeClaim" && *outcome == Outcome::Deleted);
-    let claims: Vec<&str> = claims.map(|(id, _)| id.name.as_str()).collect();
+    // PVCs in different namespaces may have the same name.
+    let claims: Vec<String> = claims
+        .map(|(id, _)| {
+            if id.namespace == plan.home.namespace {
+                id.name.clone()
+            } else {
+                format!("{}/{}", id.namespace, id.name)
+            }
+        })
+        .collect();
+    let claims: Vec<&str> = claims.iter().map(String::as_str).collect();
     let mut step = Step::deletion("", vec!["deletes the chain's keys and state".to_owned()]);
     step.needs_no_copy = true;
     if !claims.is_empty() {
