@@ -360,22 +360,20 @@ fn a_volume_that_an_interrupted_run_has_not_created_is_not_lost() {
 
 #[test]
 fn a_lost_volume_belongs_to_the_node_in_its_own_namespace() {
-    let mut listed = whole(&[("node0", 1), ("node1", 1)]);
-    listed.workloads[1]["metadata"]["name"] = json!("c-node0");
+    let mut listed = whole(&[("node0", 1)]);
     let claim = json!({"metadata": {"name": "other"}});
     listed.others.push(("", "PersistentVolumeClaim", claim));
-    for (elsewhere, owner) in [("node/node1", "node0"), ("node/node0", "node1")] {
+    for (namespace, is_owner) in [("default", true), ("org2", false)] {
         let mut head = head(json!({}));
-        head.subjects.get_mut(elsewhere).unwrap().namespace = "org2".to_owned();
+        head.subjects.get_mut("node/node0").unwrap().namespace = namespace.to_owned();
         let faults = compared(&head, json!(false), &listed).faults;
         let lost = faults
             .iter()
             .find(|fault| fault.message.contains("c-node0-data"));
-        let node = owner.to_owned();
-        assert_eq!(
-            lost.unwrap().remedy,
-            chain_model::finding::Remedy::Repair { node }
-        );
+        let repair = chain_model::finding::Remedy::Repair {
+            node: "node0".to_owned(),
+        };
+        assert_eq!(lost.unwrap().remedy == repair, is_owner, "{namespace}");
     }
 }
 
