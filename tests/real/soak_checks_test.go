@@ -139,7 +139,7 @@ func (s *soak) forgetBlocks(nodes ...string) {
 func TestUnitSoakRemedies(t *testing.T) {
 	for remedy, expected := range map[string]string{
 		"run: kubectl chain doctor real --fix -n a":                        "doctor real --fix",
-		"run `kubectl chain rotate node1 -n a` again":                      "rotate node1",
+		"run `kubectl chain rotate node1 -n a` again":                      "rotate node1 -y",
 		"kubectl chain repair node1 -n a\nor wait":                         "repair node1 -y",
 		"kubectl chain run cert-renew only=a,b -n a, then wait":            "run cert-renew only=a,b",
 		"kubectl chain doctor real -n a":                                   "",
