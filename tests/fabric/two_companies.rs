@@ -15,7 +15,7 @@ async fn the_guide_leads_to_a_shared_transaction() {
         Operator::new(plane(), "guidebeta").await,
     );
     let page = std::fs::read_to_string("docs/guides/fabric-two-companies.md").unwrap();
-    // The last section has a placeholder and a question.
+    // The last section needs a file name and a confirmation, so its commands follow the loop.
     let (page, _) = page.split_once("## Leave the channel").unwrap();
     let mut printed = String::new();
     for (language, block) in pages::fenced(page) {

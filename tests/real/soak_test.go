@@ -135,18 +135,18 @@ func (s *soak) begin() {
 	}
 	s.kubernetesNodes()
 	s.becomeNewUser()
-	tested, old := binary, oldBinary
-	defer func() { binary = tested }()
-	binary = cmp.Or(old, tested)
-	s.create()
-	if s.isFabric() {
-		s.traffic.Reloads.Store(true)
-		s.fabric().BlockCache = map[string][]client.Block{}
-		s.private.start(s.cluster, s.fabric())
-	}
-	if old != "" {
-		s.backUp()
-		binary = tested
+	withOldBinary(func() {
+		s.create()
+		if s.isFabric() {
+			s.traffic.Reloads.Store(true)
+			s.fabric().BlockCache = map[string][]client.Block{}
+			s.private.start(s.cluster, s.fabric())
+		}
+		if oldBinary != "" {
+			s.backUp()
+		}
+	})
+	if oldBinary != "" {
 		s.change("", "apply")
 	}
 	s.must("plugin", "install", "./soak-addon", "-y")

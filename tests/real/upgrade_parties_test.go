@@ -1,6 +1,9 @@
 package real
 
-import "os"
+import (
+	"cmp"
+	"os"
+)
 
 // oldBinary is an earlier release of kubectl-chain.
 var oldBinary = os.Getenv("CHAIN_TEST_OLD_BINARY")
@@ -23,11 +26,11 @@ func twoValidatorParties(base, name string, scenarios ...scenario) network {
 	return n
 }
 
-// withOldBinary runs commands with the earlier release.
+// withOldBinary runs commands with the earlier release, if one is set.
 func withOldBinary(commands func()) {
 	tested := binary
 	defer func() { binary = tested }()
-	binary = oldBinary
+	binary = cmp.Or(oldBinary, tested)
 	commands()
 }
 
