@@ -146,7 +146,7 @@ impl RecordedChain<'_> {
         self.head.applied > 0 && applied.is_none_or(|objects| objects.contains(id))
     }
 
-    /// Returns the node that owns a PVC, which is named `WORKLOAD-VOLUME`. Workloads in different namespaces may have the same name.
+    /// Returns the node that owns a PVC. Workloads in different namespaces may have the same name.
     fn owner_of<'n>(&self, claim: &ObjectId, nodes: &'n [NodeStatus]) -> Option<&'n NodeStatus> {
         let is_beside_claim = |node: &NodeStatus| {
             self.head.subjects.iter().any(|(id, it)| {
@@ -154,11 +154,11 @@ impl RecordedChain<'_> {
                     && (&it.cluster, &it.namespace) == (&claim.cluster, &claim.namespace)
             })
         };
-        let owners = nodes.iter().filter(|node| {
-            let rest = claim.name.strip_prefix(&node.workload);
-            rest.is_some_and(|rest| rest.starts_with('-')) && is_beside_claim(node)
-        });
-        owners.max_by_key(|node| node.workload.len())
+        claim.workloads_and_volumes().find_map(|(workload, _)| {
+            nodes
+                .iter()
+                .find(|node| node.workload == workload && is_beside_claim(node))
+        })
     }
 
     fn error(&self, code: Code, message: String, lead: Option<String>, remedy: Remedy) -> Finding {

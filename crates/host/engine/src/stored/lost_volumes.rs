@@ -45,10 +45,8 @@ pub async fn find<'a>(
             Some((place, subject))
         })
         .collect();
-    // A PVC is named WORKLOAD-VOLUME, and both parts may contain dashes: the longest workload name wins.
     let claims = applied.filter(|id| id.kind == CLAIM).filter_map(|id| {
-        id.name.rmatch_indices('-').find_map(|(index, _)| {
-            let (workload, volume) = (id.name.get(..index)?, id.name.get(index + 1..)?);
+        id.workloads_and_volumes().find_map(|(workload, volume)| {
             let node = workloads.get(&(id.cluster.as_str(), id.namespace.as_str(), workload))?;
             Some((id, *node, volume))
         })

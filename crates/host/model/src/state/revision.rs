@@ -37,6 +37,13 @@ impl ObjectId {
             format!("{}.{}", self.kind, self.group)
         }
     }
+
+    /// Splits the name of a PVC, `WORKLOAD-VOLUME`, at each dash, because both parts may contain dashes. The longest workload
+    /// name comes first, and the first one that exists owns the PVC.
+    pub fn workloads_and_volumes(&self) -> impl Iterator<Item = (&str, &str)> {
+        let dashes = self.name.rmatch_indices('-');
+        dashes.filter_map(|(index, _)| Some((self.name.get(..index)?, self.name.get(index + 1..)?)))
+    }
 }
 
 /// As kubectl writes it in its messages: `statefulset.apps/test-chain-0`, `service/test-chain-0`.
