@@ -259,6 +259,7 @@ fn a_flag_never_removes_a_whole_list_by_accident() {
         String::from_utf8_lossy(&result.get_output().stderr).into_owned()
     };
     apply("--orgs org3", 1).assert_contains("apply x --orgs org1,org2,org3");
+    apply("--channel d,d", 1).assert_contains("apply x --channel c,d --");
     apply("--channel d", 1).assert_contains("apply x --channel c,d");
     apply("--orgs org1=a.example", 1).assert_contains("org1=a.example,org2");
     apply("--peers p9", 1).assert_contains("apply x --peers peer0,p9");

@@ -99,16 +99,14 @@ pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> any
             value => format!("{}={value}", name(entry)),
         };
         let mut complete = existing.clone();
-        let positions: BTreeMap<_, _> = existing
+        let mut positions: BTreeMap<_, _> = existing
             .iter()
             .map(|old| old.to_ascii_lowercase())
             .zip(0..)
             .collect();
         for entry in &wanted {
-            match positions
-                .get(&key(entry))
-                .and_then(|at: &usize| complete.get_mut(*at))
-            {
+            let position = *positions.entry(key(entry)).or_insert(complete.len());
+            match complete.get_mut(position) {
                 Some(old) => *old = word(entry),
                 None => complete.push(word(entry)),
             }
