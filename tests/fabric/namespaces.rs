@@ -325,6 +325,8 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     one.run("delete net -y");
     let said = other.fails("create net --stack fabric --orgs nsa --orderer-org nsother --peers 1");
     said.assert_contains("belongs to another chain");
+    one.fails("delete net --purge")
+        .assert_contains("deletes PVC nsa/net-peer0-");
     one.run("delete net -y --purge");
     for namespace in ["nsa", "nsb", "nso"] {
         for (group, kind) in [
