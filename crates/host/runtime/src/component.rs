@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_toolchain::section;
 use chain_plugin_toolchain::template::SECTION;
-use sha2::{Digest, Sha256};
 use wasmtime::component::{Component, InstancePre};
 
 use super::base::Derivation;
@@ -478,7 +477,9 @@ impl Plugin {
 
 /// `sha256:` and 64 hex digits of some bytes, such as a component.
 pub fn digest_of(bytes: &[u8]) -> String {
-    format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
+    // On a CPU without SHA instructions, ring is more than twice as fast as sha2.
+    let digest = ring::digest::digest(&ring::digest::SHA256, bytes);
+    format!("sha256:{}", hex::encode(digest))
 }
 
 /// The limits that the descriptor asks for, but no less than the defaults and no more than the maxima.

@@ -239,7 +239,7 @@ impl<S: Store> Run<'_, S> {
         if head.phase == Phase::Tombstone {
             head.phase = Phase::Formed;
         }
-        load_built_in(resolved, runtime);
+        load_plugins(resolved, runtime);
         if let Some(last) = self.last {
             draining::recover_extras(head, last, resolved, foreign.clone(), runtime);
             // Git decides which subjects such a chain has.
@@ -437,17 +437,19 @@ impl<S: Store> Run<'_, S> {
     }
 }
 
-/// Loads the built-in plugins in parallel, because most calls of a phase go to one plugin and would wait for it. An error recurs
-/// at the plugin's first call, which reports it.
-fn load_built_in(resolved: &Resolved, runtime: &Runtime) {
+/// Loads the built-in and installed plugins in parallel, because most calls of a phase go to one plugin and would wait for it. An
+/// error recurs at the plugin's first call, which reports it.
+fn load_plugins(resolved: &Resolved, runtime: &Runtime) {
     let plugins = resolved.all().map(|service| &service.plugin);
-    let built_in = plugins.filter(|plugin| plugin.is_built_in());
-    let built_in: Vec<_> = built_in.collect();
+    let compiled = plugins.filter(|plugin| plugin.is_built_in() || plugin.is_installed());
+    let mut compiled: Vec<_> = compiled.collect();
+    // An installed plugin takes ten times as long to load, so it starts first.
+    compiled.sort_by_key(|plugin| plugin.is_built_in());
     let next = AtomicUsize::new(0);
     chain_process::parallel::on_threads(
-        chain_process::parallel::threads().min(built_in.len()),
+        chain_process::parallel::threads().min(compiled.len()),
         &|| {
-            while let Some(plugin) = built_in.get(next.fetch_add(1, Ordering::Relaxed)) {
+            while let Some(plugin) = compiled.get(next.fetch_add(1, Ordering::Relaxed)) {
                 let _ = plugin.compile(runtime);
             }
         },
