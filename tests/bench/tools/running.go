@@ -38,11 +38,15 @@ func status(b bench) []figure {
 // dashboardLoad is what an open page adds to the processor time of the API
 // server, as a share of the machine.
 func (b bench) dashboardLoad() figure {
-	// All nodes of a large chain are asked once in this time.
-	const period = 2 * time.Minute
+	// The dashboard probes a chain of 100 nodes once in this time.
+	const period, pause = 6 * time.Minute, 5 * time.Second
+	// Real images have `df`. Without it, the probe tries all seven containers of each pod.
+	const df = "#!/bin/sh\nshift; echo header; for path; do echo \"disk 1000 10 990 1% $path\"; done\n"
+	check(os.MkdirAll(b.inPlane("exec"), 0o700))
+	check(os.WriteFile(b.inPlane("exec/df"), []byte(df), 0o700))
 	// The server comes to rest.
-	time.Sleep(5 * time.Second)
-	idle := 2 * b.serverSeconds(func() { time.Sleep(period / 2) })
+	time.Sleep(pause)
+	idle := 6 * b.serverSeconds(func() { time.Sleep(period / 6) })
 	dashboard := b.command("chain dashboard")
 	url := strings.TrimSpace(must(started(dashboard).ReadString('\n')))
 	defer end(dashboard)
@@ -52,11 +56,10 @@ func (b bench) dashboardLoad() figure {
 		if answer.StatusCode != http.StatusOK {
 			panic("the dashboard answers " + answer.Status)
 		}
-		time.Sleep(period / 24)
+		time.Sleep(pause)
 	}
-	look()
 	open := b.serverSeconds(func() {
-		for range 24 {
+		for range period / pause {
 			look()
 		}
 	})
