@@ -44,7 +44,7 @@ impl Probes {
         let ready = status.nodes.iter().filter(|node| node.is_ready);
         let ready: Vec<String> = ready.map(|node| node.name.clone()).collect();
         let pause = if ready == self.ready {
-            pause_for(3 * status.nodes.len(), PAUSE)
+            pause_for(2 * status.nodes.len(), PAUSE)
         } else {
             has_changed |= self.last.take().is_some();
             pause_for(status.nodes.len().saturating_sub(10), PAUSE_AFTER_CHANGE)

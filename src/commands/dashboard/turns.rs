@@ -10,17 +10,17 @@ pub const PAUSE: Duration = Duration::from_secs(2);
 
 /// Nodes that are asked in one turn. Of a large chain fewer are: its rounds of all nodes take their share of the API server.
 fn at_once(nodes: usize) -> usize {
-    (200 / nodes.max(1)).clamp(2, 6).min(nodes)
+    (150 / nodes.max(1)).clamp(1, 6).min(nodes)
 }
 
 /// The shortest time between two questions about connections.
 const CONNECTIONS_PAUSE: Duration = Duration::from_secs(15);
 
-/// Time between two looks at all of a chain, at least `shortest`. It grows with the chain, so that the load does not: two minutes for
+/// Time between two looks at all of a chain, at least `shortest`. It grows with the chain, so that the load does not: three minutes for
 /// a hundred nodes.
 pub fn pause_for(nodes: usize, shortest: Duration) -> Duration {
     let count = u32::try_from(nodes).unwrap_or(u32::MAX);
-    let pause = Duration::from_millis(1200).saturating_mul(count);
+    let pause = Duration::from_millis(1800).saturating_mul(count);
     pause.max(shortest)
 }
 
@@ -88,6 +88,6 @@ mod tests {
             .map(|turn| turns.next(&nodes, begun + PAUSE * turn).0.len())
             .sum();
         let seconds = usize::try_from(minutes * 60).unwrap();
-        assert!(asked / seconds < 2, "{asked} in {seconds} s");
+        assert!(asked * 4 < seconds * 5, "{asked} in {seconds} s");
     }
 }
