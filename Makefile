@@ -68,7 +68,7 @@ test-all:
 
 ## test-api            Check that the Rust libraries are compatible with earlier releases (requires cargo-semver-checks)
 .PHONY: test-api
-test-api: RELEASE ?= c61bde3 98c5b31
+test-api: RELEASE ?= c61bde3 98c5b31 4c16297
 test-api:
 	@for release in $(RELEASE); do packaging/test-api "$$release"; done
 
