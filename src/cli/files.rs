@@ -15,6 +15,7 @@ use chain_model::spec::chain_spec::API_VERSION;
 use chain_model::spec::{LoadedSpec, RawFile, SpecError};
 use chain_model::state::bundle::Bundle;
 use chain_process::suggestion::suggest;
+use chain_render::chain_update::Verb;
 use chain_render::convert::{self, ConvertedFile, Reader, layout};
 use chain_render::file_kind::{FileKind, recognise};
 use chain_runtime::Catalog;
@@ -29,7 +30,20 @@ pub fn chain(
     engine: &Engine,
     printer: &Printer,
 ) -> anyhow::Result<LoadedSpec> {
-    match read(files, None, stack, engine, printer)? {
+    chain_for(Verb::Create, files, stack, engine, printer)
+}
+
+/// Like [`chain`]. `apply` refuses a file with only some settings, which would reset all others.
+pub(crate) fn chain_for(
+    verb: Verb,
+    files: &[PathBuf],
+    stack: Option<&str>,
+    engine: &Engine,
+    printer: &Printer,
+) -> anyhow::Result<LoadedSpec> {
+    let mut sorted = sort(files, None, stack, engine, printer)?;
+    sorted.needs_whole_chain = verb == Verb::Apply;
+    match sorted.into_chain_or_bundle(engine, printer)? {
         ConvertedFile::Chain(loaded) => Ok(*loaded),
         ConvertedFile::Bundle(_) => {
             let file = typed(files);
@@ -104,6 +118,7 @@ struct SortedDocuments<'a> {
     found: Vec<(Reader<'a>, RawFile)>,
     /// Files of no known kind, and whether the user named each.
     unknown: Vec<(RawFile, bool)>,
+    needs_whole_chain: bool,
 }
 
 /// Reads the files as a chain or a bundle. With `format` they are read as that, whatever they look like. If several stacks
@@ -232,7 +247,7 @@ impl SortedDocuments<'_> {
         }
         match (self.chains.len(), self.bundles.len(), self.others.len()) {
             (0, 0, 0) => Err(unknown(&self.unknown, &engine.catalog)),
-            (0, 0, _) => self.converted(engine, printer),
+            (0 | 1, 0, 1..) => self.converted(engine, printer),
             (1, 0, 0) | (0, 1, 0) if !self.unknown.is_empty() => {
                 Err(unknown(&self.unknown, &engine.catalog))
             }
@@ -252,7 +267,8 @@ impl SortedDocuments<'_> {
     }
 
     /// The files of other tools, by the one plugin that reads them all.
-    fn converted(self, engine: &Engine, printer: &Printer) -> anyhow::Result<ConvertedFile> {
+    fn converted(mut self, engine: &Engine, printer: &Printer) -> anyhow::Result<ConvertedFile> {
+        let unrelated = self.too_many();
         let mut others = self.others.into_iter();
         let Some((reader, first)) = others.next() else {
             bail!("no input files");
@@ -274,11 +290,35 @@ impl SortedDocuments<'_> {
             files.push(raw);
         }
         files.extend(self.unknown.into_iter().map(|(raw, _)| raw));
-        let converted = convert::convert(reader, files, &engine.runtime()?)?;
+        let paths: Vec<PathBuf> = files.iter().map(|raw| raw.path.clone()).collect();
+        let (converted, is_partial) = convert::convert_partial(reader, files, &engine.runtime()?)?;
+        let chain = self.chains.pop();
+        if chain.is_some() && !is_partial {
+            return Err(unrelated);
+        }
+        if chain.is_none() && is_partial && self.needs_whole_chain {
+            bail!(
+                "{} has only some settings of a chain\nhint: save the chain with `get -o yaml`, and pass both files with -f",
+                typed(&paths)
+            );
+        }
         for note in &converted.notes {
             plugin_notes::show(&converted.plugin, note, printer);
         }
-        Ok(converted.made)
+        match (chain, converted.made) {
+            (Some(chain), ConvertedFile::Chain(added)) => {
+                let mut chain = LoadedSpec::parse(chain)?;
+                let overridden = convert::partial::merge(&mut chain.file.spec, added.file.spec);
+                if !overridden.is_empty() {
+                    let (names, file) = (overridden.join(", "), typed(&paths));
+                    printer.warning(&format!(
+                        "the chain file overrides these settings of {file}: {names}"
+                    ));
+                }
+                Ok(ConvertedFile::Chain(Box::new(chain)))
+            }
+            (_, made) => Ok(made),
+        }
     }
 
     /// The error for files that describe more than one command can create.

@@ -71,7 +71,20 @@ pub async fn run_stored(
     settings: &Settings,
     context: &Context,
 ) -> anyhow::Result<bool> {
-    let request = Request::new(file, settings.options.clone());
+    run_request(
+        Request::new(file, settings.options.clone()),
+        settings,
+        context,
+    )
+    .await
+}
+
+/// Like [`run_stored`], for a request with the options of `settings`.
+pub(super) async fn run_request(
+    request: Request,
+    settings: &Settings,
+    context: &Context,
+) -> anyhow::Result<bool> {
     let request = context.engine.resolve(request, &context.progress).await?;
     Box::pin(execute(request, None, settings, context)).await?;
     Ok(true)
@@ -115,7 +128,7 @@ async fn resolve_file(
             ..LoadedSpec::default()
         }
     } else {
-        files::chain(&files, flags.stack(), engine, printer)?
+        files::chain_for(options.verb, &files, flags.stack(), engine, printer)?
     };
     let namespace = identify(
         &mut loaded.file.metadata,
@@ -289,8 +302,9 @@ async fn execute(
             if !exists {
                 return preview_new_chain(&request, output, progress, printer).await;
             }
-            let mut plan = request.plan_unchecked(engine, progress).await?;
-            for refusal in Box::pin(plan.report_dry_run(progress)).await {
+            let (mut plan, refusal) = request.plan_dry_run(engine, progress).await?;
+            let refusals = Box::pin(plan.report_dry_run(progress)).await;
+            for refusal in refusal.into_iter().chain(refusals) {
                 let refusal = anyhow::Error::from(refusal)
                     .context("without --dry-run, this command would fail");
                 printer.message(&Message::from_error(refusal.as_ref()).as_warning());

@@ -3,15 +3,19 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use clap::{Args, Subcommand};
+use clap::{Arg, Args, Subcommand, value_parser};
 use serde_json::{Map, Value, json};
 
 use super::Context;
+use super::change::run_request;
+use crate::cli::change::{DryRun, Settings};
 use chain_cluster::Connection;
 use chain_engine::change::{Options, Request};
 use chain_engine::node_arguments;
 use chain_engine::transaction::exclusive;
 use chain_render::ResolvedService;
+
+const DRY_RUN: &str = "dry-run";
 
 /// Change one setting of a chain
 #[derive(Debug, Clone, Subcommand)]
@@ -34,8 +38,15 @@ pub enum Set {
   # Change the image of one service
   kubectl chain set image consensus=registry.example/consensus:v2
 
+  # Check an upgrade without restarting any node
+  kubectl chain set image demo client=hyperledger/besu:26.8.0 --dry-run
+
   # Change two images of the chain demo
   kubectl chain set image demo kms=mirror/kms:v2 network=mirror/net:v2")]
+// A new field would break callers that write this struct as a literal.
+#[command(arg = Arg::new(DRY_RUN).long(DRY_RUN).value_name("WHERE").value_parser(value_parser!(DryRun))
+    .default_value("none").num_args(0..=1).default_missing_value("client").require_equals(true)
+    .help("Preview the changes without applying them"))]
 pub struct SetImage {
     /// Services and their new images, optionally after the chain's name
     #[arg(value_name = "ROLE=IMAGE", required = true)]
@@ -71,13 +82,21 @@ impl SetImage {
         context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
-        let stored = context
+        let flags = context
+            .matches
+            .subcommand()
+            .and_then(|(_, set)| set.subcommand());
+        let dry_run = flags.and_then(|(_, flags)| flags.try_get_one(DRY_RUN).ok()?.copied());
+        let dry_run = dry_run.unwrap_or(DryRun::None);
+        let mut stored = context
             .read_chain_for(&connection, chain, &self.images)
             .await?;
-        let stored = context
-            .engine
-            .own(&stored, "set image", &context.progress)
-            .await?;
+        if dry_run == DryRun::None {
+            stored = context
+                .engine
+                .own(&stored, "set image", &context.progress)
+                .await?;
+        }
         let words = node_arguments::without_chain(&self.images, &stored.head);
         if words.is_empty() {
             bail!(
@@ -139,12 +158,16 @@ impl SetImage {
             command: Some(format!("set image {}", roles.join(" "))),
             ..Options::default()
         };
-        let mut request = Request::new(file, options);
+        let settings = Settings::new(options, dry_run);
+        let mut request = Request::new(file, settings.options.clone());
         request.spec.flags.extend(
             entries
                 .into_iter()
                 .map(|entry| (format!("/spec/{entry}/image"), "set image".to_owned())),
         );
+        if dry_run != DryRun::None {
+            return run_request(request, &settings, context).await;
+        }
         context.engine.change(request, &context.progress).await?;
         Ok(true)
     }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 
 /// The arguments that the host passes to the operation. The new options are in the request's `options`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -32,6 +32,53 @@ pub struct ChooseArguments {
     pub applied: Value,
     /// Whether the user accepts that the change may halt the chain.
     pub allow_quorum_loss: bool,
+}
+
+/// More arguments of the hook `choose-options`, for a plugin that must coordinate the restarts of its nodes.
+///
+/// If the operation's `args` are [`NodeArguments::schema`], the host calls the hook for every change of an existing chain, and adds
+/// these fields to [`ChooseArguments`]. The hook may add `"again": true` to its result. The host then waits until the chain is
+/// healthy, calls the hook once more, and applies its values too.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct NodeArguments {
+    /// This party's nodes that run the plugin.
+    pub nodes: Vec<NodeChange>,
+    /// The options that the command's flags or its file set.
+    pub given: Vec<String>,
+    /// Whether the user expects the command to restart nodes that its own changes do not affect.
+    pub may_restart: bool,
+}
+
+impl NodeArguments {
+    /// Returns the operation's `args`.
+    pub fn schema() -> Value {
+        json!({"type": "object", "properties": {"nodes": {
+            "type": "array",
+            "items": {"type": "object"},
+            "description": "the nodes and their images; set by the host",
+        }}})
+    }
+}
+
+/// What a change means for the service of one node.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct NodeChange {
+    /// The ID of the subject.
+    pub id: String,
+    /// The image of the main container after the change.
+    pub image: String,
+    /// The node's options that differ from the request's, and its [container](crate::container) if the plugin reads that.
+    pub options: Map<String, Value>,
+    /// The image in the last revision whose rollout finished. A new node has none.
+    pub previous_image: Option<String>,
+    /// Whether the image, the options or the variables differ from that revision.
+    pub is_changed: bool,
+    /// Whether the node is stopped after the change.
+    pub is_stopped: bool,
 }
 
 /// The result of the hook `choose-options`, as the report's `table`.

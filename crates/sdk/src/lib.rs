@@ -22,6 +22,7 @@ pub mod change;
 pub mod checkpoint;
 pub mod companion_files;
 pub mod connect;
+pub mod container;
 pub mod descriptor;
 pub mod duration;
 pub mod folder;

@@ -202,7 +202,9 @@ impl Engine {
                 Status::StateLost(keys) => plan.recreate_head(keys, progress).await?,
                 Status::Checked => {
                     let result = Box::pin(Rollout::new(&mut plan, progress).run(self)).await;
-                    let Err(error) = result else {
+                    if let Err(error) = result {
+                        plan.request.prepare_retry(error)?;
+                    } else if !plan.request.prepare_follow_up() {
                         // Freeing the objects of a large chain takes a tenth of the command, so another thread does it.
                         tokio::task::spawn_blocking(move || drop(plan.parts));
                         return Ok(Outcome {
@@ -210,8 +212,7 @@ impl Engine {
                             revision: plan.prepared.revision.number,
                             objects: plan.prepared.objects,
                         });
-                    };
-                    plan.request.prepare_retry(error)?;
+                    }
                 }
             }
             plan = Box::pin(plan.request.plan(self, progress)).await?;

@@ -8,12 +8,15 @@ use std::fmt;
 use std::path::Path;
 
 use chain_model::object::{list, text};
+use chain_model::spec::env;
+use chain_plugin_sdk::container::INVALID_SETTING;
 use chain_process::suggestion::Suggestion;
 use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::chain_update::ChainUpdateError;
+use crate::main_container;
 use crate::manifest::PATCHES;
 use crate::options::properties;
 use crate::resolve::{Resolved, ResolvedService};
@@ -60,21 +63,29 @@ fn declared(service: &ResolvedService) -> impl Iterator<Item = (&str, BTreeMap<S
     })
 }
 
-/// Returns the flag that a program reads from this variable, if the plugin reserves that flag or has it among the `arguments`.
+/// Returns the name of each option for extra arguments.
+pub(crate) fn list_options(service: &ResolvedService) -> impl Iterator<Item = &str> {
+    declared(service).map(|(name, _)| name)
+}
+
 /// By convention, the program `NAME` reads `--some-flag` from `NAME_SOME_FLAG`.
+fn conventional_flag(service: &ResolvedService, variable: &str) -> Option<String> {
+    let name = variable.to_lowercase().replace('_', "-");
+    let name = name.strip_prefix(&service.plugin.descriptor.container)?;
+    name.starts_with('-').then(|| format!("-{name}"))
+}
+
+/// Returns the flag that a program reads from this variable, if the plugin reserves that flag or has it among the `arguments`.
+/// A plugin that reads the variables resolves such overlaps itself.
 pub(crate) fn flag_of_variable(
     service: &ResolvedService,
     arguments: &[Value],
     variable: &str,
 ) -> Option<String> {
-    let name = variable.to_lowercase().replace('_', "-");
-    let flag = format!(
-        "-{}",
-        name.strip_prefix(&service.plugin.descriptor.container)?
-    );
+    let flag = conventional_flag(service, variable)?;
     let is_reserved = declared(service).any(|(_, rules)| rules.contains_key(&flag));
-    (flag.starts_with("--") && (is_reserved || !values(arguments, &flag).is_empty()))
-        .then_some(flag)
+    let is_set = is_reserved || !values(arguments, &flag).is_empty();
+    (is_set && !main_container::is_read_by(service)).then_some(flag)
 }
 
 /// Returns each value of a flag. The value follows `=` or a space, or is the next argument, and one dash is as good as two.
@@ -200,6 +211,43 @@ fn warning(source: &str, message: String, hint: String) -> (String, Diagnostic) 
     (source.to_owned(), note)
 }
 
+/// Returns a note that the host refuses together with the plugin's own notes, so that one error names all invalid settings.
+fn invalid_setting(
+    service: &ResolvedService,
+    message: String,
+    hint: String,
+) -> (String, Diagnostic) {
+    let (plugin, mut note) = warning(service.plugin.name(), message, hint);
+    INVALID_SETTING.clone_into(&mut note.code);
+    (plugin, note)
+}
+
+/// Compares the variables with the rules, for a plugin that reads them as arguments.
+fn of_variables(
+    service: &ResolvedService,
+    rules: &BTreeMap<String, Rule>,
+    options: &Value,
+) -> Vec<(String, Diagnostic)> {
+    let (_, variables) = env::split(&service.resources);
+    let notes = variables.iter().filter_map(|variable| {
+        let name = text(variable, &["name"]);
+        let flag = conventional_flag(service, name)?;
+        let rule = rules.get(&flag);
+        let rule = rule.filter(|rule| !rule.accepts(text(variable, &["value"]), options))?;
+        let plugin = service.plugin.name();
+        let message = format!(
+            "{name} in `env` would replace the argument {flag} that plugin `{plugin}` depends on"
+        );
+        let option = rule
+            .option
+            .as_ref()
+            .map(|option| format!(", and use the option `{option}`"));
+        let hint = format!("remove {name} from `env`{}", option.unwrap_or_default());
+        Some(invalid_setting(service, message, hint))
+    });
+    notes.collect()
+}
+
 /// Refuses each new conflict with a reserved argument, and returns a warning for each conflict that the `stored` spec already has.
 pub(crate) fn check(
     resolved: &Resolved,
@@ -234,7 +282,11 @@ pub(crate) fn check(
             json!(service.options.public),
         );
         let is_own = |patch: &&&Value| text(patch, &["name"]) == container;
+        let is_collected = main_container::is_read_by(service);
         for (name, rules) in declared(service) {
+            if is_collected {
+                warnings.extend(of_variables(service, &rules, &options));
+            }
             let before: Vec<_> = objects_with(stored, name)
                 .into_iter()
                 .map(|options| list(options, &[name]))
@@ -252,6 +304,10 @@ pub(crate) fn check(
             let all = of_option.into_iter().map(|conflict| (conflict, Some(name)));
             for (conflict, option) in all.chain(of_patches.map(|conflict| (conflict, None))) {
                 let (message, mut hint) = conflict.describe(service, option, name);
+                if !conflict.is_stored && is_collected && option.is_some() {
+                    warnings.push(invalid_setting(service, message, hint));
+                    continue;
+                }
                 if !conflict.is_stored {
                     return Err(ChainUpdateError::Fixed { message, hint });
                 }

@@ -6,6 +6,8 @@
 
 mod beside;
 pub mod layout;
+#[doc(hidden)]
+pub mod partial;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Component, Path, PathBuf};
@@ -159,10 +161,20 @@ pub fn formats(catalog: &Catalog) -> Vec<String> {
 /// # Errors
 /// The plugin refuses them, or returns something that is not a chain.
 pub fn convert(
-    (plugin, format): Reader<'_>,
+    reader: Reader<'_>,
     files: Vec<RawFile>,
     runtime: &Runtime,
 ) -> Result<Converted, ConvertError> {
+    Ok(convert_partial(reader, files, runtime)?.0)
+}
+
+/// Like [`convert`]. Also returns whether the result has only some settings of a chain; see [`partial`].
+#[doc(hidden)]
+pub fn convert_partial(
+    (plugin, format): Reader<'_>,
+    files: Vec<RawFile>,
+    runtime: &Runtime,
+) -> Result<(Converted, bool), ConvertError> {
     let nested = |raw: &RawFile| layout::locate((plugin, format), &raw.path);
     // Paths in the result are relative to the folder of this path.
     let path = match files.iter().find_map(nested) {
@@ -204,6 +216,7 @@ pub fn convert(
         cause: fault.to_string(),
     };
     let mut tree: Value = serde_json::from_str(&json).map_err(no_chain)?;
+    let partial = tree.as_object_mut().and_then(|file| file.remove("partial"));
     let made = if tree.get("kind").and_then(Value::as_str) == Some(bundle::KIND) {
         ConvertedFile::Bundle(Box::new(serde_json::from_value(tree).map_err(no_chain)?))
     } else {
@@ -228,11 +241,12 @@ pub fn convert(
             "plugins cannot set `schedules`",
         )));
     }
-    Ok(Converted {
+    let converted = Converted {
         made,
         notes,
         plugin: plugin.name().to_owned(),
-    })
+    };
+    Ok((converted, partial == Some(Value::Bool(true))))
 }
 
 /// Returns the words of the user's files that could be paths.

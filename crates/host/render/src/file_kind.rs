@@ -50,6 +50,10 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
         };
         recognizers(catalog).find(|(_, format)| format.keys.iter().any(all))
     };
+    let by_toml = || {
+        let keys = toml_keys(&raw.text);
+        keyed(&|key| keys.contains(key) || has_toml_prefix(&raw.text, key))
+    };
     let tree = match raw.tree() {
         Ok(tree) => tree,
         Err(fault) => {
@@ -57,8 +61,7 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
             let reader = if let Ok(json) = serde_json::from_str::<Value>(&raw.text) {
                 named().or_else(|| keyed(&|key| json.get(key).is_some()))
             } else {
-                let keys = toml_keys(&raw.text);
-                keyed(&|key| keys.contains(key))
+                by_toml()
             };
             if let Some(reader) = reader {
                 return FileKind::Other(reader);
@@ -78,12 +81,16 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     }
     let version = tree.get("apiVersion").and_then(Node::text);
     if version.is_some_and(|version| !version.starts_with(GROUP)) {
-        return FileKind::Unknown;
+        return keyed(&|word| has_pointer(&tree, word)).map_or(FileKind::Unknown, FileKind::Other);
     }
     if own {
         return FileKind::Chain;
     }
     if let Some(reader) = named().or_else(|| keyed(&|word| has(word) || has_pointer(&tree, word))) {
+        return FileKind::Other(reader);
+    }
+    // Lines of `key=value` are also one YAML string.
+    if let Some(reader) = tree.text().and_then(|_| by_toml()) {
         return FileKind::Other(reader);
     }
     // A chain's file with keys in the wrong place counts as one, since its errors then say where they belong.
@@ -95,7 +102,7 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     FileKind::Unknown
 }
 
-/// Whether the tree has the value that `/a/b` or `/a/b=text` describes.
+/// Whether the tree has the value that `/a/b` or `/a/b=text` describes. `*` is any item of a list, and `~1` is a slash.
 fn has_pointer(tree: &Node, word: &str) -> bool {
     let Some(word) = word.strip_prefix('/') else {
         return false;
@@ -103,8 +110,28 @@ fn has_pointer(tree: &Node, word: &str) -> bool {
     let (pointer, expected) = word
         .split_once('=')
         .map_or((word, None), |(pointer, text)| (pointer, Some(text)));
-    let found = pointer.split('/').try_fold(tree, |node, key| node.get(key));
-    found.is_some_and(|node| expected.is_none() || node.text() == expected)
+    let found = pointer.split('/').fold(vec![tree], |nodes, key| {
+        let nodes = nodes.into_iter();
+        match key {
+            "*" => nodes.flat_map(Node::items).map(AsRef::as_ref).collect(),
+            _ => nodes
+                .filter_map(|node| node.get(&key.replace("~1", "/")))
+                .collect(),
+        }
+    });
+    found
+        .iter()
+        .any(|node| expected.is_none() || node.text() == expected)
+}
+
+/// Whether `word` is `PREFIX*`, and a key in any table of a TOML text has that prefix.
+fn has_toml_prefix(text: &str, word: &str) -> bool {
+    word.strip_suffix('*').is_some_and(|prefix| {
+        let mut keys = text.lines().filter_map(|line| line.split_once('='));
+        keys.any(|(key, _)| {
+            key.trim().trim_matches(['"', '\'']).starts_with(prefix) && !key.contains(':')
+        })
+    })
 }
 
 /// Whether a file is meant to be YAML by its name, or has none that says otherwise.

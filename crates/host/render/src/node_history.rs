@@ -103,6 +103,12 @@ impl<'a> NodeService<'a> {
             .or_else(|| setting(self.shared).filter(|_| inherits))
     }
 
+    /// Returns whether two revisions give the node the same service.
+    #[doc(hidden)]
+    pub fn is_same(self, other: NodeService<'_>) -> bool {
+        self.shared == other.shared && self.own == other.own
+    }
+
     /// Returns whether the node sets its own main image.
     pub fn has_own_image(self) -> bool {
         self.own.is_some_and(|own| own.image.is_some())

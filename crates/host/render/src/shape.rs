@@ -128,6 +128,7 @@ pub fn shape(
         ..ChainLayout::default()
     };
     crate::platform::add_to_layout(&mut shape, resolved, &outcome.public);
+    crate::node_claims::add_to_layout(&mut shape, &resolved.spec);
     for (address, item) in &outcome.items {
         let ItemAddress {
             subject,
@@ -295,6 +296,9 @@ pub fn shared_claim(
         let mut settings = SubjectSettings::default();
         apply_addon_settings(&mut settings, spec, addon);
         return settings.storage.claim;
+    }
+    if crate::node_claims::of(spec, subject).is_some() {
+        return None;
     }
     let entries = spec.node_entries();
     let entry = node_of(subject, subjects).and_then(|index| entries.get(index));

@@ -1,13 +1,52 @@
 //! Lets plugins set options whose values depend on the running chain, such as the time of an upgrade.
 
+use chain_model::state::Store as _;
 use chain_operate::operate::{CHOOSE_OPTIONS, about, hooks};
-use chain_plugin_sdk::change::{ChooseArguments, Chosen};
+use chain_plugin_sdk::change::{ChooseArguments, Chosen, NodeArguments, NodeChange};
+use chain_plugin_sdk::container;
+use chain_render::chain_update::Verb;
 use chain_render::exclusive::place_of;
+use chain_render::node_history::NodeSpecs;
 use chain_render::options::{is_secret, properties, validator};
+use chain_render::run::node_of;
+use chain_render::{ResolvedService, main_container};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{ChangeError, Plan};
+use super::{ChangeError, Plan, ResolvedRequest};
 use crate::{Progress, Result};
+
+/// The result of the hook.
+#[derive(Deserialize)]
+struct Answer {
+    #[serde(flatten)]
+    chosen: Chosen,
+    /// Whether the values are temporary, so that the hook must be called again after the rollout.
+    #[serde(default)]
+    again: bool,
+}
+
+impl ResolvedRequest {
+    /// Prepares a request that was applied for its second revision, if a hook has asked for one. There is no third.
+    pub(super) fn prepare_follow_up(&mut self) -> bool {
+        let attempts = &mut self.attempts;
+        if !attempts.needs_follow_up || std::mem::replace(&mut attempts.is_follow_up, true) {
+            return false;
+        }
+        attempts.has_chosen_options = false;
+        self.options.party = None;
+        self.options.renew.clear();
+        true
+    }
+
+    /// Returns whether the command exists to roll out settings, unlike an operation that changes one thing.
+    fn may_restart(&self) -> bool {
+        let options = &self.options;
+        let is_apply =
+            options.command.is_none() && !options.refuse_pending && options.party.is_none();
+        is_apply || self.attempts.is_follow_up || self.command.name.starts_with("set image")
+    }
+}
 
 impl Plan {
     /// Calls the hook `choose-options` once per request. Returns whether the request has changed and must be planned again.
@@ -15,41 +54,49 @@ impl Plan {
         if std::mem::replace(&mut self.request.attempts.has_chosen_options, true) {
             return Ok(false);
         }
-        let values = self.ask_for_options(progress).await?;
+        let (values, again) = self.ask_for_options(progress).await?;
         for (place, value) in &values {
             self.request.resolved.choose(place, value);
         }
+        self.request.attempts.needs_follow_up = again;
+        self.request.options.wait |= again;
         Ok(!values.is_empty())
     }
 
-    /// Returns the values that plugins choose, by their JSON pointers in the spec.
-    async fn ask_for_options(&self, progress: &Progress) -> Result<Vec<(String, Value)>> {
+    /// Returns the values that plugins choose, by their JSON pointers in the spec, and whether any of them is temporary.
+    async fn ask_for_options(&self, progress: &Progress) -> Result<(Vec<(String, Value)>, bool)> {
         let (request, prepared) = (&self.request, &self.prepared);
         let outcome = &prepared.outcome;
-        let mut values = Vec::new();
+        let (mut values, mut again) = (Vec::new(), false);
         // Chosen values are stored under a role, which the stack does not have.
         let due = hooks(&outcome.services, CHOOSE_OPTIONS);
         for (service, operation) in due.filter(|(service, _)| !service.role.is_empty()) {
             let before = prepared.changed_options.get(&service.key());
             let applied = prepared.applied_options.get(&service.key());
-            let subject = outcome
-                .subjects
-                .iter()
-                .find(|subject| subject.kind == about(operation));
-            let Some(subject) = subject.filter(|_| before.is_some() || applied.is_some()) else {
+            let nodes = match operation.args.pointer("/properties/nodes") {
+                Some(_) => Box::pin(self.node_arguments(service)).await?,
+                None => None,
+            };
+            let is_due = before.is_some() || applied.is_some() || nodes.is_some();
+            let mut subjects = outcome.subjects.iter().filter(|_| is_due);
+            let Some(subject) = subjects.find(|subject| subject.kind == about(operation)) else {
                 continue;
             };
             let current = json!(service.options.public);
-            let arguments = ChooseArguments {
+            let mut arguments = json!(ChooseArguments {
                 before: before.unwrap_or(&current).clone(),
                 applied: applied.unwrap_or(&current).clone(),
                 allow_quorum_loss: request.options.allow_quorum_loss,
-            };
+            });
+            if let (Some(fields), Value::Object(more)) = (arguments.as_object_mut(), json!(nodes)) {
+                fields.extend(more);
+            }
             let report = self
-                .call_options_hook(service, operation, subject, json!(arguments), progress)
+                .call_options_hook(service, operation, subject, arguments, progress)
                 .await?;
-            let chosen: Chosen = serde_json::from_str(&report.table)?;
-            for (option, value) in chosen.options {
+            let answer: Answer = serde_json::from_str(&report.table)?;
+            again |= answer.again && nodes.is_some();
+            for (option, value) in answer.chosen.options {
                 if !is_allowed(&service.plugin.descriptor.options, &option, &value) {
                     let plugin = service.plugin.name().to_owned();
                     return Err(ChangeError::InvalidChosenOption { plugin, option }.into());
@@ -57,7 +104,73 @@ impl Plan {
                 values.push((place_of(service, &option), value));
             }
         }
-        Ok(values)
+        Ok((values, again))
+    }
+
+    /// Compares the nodes with the last revision whose rollout finished. Returns `None` if the chain is new, or only stops nodes.
+    async fn node_arguments(&self, shared: &ResolvedService) -> Result<Option<NodeArguments>> {
+        let (request, prepared) = (&self.request, &self.prepared);
+        let is_change = self.chain.verb == Verb::Apply && !request.options.only_stops;
+        let stored = prepared.stored.as_ref().map(|stored| &stored.head);
+        let Some(head) = stored.filter(|head| is_change && head.applied > 0) else {
+            return Ok(None);
+        };
+        let planned = NodeSpecs::new(prepared.revision.clone());
+        let applied = if prepared.revision.number == head.applied {
+            None
+        } else {
+            // Many failed revisions push the applied revision out of the history.
+            let kept = self.chain.store.list_revisions().await?;
+            let number = kept.range(head.applied..).next().unwrap_or(&head.revision);
+            Some(NodeSpecs::new(
+                self.chain.store.read_revision(*number).await?,
+            ))
+        };
+        let mut arguments = NodeArguments::default();
+        for node in self.own_subjects().filter(|node| node.workload.is_some()) {
+            let Some(index) = node_of(node, &prepared.outcome.subjects) else {
+                continue;
+            };
+            let own = request.resolved.overrides.get(&(index, shared.key()));
+            let service = own.unwrap_or(shared);
+            if service.plugin.name() != shared.plugin.name() {
+                continue;
+            }
+            let [now, before] = [&planned, applied.as_ref().unwrap_or(&planned)]
+                .map(|specs| specs.service(node, index, service));
+            let mut change = NodeChange::default();
+            change.id.clone_from(&node.id);
+            change.image = now
+                .and_then(|now| now.get(|entry| entry.image.clone()))
+                .unwrap_or_default();
+            change.previous_image =
+                before.and_then(|before| before.get(|entry| entry.image.clone()));
+            change.is_changed = !now
+                .zip(before)
+                .is_some_and(|(now, before)| now.is_same(before));
+            change.is_stopped = planned.stops(node);
+            let options = own.iter().flat_map(|own| &own.options.public);
+            let options =
+                options.filter(|(name, value)| shared.options.public.get(*name) != Some(value));
+            change.options = options
+                .map(|(name, value)| (name.clone(), value.clone()))
+                .collect();
+            change.options.extend(
+                main_container::of(service).map(|value| (container::KEYWORD.to_owned(), value)),
+            );
+            arguments.nodes.push(change);
+        }
+        let has_file = request.resolved.source.path.is_some();
+        let given = shared
+            .options
+            .listed
+            .iter()
+            .filter(|(_, is_flag)| **is_flag || has_file);
+        arguments.given = given
+            .filter_map(|(path, _)| Some(path.strip_prefix("options/")?.to_owned()))
+            .collect();
+        arguments.may_restart = request.may_restart();
+        Ok(Some(arguments))
     }
 }
 

@@ -101,6 +101,9 @@ impl Plan {
                 if let Some(advice) =
                     Box::pin(versions.refusal_of_rollback(revision.rollback_to)).await
                 {
+                    // The advice matters more than a failure to record it.
+                    let _ =
+                        edit_head(&self.chain.store, |head| head.mark_irreversible(number)).await;
                     let message = format!("{revision}: {}\nhint: {advice}", with_causes(&error));
                     return Err(ChangeError::Downgrade(message).into());
                 }

@@ -48,6 +48,10 @@ pub(super) struct Replacement {
 pub(super) struct Attempts {
     pub has_reported_notes: bool,
     pub has_chosen_options: bool,
+    /// Whether a plugin has chosen options that last only for one rollout.
+    pub needs_follow_up: bool,
+    /// Whether that rollout has finished.
+    pub is_follow_up: bool,
     /// How often an API server refused node ports that had been free.
     refusals: u32,
     replaced_claims: BTreeSet<String>,

@@ -70,6 +70,22 @@ impl ResolvedRequest {
         }
     }
 
+    /// Like [`Self::plan_unchecked`], with the options that plugins choose. Also returns the error if a plugin refuses to choose.
+    #[doc(hidden)]
+    pub async fn plan_dry_run(
+        self,
+        engine: &Engine,
+        progress: &Progress,
+    ) -> Result<(Plan, Option<crate::Error>)> {
+        let (mut plan, _) = Box::pin(Plan::read(self, engine, progress)).await?;
+        let chosen = Box::pin(plan.choose_options(progress)).await;
+        if matches!(chosen, Ok(true)) {
+            (plan, _) = Box::pin(Plan::read(plan.request, engine, progress)).await?;
+        }
+        plan.report_notes(progress);
+        Ok((plan, chosen.err()))
+    }
+
     /// See [`Engine::plan_unchecked`].
     pub async fn plan_unchecked(self, engine: &Engine, progress: &Progress) -> Result<Plan> {
         let (mut plan, _) = Box::pin(Plan::read(self, engine, progress)).await?;

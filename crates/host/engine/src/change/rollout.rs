@@ -75,7 +75,10 @@ impl<'a> Rollout<'a> {
                 ))
                 .await?;
             }
-            self.progress.emit(ChangeEvent::Ready(&current.head.chain));
+            let attempts = &self.plan.request.attempts;
+            if attempts.is_follow_up || !attempts.needs_follow_up {
+                self.progress.emit(ChangeEvent::Ready(&current.head.chain));
+            }
         }
         Ok(())
     }

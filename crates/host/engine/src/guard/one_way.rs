@@ -26,6 +26,7 @@ use crate::stored::ChainContext;
 use crate::{Progress, Result};
 
 /// The keyword at the top level of `options`. Its `argument` lets an older version start, and its `option` lists extra arguments.
+/// `versionOption` states the version of an image. No argument helps below one of the `barriers`.
 const KEYWORD: &str = "x-chain-one-way";
 
 /// What a revision does to the versions that have opened the nodes' data.
@@ -84,6 +85,36 @@ fn services(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
 
 fn image_of(entry: NodeService<'_>) -> Option<&str> {
     entry.get(|entry| entry.image.as_deref())
+}
+
+/// Returns a node's image for comparisons. A stated version replaces the tag.
+fn release_of(entry: NodeService<'_>, service: &ResolvedService) -> Option<String> {
+    let stated = entry.get(|entry| entry.options.get(rule(service, "versionOption"))?.as_str());
+    let stated = stated.map(|version| format!("{}:{version}", service.plugin.descriptor.container));
+    stated.or_else(|| image_of(entry).map(str::to_owned))
+}
+
+/// Returns the remedy of a conversion of the data that lies between two releases.
+fn barrier<'a>(
+    service: &'a ResolvedService,
+    entry: NodeService<'_>,
+    [newer, older]: [&str; 2],
+) -> Option<&'a str> {
+    let (program, _) = older.split('@').next()?.rsplit_once(':')?;
+    let mut barriers = list(&service.plugin.descriptor.options, &[KEYWORD, "barriers"]).iter();
+    let crossed = barriers.find(|barrier| {
+        let release = format!("{program}:{}", text(barrier, &["version"]));
+        let mut conditions = barrier
+            .get("when")
+            .and_then(Value::as_object)
+            .into_iter()
+            .flatten();
+        is_older(older, &release)
+            && !is_older(newer, &release)
+            && conditions
+                .all(|(name, value)| entry.get(|entry| entry.options.get(name)) == Some(value))
+    });
+    crossed.map(|barrier| text(barrier, &["remedy"]))
 }
 
 fn arguments<'a>(
@@ -211,30 +242,40 @@ impl<S: Store> Versions<'_, S> {
                 let Some((entry, to)) = entry.zip(entry.and_then(image_of)) else {
                     continue;
                 };
+                let target = release_of(entry, service).unwrap_or_default();
                 let container = pods
                     .get(&node.id)
                     .and_then(|pod| Container::of(pod, service));
                 let earlier = history.iter().filter(|specs| !specs.stops(node));
                 let mut earlier = earlier.filter_map(|specs| {
                     let entry = specs.service(node, index, service)?;
-                    let image = image_of(entry).filter(|image| versions(image, to).is_some())?;
+                    let (image, release) = image_of(entry).zip(release_of(entry, service))?;
+                    versions(&release, &target)?;
                     self.has_run(&specs.revision, image, container.as_ref())
-                        .then_some((image, entry.has_own_image()))
+                        .then_some((image, release, entry.has_own_image()))
                 });
-                let Some((from, was_own)) = earlier.next() else {
+                let Some((from, release, was_own)) = earlier.next() else {
                     continue;
                 };
-                if is_older(from, to) {
+                if from == to {
+                    continue;
+                }
+                if is_older(&release, &target) {
                     effects.insert(format!(
                         "{from} refuses a node's data once {to} has opened it"
                     ));
-                } else if is_older(to, from)
+                } else if is_older(&target, &release)
                     && arguments(entry, service)
                         .all(|argument| argument != rule(service, "argument"))
                 {
                     let is_own = was_own || entry.has_own_image();
                     first.get_or_insert_with(|| {
-                        (from, to, self.hints(service, entry, [from, to], is_own))
+                        let barrier = barrier(service, entry, [&release, &target]);
+                        (
+                            from,
+                            to,
+                            self.hints(service, entry, [from, to], is_own, barrier),
+                        )
                     });
                     refused.push(node.name.as_str());
                 }
@@ -295,6 +336,7 @@ impl<S: Store> Versions<'_, S> {
         entry: NodeService<'_>,
         [newer, older]: [&str; 2],
         is_own: bool,
+        barrier: Option<&str>,
     ) -> String {
         let (role, option, argument) = (
             &service.role,
@@ -330,9 +372,13 @@ impl<S: Store> Versions<'_, S> {
             )
         };
         let keep = format!("to keep the newer version, fix the cause of any failure, and {keep}");
-        if option.is_empty() {
+        if option.is_empty() || barrier.is_some() {
+            let revert = barrier.map(|remedy| {
+                format!("\nhint: {newer} has converted the data, which {older} cannot read unless you first {remedy}")
+            });
             return format!(
-                "{keep}\nhint: to return to the older version, restore a backup from before the upgrade"
+                "{keep}\nhint: to return to the older version, restore a backup from before the upgrade{}",
+                revert.unwrap_or_default()
             );
         }
         format!(

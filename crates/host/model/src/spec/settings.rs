@@ -17,6 +17,10 @@ use super::shared_keys::qualified;
 #[serde(default, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Settings {
+    /// existing PVCs by node name; each node uses the root of its PVC as its own volume, and a purge keeps that PVC
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"node0": "data-besu-node-validator-1-0"}))]
+    pub node_claims: BTreeMap<String, String>,
     /// a setting that shows how to declare one; only this crate's tests have it
     #[cfg(test)]
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -63,6 +63,12 @@ impl Head {
     /// The hint that undoes the current revision, if it has failed. `namespace` is the chain's primary namespace.
     pub fn rollback_hint(&self, namespace: &str) -> Option<String> {
         let command = suggest!("rollback", self.chain, self.rollback_target()?);
+        if self.is_irreversible() {
+            let doctor = suggest!("doctor", self.chain).in_namespace(namespace);
+            return Some(format!(
+                "a rollback cannot undo this upgrade; for the remedies, run: {doctor}"
+            ));
+        }
         let command = command.in_namespace(namespace);
         Some(format!("to undo the change, run: {command}"))
     }

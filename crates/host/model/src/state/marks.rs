@@ -25,6 +25,8 @@ const COPIES: &str = "chain.dev/copies";
 const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
 /// Of the chain: the revisions whose nodes failed, each with the revision to return to.
 const FAILURES: &str = "chain.dev/failed-revisions";
+/// Of the chain: the last failed revision that has upgraded a node's data, so that a rollback is refused.
+const IRREVERSIBLE: &str = "chain.dev/irreversible-revision";
 /// Of the chain: the pod of the latest scheduled run of version 0.1.0, which holds the lock only between its copies.
 const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
 /// The id of the chain as a subject.
@@ -155,6 +157,17 @@ impl Head {
         let newest = failures.into_iter().rev().take(2 * KEPT_REVISIONS as usize);
         let newest: BTreeMap<u32, u32> = newest.collect();
         self.set_mark(CHAIN, FAILURES, Some(json!(newest)));
+    }
+
+    /// Records that no rollback can undo a failed revision.
+    #[doc(hidden)]
+    pub fn mark_irreversible(&mut self, revision: u32) {
+        self.set_mark(CHAIN, IRREVERSIBLE, Some(json!(revision)));
+    }
+
+    /// Returns whether no rollback can undo the current revision.
+    pub(super) fn is_irreversible(&self) -> bool {
+        self.parsed_mark(CHAIN, IRREVERSIBLE) == Some(self.revision)
     }
 
     /// Records that a failed revision works after all.

@@ -17,7 +17,8 @@ pub(super) fn add_checks(
     last: Option<&Revision>,
 ) {
     for (id, settings) in &layout.settings {
-        let Some(claim) = &settings.storage.claim else {
+        let is_shared = !crate::node_claims::is_used(layout, &settings.storage);
+        let Some(claim) = settings.storage.claim.as_ref().filter(|_| is_shared) else {
             continue;
         };
         let is_new = before.is_none_or(|before| !before.subjects.contains_key(id))

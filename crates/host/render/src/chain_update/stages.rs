@@ -209,6 +209,7 @@ impl<S: Store> Run<'_, S> {
             self.stored_spec(),
             &subjects,
         )?);
+        notes.extend(crate::node_claims::check(resolved, &subjects)?);
         let earlier = last.map(|last| (last, &*public));
         let changes = NodeChanges::new(before, earlier, &leaving, &subjects, &stopped);
         update_subjects(head, &subjects, resolved, public);
@@ -288,6 +289,7 @@ impl<S: Store> Run<'_, S> {
             .notes
             .extend(advice::limited_effects(resolved, last));
         check_conflicts(&outcome, &members.known_ids)?;
+        crate::main_container::refuse_invalid(&outcome, &members.spec, self.stored_spec())?;
         Ok((outcome, known))
     }
 

@@ -397,7 +397,20 @@ impl<'a> Assembler<'a> {
                 .get(&seed::script_address(&subject.id));
             let mut script = Cow::Borrowed(own.map_or(seed::SCRIPT.as_bytes(), Vec::as_slice));
             // A backup never reads a shared PVC.
-            if storage.claim.is_none() {
+            let has_node_claim = crate::node_claims::is_used(self.layout, storage);
+            let is_other_disk = |name: &&str| {
+                let is_disk = volumes
+                    .get(name)
+                    .is_some_and(|volume| volume.medium == super::input::VolumeMedium::Disk);
+                is_disk && Some(*name) != self.first_disk
+            };
+            if has_node_claim && plan.volumes().into_iter().any(|name| is_other_disk(&name)) {
+                context.problems.push(Problem::Layout {
+                    subject: subject.id.clone(),
+                    why: "`nodeClaims` supports only nodes with one persistent volume".to_owned(),
+                });
+            }
+            if storage.claim.is_none() || has_node_claim {
                 plan.checkpoints = checkpoint::declared(&plan, parsed, context.problems);
             }
             if !plan.checkpoints.is_empty() {

@@ -303,7 +303,7 @@ impl ChainLayout {
     }
 
     /// Returns whether the user has given an existing object to a plugin.
-    pub(super) fn is_given(&self, plugin: &str, kind: &'static str, name: &str) -> bool {
+    pub(crate) fn is_given(&self, plugin: &str, kind: &'static str, name: &str) -> bool {
         self.existing
             .contains(&(plugin.to_owned(), kind, name.to_owned()))
     }

@@ -99,7 +99,9 @@ pub fn manifest(
         } else {
             format!("{root}/{claim_folder}")
         };
-        let verb = if volume.medium == VolumeMedium::Disk {
+        let verb = if volume.medium == VolumeMedium::Disk
+            && !crate::node_claims::is_used(layout, storage)
+        {
             "volume"
         } else {
             "scratch"

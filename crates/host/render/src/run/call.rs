@@ -1,9 +1,12 @@
 //! Makes the call that a plugin gets for a subject, with the service as configured for the subject's node.
 
+use chain_model::object::set;
+use chain_plugin_sdk::container;
 use chain_plugin_sdk::descriptor::Phase;
 use serde_json::Value;
 
 use super::Run;
+use crate::main_container;
 use crate::resolve::ResolvedService;
 use crate::run_state::kept_spec;
 use chain_runtime::contract::{Call, Subject};
@@ -25,12 +28,9 @@ impl Run<'_> {
     }
 
     pub(super) fn call(&self, service: &ResolvedService, subject: &Subject, phase: Phase) -> Call {
-        self.call_with(
-            service,
-            subject,
-            phase,
-            service.options.for_call(phase, &subject.kind),
-        )
+        let (has_secrets, is_complete) = (phase == Phase::Provision, subject.kind == "chain");
+        let options = service.options.to_value(has_secrets, is_complete);
+        self.call_with(service, subject, phase, options)
     }
 
     /// A `provision` call for a session that already has the service's options. Options with `x-chain-cached` are empty.
@@ -45,7 +45,7 @@ impl Run<'_> {
                 options.insert(name.clone(), text.into());
             }
         }
-        self.call_with(service, subject, Phase::Provision, options.to_string())
+        self.call_with(service, subject, Phase::Provision, options)
     }
 
     fn call_with(
@@ -53,14 +53,17 @@ impl Run<'_> {
         service: &ResolvedService,
         subject: &Subject,
         phase: Phase,
-        options: String,
+        mut options: Value,
     ) -> Call {
+        if let Some(container) = main_container::of(service) {
+            set(&mut options, &[], container::KEYWORD, container);
+        }
         let provisioning = phase == Phase::Provision;
         Call {
             subject: subject.id.clone(),
             role: service.role.clone(),
             instance: service.instance.clone(),
-            options,
+            options: options.to_string(),
             images: service.images.clone(),
             now_ms: if provisioning {
                 self.run_inputs.now_ms

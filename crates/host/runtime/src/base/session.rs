@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chain_model::spec::image::versions;
+use chain_plugin_sdk::container;
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use serde_json::{Map, Value};
 
@@ -96,6 +97,9 @@ impl Derivation {
 pub(crate) fn options_for(part: &Descriptor, options: &str) -> String {
     let mut options: Map<String, Value> = serde_json::from_str(options).unwrap_or_default();
     let declared = part.options.get("properties");
-    options.retain(|name, _| declared.is_some_and(|declared| declared.get(name).is_some()));
+    options.retain(|name, _| {
+        declared.is_some_and(|declared| declared.get(name).is_some())
+            || (name == container::KEYWORD && part.options.get(name).is_some())
+    });
     Value::Object(options).to_string()
 }

@@ -1,0 +1,72 @@
+//! Adds the settings from another tool's file, such as a node's configuration, to a chain file.
+
+use chain_model::spec::{ChainSpec, Services};
+use serde_json::Value;
+
+/// Returns the flag of an argument, or any other item as it is.
+fn name(item: &Value) -> Option<&str> {
+    let text = item.as_str()?;
+    let flag = text.split('=').next().filter(|_| text.starts_with('-'));
+    flag.or(Some(text))
+}
+
+/// Adds the service options of `partial` to `spec`. Returns the settings that `spec` overrides.
+pub fn merge(spec: &mut ChainSpec, partial: ChainSpec) -> Vec<String> {
+    let is_same_stack = spec.stack.is_none() || spec.stack == partial.stack;
+    spec.stack = spec.stack.take().or(partial.stack);
+    let mut overridden = Vec::new();
+    for (role, added) in partial.services {
+        let mut all = spec
+            .services
+            .get(&role)
+            .map(Services::instances)
+            .unwrap_or_default();
+        let Some(added) = added.instances().pop().filter(|_| all.len() < 2) else {
+            overridden.push(role);
+            continue;
+        };
+        let mut own = all.pop().unwrap_or_default();
+        own.plugin = own.plugin.take().or(added.plugin.filter(|_| is_same_stack));
+        for (option, value) in added.options {
+            match (own.options.get_mut(&option), value) {
+                (None, value) => drop(own.options.insert(option, value)),
+                (Some(Value::Array(items)), Value::Array(more)) => {
+                    for item in more {
+                        match items.iter().find(|own| name(own) == name(&item)) {
+                            None => items.push(item),
+                            Some(own) if *own == item => {}
+                            Some(_) => overridden.extend(name(&item).map(str::to_owned)),
+                        }
+                    }
+                }
+                (Some(own), value) => overridden.extend((*own != value).then_some(option)),
+            }
+        }
+        spec.services.insert(role, Services::One(Box::new(own)));
+    }
+    overridden
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_chain_file_takes_precedence() {
+        let spec = |options: Value| {
+            ChainSpec::from_json(json!({"services": {"client": {"options": options}}})).unwrap()
+        };
+        let mut own =
+            spec(json!({"ws": true, "logging": "info", "extraArgs": ["--a", "1", "--b=2"]}));
+        let added = spec(
+            json!({"ws": false, "logging": "info", "metrics": true, "extraArgs": ["--a=9", "--b=2", "--c=3"]}),
+        );
+        let mut overridden = merge(&mut own, added);
+        overridden.sort();
+        assert_eq!(overridden, ["--a", "ws"]);
+        let expected = json!({"ws": true, "logging": "info", "metrics": true, "extraArgs": ["--a", "1", "--b=2", "--c=3"]});
+        assert_eq!(json!(own), json!(spec(expected)));
+    }
+}

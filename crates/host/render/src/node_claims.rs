@@ -1,0 +1,85 @@
+//! The key `nodeClaims`: an existing PVC as the volume of one node.
+//!
+//! Unlike `storage.claim`, the node uses the root of the PVC, and backups and repairs treat the PVC as the node's own. The volume
+//! gets no marker, so another chain can use it after a takeover was abandoned.
+
+use std::collections::BTreeMap;
+
+use chain_model::reasons;
+use chain_model::spec::ChainSpec;
+use chain_runtime::contract::{Diagnostic, Severity, Subject};
+
+use crate::chain_update::ChainUpdateError;
+use crate::manifest::input::{ChainLayout, Storage};
+use crate::resolve::Resolved;
+
+const KIND: &str = "PersistentVolumeClaim";
+
+/// Returns the existing PVC of a node.
+pub fn of<'a>(spec: &'a ChainSpec, node: &Subject) -> Option<&'a String> {
+    let is_node = !node.foreign && chain_runtime::addon::addon_of(node).is_none();
+    let claim = spec.shared.settings.node_claims.get(&node.name);
+    claim.filter(|_| is_node && node.workload.is_some())
+}
+
+/// Returns whether the storage of a subject is such a PVC.
+pub(crate) fn is_used(layout: &ChainLayout, storage: &Storage) -> bool {
+    let claim = storage.claim.as_deref();
+    claim.is_some_and(|claim| layout.is_given("", KIND, claim))
+}
+
+pub(crate) fn add_to_layout(layout: &mut ChainLayout, spec: &ChainSpec) {
+    for node in &mut layout.subjects {
+        if let Some((claim, settings)) = of(spec, node).zip(layout.settings.get_mut(&node.id)) {
+            settings.storage.claim = Some(claim.clone());
+            node.folder.clear();
+            layout.existing.insert((String::new(), KIND, claim.clone()));
+        }
+    }
+}
+
+/// Refuses a PVC that cannot be one node's own. Returns a warning for each entry without a node.
+pub(crate) fn check(
+    resolved: &Resolved,
+    subjects: &[Subject],
+) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
+    let spec = &resolved.spec;
+    let mut unused = spec.shared.settings.node_claims.clone();
+    let mut users = BTreeMap::new();
+    for (node, claim) in subjects
+        .iter()
+        .filter_map(|node| Some((node, of(spec, node)?)))
+    {
+        unused.remove(&node.name);
+        let other = users.insert((&node.cluster, &node.namespace, claim), &node.name);
+        let message = match other {
+            Some(other) => format!(
+                "`nodeClaims` gives PVC {claim} to {} and {other}",
+                node.name
+            ),
+            None if spec.storage.claim.as_ref() == Some(claim) => {
+                format!("PVC {claim} is in both `nodeClaims` and `storage.claim`")
+            }
+            None if chain_model::spec::names::invalid_subdomain(claim).is_some() => {
+                format!("`nodeClaims.{}` is not a valid PVC name", node.name)
+            }
+            None => continue,
+        };
+        let hint =
+            "name one PVC for each node; to share a PVC, use `storage.claim` instead".to_owned();
+        return Err(ChainUpdateError::Fixed { message, hint });
+    }
+    let names: Vec<&str> = unused.keys().map(String::as_str).collect();
+    let note = (!names.is_empty()).then(|| Diagnostic {
+        severity: Severity::Warning,
+        code: "unused".to_owned(),
+        path: String::new(),
+        message: format!(
+            "`nodeClaims` names {}, but the chain has no such node",
+            reasons::list(&names)
+        ),
+        hint: Some("remove the entry, or correct the name".to_owned()),
+    });
+    let stack = resolved.stack.plugin.name();
+    Ok(Vec::from_iter(note.map(|note| (stack.to_owned(), note))))
+}

@@ -1,0 +1,46 @@
+//! The user's settings for a service's main container, for a plugin whose program reads its configuration from variables too.
+//!
+//! Set [`KEYWORD`] to `true` at the top level of the options schema. The options of each call then have a [`Container`] under that key.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The keyword of the schema, and the key in the options.
+pub const KEYWORD: &str = "x-chain-container";
+
+/// The code of a warning about a setting with which a node cannot work. The host refuses a change of the service that has such a
+/// warning. A stored chain keeps the warning, so that it can still be stopped and backed up.
+pub const INVALID_SETTING: &str = "invalid-setting";
+
+/// The settings of the main container.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct Container {
+    /// The entries of `env`.
+    pub env: Vec<Variable>,
+    /// The memory limit in bytes, from the user or from the descriptor.
+    pub memory_limit: Option<u64>,
+}
+
+/// An environment variable.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct Variable {
+    /// The name.
+    pub name: String,
+    /// The value, unless it comes from `value_from`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub value: String,
+    /// The source of the value, as in a Kubernetes container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value_from: Option<Value>,
+}
+
+impl Variable {
+    /// Returns the value, unless it comes from another object.
+    pub fn text(&self) -> Option<&str> {
+        self.value_from.is_none().then_some(&self.value)
+    }
+}
