@@ -14,7 +14,7 @@ use crate::cli::change::DryRun;
 ///
 /// The chain must come from the `convert` command, so that it uses the volumes
 /// and keys of the original workloads. Each node restarts once, when all other
-/// nodes are ready. The original workloads are scaled to zero. Use --back to
+/// nodes answer. The original workloads are scaled to zero. Use --back to
 /// start them again.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
@@ -77,9 +77,22 @@ impl TakeOver {
                     "the chain's other workloads are still stopped; to start them, run: {start}"
                 ));
             }
-            context.printer.note(
-                "the original workloads are scaled to zero; you can delete them, but keep their PVCs and Services",
-            );
+            let retirement = context.engine.helm_retirement(&stored).await?;
+            if retirement.is_empty() {
+                context.printer.note(
+                    "the original workloads are scaled to zero; you can delete them, but keep their PVCs and Services",
+                );
+            } else {
+                context.printer.warning(
+                    "do not run `helm upgrade` or `helm uninstall` for the original releases: one starts their pods again, and \
+                     the other deletes Services and volumes that the chain uses",
+                );
+                let commands = retirement.iter().map(|command| format!("\n  {command}"));
+                context.printer.note(&format!(
+                    "once you no longer need --back, retire the releases:{}",
+                    commands.collect::<String>()
+                ));
+            }
         }
         Ok(true)
     }

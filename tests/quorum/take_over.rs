@@ -1,7 +1,9 @@
-//! A network of qubernetes that runs becomes a chain: node by node, on its volumes, and back.
+//! A running network of Qubernetes, or of the Helm charts for Besu, becomes a chain: node by node, on its volumes, and back.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
@@ -120,9 +122,110 @@ async fn a_network_moves_node_by_node_and_back() {
     }
     one.run("status demo");
 
-    one.run("take-over demo node4 --back");
+    // The original pod has a random name, and no simulated node.
+    one.run("take-over demo node4 --back --allow-quorum-loss");
     assert!(reached(&one, "node4").starts_with("pod/node4-deployment-"));
     one.fails("take-over demo node9").assert_contains("node9");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_helm_installation_of_besu_keeps_its_volumes_and_services() {
+    let (pods, one) = (plane().pods_folder(), Operator::new(plane(), "chart").await);
+    let apply = |text: &str| {
+        one.write_file("objects.yaml", text);
+        one.kubectl(
+            &["apply", "-f"],
+            one.home.path().join("objects.yaml").to_str().unwrap(),
+        );
+    };
+    apply(include_str!("../fixtures/quorum/besu-genesis-release.yaml"));
+    for number in 1..=4 {
+        let release = include_str!("../fixtures/quorum/besu-release.yaml");
+        let key = STANDARD.encode(format!("{number:064x}"));
+        apply(
+            &release
+                .replace("RELEASE", &format!("v{number}"))
+                .replace("NODE_KEY", &key),
+        );
+    }
+    one.kubectl(&["rollout", "status", "--timeout=60s"], "statefulset");
+    one.write_file(
+        "live.yaml",
+        &one.kubectl(
+            &["get", "statefulsets,configmaps,secrets,pvc", "-o"],
+            "yaml",
+        ),
+    );
+    one.run("create demo -f live.yaml");
+    let sets = one.of_chain("apps", "StatefulSet").await;
+    let pod = &sets["demo-v1"]["spec"]["template"]["spec"];
+    pod["volumes"]
+        .to_string()
+        .assert_contains(r#""claimName":"data-besu-node-v1-0""#);
+    let mut mounts = pod["containers"][0]["volumeMounts"]
+        .as_array()
+        .unwrap()
+        .iter();
+    let data = mounts
+        .find(|mount| mount["mountPath"] == "/var/lib/besu")
+        .unwrap();
+    assert_eq!(data.get("subPath"), None);
+    assert!(one.of_chain("", "PersistentVolumeClaim").await.is_empty());
+
+    let old_pods = || {
+        one.kubectl(
+            &["get", "pods", "-o", "name", "-l"],
+            "app.kubernetes.io/name=besu-statefulset",
+        )
+    };
+    let policy = r#"{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Delete"}}}"#;
+    one.kubectl(&["patch", "statefulset/besu-node-v4", "-p"], policy);
+    one.fails("take-over demo")
+        .assert_contains("Kubernetes deletes the PVC of statefulset/besu-node-v4");
+    one.kubectl(
+        &["patch", "statefulset/besu-node-v4", "-p"],
+        &policy.replace("Delete", "Retain"),
+    );
+
+    let height = AtomicU64::new(1);
+    let port = serve(move || json!(format!("{:#x}", height.fetch_add(1, Ordering::Relaxed))));
+    let answer = |pod: &str| lead(&pods, &one.admin.namespace, pod, port);
+    for number in 1..=4 {
+        answer(&format!("demo-v{number}-0"));
+    }
+    // The pod of v2 is ready, but its node does not answer.
+    for number in [1, 3, 4] {
+        answer(&format!("besu-node-v{number}-0"));
+    }
+    one.fails("take-over demo v1 --timeout 2s")
+        .assert_contains("other nodes are not ready: v2 (");
+    assert_eq!(old_pods().lines().count(), 4);
+
+    one.run("take-over demo v2");
+    let targets = one.kubectl(
+        &["get", "service/besu-node-v2", "-o"],
+        "jsonpath={.spec.ports[*].targetPort}",
+    );
+    assert_eq!(targets, "8545 30303");
+    let selected = one.kubectl(
+        &["get", "pods", "-o", "name", "-l"],
+        "app.kubernetes.io/release=v2",
+    );
+    assert_eq!(selected.trim(), "pod/demo-v2-0");
+    one.fails("take-over demo v2 --back --timeout 15s")
+        .assert_contains("v2 is running, but has not caught up");
+    answer("besu-node-v2-0");
+    one.run("take-over demo v2 --back");
+
+    let (code, _, notes) = one.output("take-over demo");
+    assert_eq!(code, Some(0), "{notes}");
+    notes.assert_contains("kubectl delete secrets -l 'owner=helm,name in (v1,v2,v3,v4)'");
+    assert_eq!(old_pods(), "");
+    one.run("delete demo --purge -y --allow-data-loss");
+    assert_eq!(
+        one.kubectl(&["get", "pvc", "-o"], "name").lines().count(),
+        4
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

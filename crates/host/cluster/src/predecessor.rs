@@ -3,6 +3,8 @@
 //! A workload names its predecessor in the annotation [`REPLACES`]. The predecessor is scaled and nothing else: it stays as it
 //! is, and is the way back.
 
+mod handover;
+
 use std::fmt;
 use std::time::Duration;
 

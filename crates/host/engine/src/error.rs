@@ -103,6 +103,8 @@ pub enum Error {
     ForkRisk(#[from] crate::restore::ForkRisk),
     #[error(transparent)]
     Guard(#[from] crate::guard::Refusal),
+    #[error(transparent)]
+    Obstacles(#[from] crate::take_over::Obstacles),
 }
 
 /// Returns the text of an error and of its causes, separated by colons. Skips a cause that its wrapper only repeats.

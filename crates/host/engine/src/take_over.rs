@@ -1,21 +1,27 @@
 //! Replaces the pods of another tool with the pods of a chain that uses their volumes, one node at a time.
 //!
-//! A node moves only when all other nodes are ready, in either place. Its old pod stops, its new pod starts, and the plugins
-//! confirm that it follows the chain. An interrupted run resumes there. The other tool's objects are only scaled, so the same
-//! steps also move a node back.
+//! A node moves only when all other nodes answer, in either place. Its old pod stops, its new pod starts, and the plugins
+//! confirm that it takes part in the chain. An interrupted run resumes there. The other tool's workloads are only scaled, so the
+//! same steps also move a node back.
 
 mod member;
+mod network;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chain_cluster::Connection;
 use chain_cluster::predecessor::{Predecessor, Running};
+use chain_model::finding::Code;
 use chain_model::spec::Stopped;
 use chain_process::suggestion::Suggestion;
 use chain_render::stopped::find;
-use tokio::time::Instant;
+use chain_runtime::contract::Subject;
 
 use self::member::Member;
+use self::network::Network;
+use crate::backup::volumes::workload;
+use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
 use crate::transaction::exclusive;
 use crate::{Engine, Progress, Result, node_arguments};
@@ -111,7 +117,55 @@ pub enum TakeOverError {
     NotCaughtUp(String, Duration, String),
 }
 
+/// What the user must correct before a node can move.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub enum Obstacles {
+    /// Each reason has its hint.
+    #[error("no node was stopped: {}", .0.join("\n"))]
+    Data(Vec<String>),
+    /// The pod, and its last error.
+    #[error("pod {0} keeps crashing: {1}")]
+    Crashing(String, String),
+}
+
 impl Engine {
+    /// Returns the commands that remove the original workloads and their Helm releases, if Helm manages them. `helm uninstall` would
+    /// also delete Services and volumes.
+    #[doc(hidden)]
+    pub async fn helm_retirement(&self, chain: &ChainContext) -> Result<Vec<Suggestion>> {
+        let mut found: BTreeMap<_, (Vec<String>, Vec<String>)> = BTreeMap::new();
+        for member in Member::all(chain).await? {
+            let Subject {
+                cluster, namespace, ..
+            } = member.subject;
+            let connection = chain.clusters.of(&cluster)?;
+            if let Some(release) = member.predecessor.helm_release(connection).await? {
+                let (releases, workloads) = found.entry((cluster, namespace)).or_default();
+                releases.push(release);
+                workloads.push(member.predecessor.to_string());
+            }
+        }
+        let commands =
+            found
+                .into_iter()
+                .flat_map(|((cluster, namespace), (releases, workloads))| {
+                    let context = chain
+                        .head
+                        .clusters
+                        .get(&cluster)
+                        .map_or("", |cluster| &cluster.context);
+                    let selector = format!("owner=helm,name in ({})", releases.join(","));
+                    [
+                        Suggestion::kubectl(["delete", "secrets", "-l", &selector]),
+                        Suggestion::kubectl(["delete"]).with(workloads),
+                    ]
+                    .map(|command| command.in_context(context).in_namespace(&namespace))
+                });
+        Ok(commands.collect())
+    }
+
     /// Moves nodes between another tool and the chain.
     pub async fn take_over(
         &self,
@@ -125,7 +179,7 @@ impl Engine {
             } else {
                 self.own(chain, "take-over", progress).await?
             };
-            move_nodes(self, chain, request, progress).await
+            Box::pin(move_nodes(self, chain, request, progress)).await
         })
         .await
     }
@@ -151,7 +205,11 @@ async fn move_nodes(
 ) -> Result<Outcome> {
     let chain = &stored.head.chain.clone();
     let members = Member::all(&stored).await?;
-    for member in chosen(&request.nodes, &stored, &members)? {
+    let chosen = chosen(&request.nodes, &stored, &members)?;
+    if !request.back {
+        Box::pin(prepare(&chosen, &stored, request.dry_run, progress)).await?;
+    }
+    for member in chosen {
         let node = &member.subject.name;
         let (from, to) = (&member.predecessor.to_string(), &member.workload_name());
         let (from, to) = if request.back { (to, from) } else { (from, to) };
@@ -164,25 +222,51 @@ async fn move_nodes(
                 stage,
             });
         };
-        if is_done(member, &stored, request.back).await? {
-            report(Stage::Unchanged);
-            continue;
-        }
+        let is_done = is_done(member, &stored, request.back).await?;
         if request.dry_run {
-            report(Stage::Planned);
+            report(if is_done {
+                Stage::Unchanged
+            } else {
+                Stage::Planned
+            });
             continue;
         }
-        if !request.allow_quorum_loss {
-            wait_for_others(member, &members, &stored, request.timeout).await?;
+        let (node, timeout) = (&member.subject, request.timeout);
+        let moving = async {
+            if !is_done {
+                report(Stage::Started);
+                if request.back {
+                    Box::pin(member.give_back(engine, &stored, timeout, progress)).await?;
+                } else {
+                    Box::pin(member.take(engine, &stored, timeout, progress)).await?;
+                }
+            }
+            // On a halted chain, all nodes must be able to move back.
+            if !(request.back && request.allow_quorum_loss) {
+                let moved = stored.reload(engine).await?;
+                let network = Network::now(&moved, &members).await?;
+                Box::pin(network.wait_for(node, !is_done, timeout, progress)).await?;
+            }
+            Result::<()>::Ok(())
+        };
+        // After an interruption the node may already be down, and the others may be waiting for it.
+        let (old, new) = member.places(&stored).await?;
+        if (if request.back { new } else { old }) != Running::No && !request.allow_quorum_loss {
+            Box::pin(network::wait_for_others(
+                node, &members, &stored, timeout, progress,
+            ))
+            .await?;
         }
-        report(Stage::Started);
-        if request.back {
-            Box::pin(member.give_back(engine, &stored, request.timeout, progress)).await?;
+        let moved = Box::pin(moving).await;
+        if moved.is_err() && !request.back {
+            report(Stage::Stranded);
+        }
+        moved?;
+        report(if is_done {
+            Stage::Unchanged
         } else {
-            let taken = Box::pin(member.take(engine, &stored, request.timeout, progress)).await;
-            taken.inspect_err(|_| report(Stage::Stranded))?;
-        }
-        report(Stage::Moved);
+            Stage::Moved
+        });
         stored = stored.reload(engine).await?;
     }
     if request.dry_run || request.back {
@@ -227,36 +311,45 @@ async fn is_done(member: &Member, stored: &ChainContext, back: bool) -> Result<b
     Ok(has_moved(from, to))
 }
 
-/// Waits until all nodes except `member` are ready, wherever they run.
-async fn wait_for_others(
-    member: &Member,
-    members: &[Member],
+/// Refuses the request if any node could lose its data. Otherwise, prepares the Services of the original workloads.
+async fn prepare(
+    members: &[&Member],
     stored: &ChainContext,
-    timeout: Duration,
+    dry_run: bool,
+    progress: &Progress,
 ) -> Result<()> {
-    let (node, start) = (&member.subject, Instant::now());
-    loop {
-        let mut down = Vec::new();
-        for other in members.iter().filter(|other| other.subject.id != node.id) {
-            let (old, new) = other.places(stored).await?;
-            if ![old, new].contains(&Running::Ready) {
-                down.push(other.subject.name.clone());
-            }
-        }
-        if down.is_empty() {
-            return Ok(());
-        }
-        if start.elapsed() >= timeout {
-            let (node, namespace) = (node.name.clone(), node.namespace.clone());
-            return Err(TakeOverError::OthersDown {
-                node,
-                down,
-                namespace,
-            }
-            .into());
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
+    let (mut reasons, mut successors) = (Vec::new(), Vec::new());
+    for member in members {
+        let (connection, successor) = workload(stored, &member.subject).await?;
+        let found = member
+            .predecessor
+            .obstacles(&connection, &successor)
+            .await?;
+        reasons.extend(
+            found
+                .into_iter()
+                .map(|(message, hint)| format!("{message}\nhint: {hint}")),
+        );
+        successors.push((member, connection, successor));
     }
+    if !reasons.is_empty() {
+        return Err(Obstacles::Data(reasons).into());
+    }
+    for (member, connection, successor) in successors {
+        let sharing = member
+            .predecessor
+            .share_services(&connection, &successor, dry_run);
+        for service in sharing.await? {
+            let message = format!(
+                "Service {service} does not select the new pod of {}",
+                member.subject.name
+            );
+            let hint = "change its selector, or add its labels to the pod with a patch".to_owned();
+            let finding = Code::Drift.warning(message, hint);
+            progress.emit(ChangeEvent::PreflightWarning(&finding));
+        }
+    }
+    Ok(())
 }
 
 /// Whether a node has left one place and is ready in the other. A run that follows an interrupted run waits for that.

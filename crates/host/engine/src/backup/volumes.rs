@@ -7,8 +7,10 @@ use std::time::Duration;
 use chain_cluster::copy::CopyError;
 use chain_cluster::live::{LiveObjects, is_of_chain};
 use chain_cluster::object_api::ApiKind;
+use chain_cluster::predecessor::{Predecessor, Running};
 use chain_cluster::volume_pod::{self, VolumePod};
 use chain_cluster::{ClusterError, Connection};
+use chain_model::object::{self, text};
 use chain_model::state::{ObjectId, SubjectRecord};
 use chain_runtime::contract::Subject;
 use serde_json::Value;
@@ -44,8 +46,10 @@ pub struct NodeVolumes {
 impl NodeVolumes {
     /// The node's own PVC for a volume of its pod.
     pub fn claim(&self, volume: &str) -> Option<&str> {
-        let workload = self.workload.pointer("/metadata/name")?.as_str()?;
-        let name = format!("{workload}-{volume}");
+        let mut volumes =
+            object::list(&self.workload, &["spec", "template", "spec", "volumes"]).iter();
+        let volume = volumes.find(|entry| text(entry, &["name"]) == volume)?;
+        let name = text(volume, &["persistentVolumeClaim", "claimName"]);
         let mut claims = self.volumes.iter().map(|saved| saved.claim.as_str());
         claims.find(|claim| *claim == name)
     }
@@ -217,12 +221,19 @@ pub async fn find(chain: &ChainContext, progress: &Progress) -> Result<Vec<NodeV
             } else {
                 format!("{cluster}.{}", subject.namespace)
             };
+            let mut existing = chain_render::node_claims::of(&chain.resolved.spec, subject);
+            // The other tool's pod still writes to the PVC.
+            if let Some(predecessor) = existing.and_then(|_| Predecessor::of(workload))
+                && predecessor.running(connection).await? != Running::No
+            {
+                existing = None;
+            }
             let mut volumes = Vec::new();
             for claim in volume_pod::claims(workload) {
                 let is_own = live
                     .get(&object_id(subject, "", "PersistentVolumeClaim", &claim))
                     .is_some_and(|object| is_of_chain(object, &chain.head.uid));
-                if is_own {
+                if is_own || existing == Some(&claim) {
                     volumes.push(SavedVolume::new(&subject.id, &place, &claim));
                 } else {
                     let (node, claim) = (&subject.name, &claim);

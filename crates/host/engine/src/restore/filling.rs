@@ -45,6 +45,7 @@ pub(super) async fn fill(
     progress: &Progress,
 ) -> Result<()> {
     let nodes = volumes::find(chain, progress).await?;
+    saved.rename_claims(&nodes);
     let (rules, _) = Box::pin(NetworkHooks::new(chain)?.backup_rules_and_risks()).await?;
     saved.share_newest_copies(&rules.restore_from_newest, &nodes)?;
     let contents = &saved.contents;

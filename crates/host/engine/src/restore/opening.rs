@@ -38,6 +38,42 @@ pub(super) struct Saved {
 }
 
 impl Saved {
+    /// Names the PVCs as the restored nodes do. Only a node that had a PVC from `nodeClaims` has another name.
+    pub(super) fn rename_claims(&mut self, nodes: &[NodeVolumes]) {
+        let single = nodes
+            .iter()
+            .filter_map(|node| match node.volumes.as_slice() {
+                [only] => Some((&node.id, &only.claim)),
+                _ => None,
+            });
+        let single: BTreeMap<_, _> = single.collect();
+        let rename = |id: &String, claim: &mut String| {
+            if let Some(own) = single.get(id) {
+                claim.clone_from(own);
+            }
+        };
+        for data in &mut self.copied {
+            if let [(volume, _)] = data.volumes.as_mut_slice() {
+                rename(&data.id, &mut volume.claim);
+                let listed = self.contents.volumes.iter_mut();
+                listed
+                    .filter(|listed| listed.subject == data.id)
+                    .for_each(|listed| rename(&data.id, &mut listed.claim));
+            }
+        }
+        for replica in self
+            .replicas
+            .iter_mut()
+            .filter(|replica| replica.volumes.len() == 1)
+        {
+            if let Some((mut source, mut volume)) = replica.volumes.pop_first() {
+                rename(&replica.source, &mut source);
+                rename(&replica.id, &mut volume.claim);
+                replica.volumes.insert(source, volume);
+            }
+        }
+    }
+
     /// The nodes that get the data of a copied node, beginning with that node unless it is a replica itself.
     pub(super) fn targets<'a>(
         &'a self,

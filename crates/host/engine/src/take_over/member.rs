@@ -2,22 +2,24 @@
 
 use std::time::Duration;
 
+use chain_cluster::crash_logs::CrashLogs;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::predecessor::{Predecessor, Running};
 use chain_cluster::{ClusterError, Connection, watch};
+use chain_model::object::list;
 use chain_model::state::ObjectId;
-use chain_operate::operate::{OperationCall, OperationScope, STATUS, about, hooks, run_operation};
-use chain_operate::secrets::{Consents, Secrets};
-use chain_runtime::contract::{Severity, Subject};
-use serde_json::{Value, json};
+use chain_runtime::contract::Subject;
+use serde_json::Value;
 use tokio::time::Instant;
 
-use super::{POLL_INTERVAL, TakeOverError};
+use super::{Obstacles, POLL_INTERVAL, TakeOverError};
 use crate::backup::volumes::workload_id;
-use crate::operate::network_hooks::NetworkHooks;
 use crate::stop::changed;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result, change};
+
+/// After this many restarts, a new pod counts as crashing.
+const MAX_RESTARTS: u64 = 3;
 
 /// A node of the chain, and the workload that it replaces.
 pub(super) struct Member {
@@ -60,7 +62,7 @@ impl Member {
         Ok((before, Running::of(object.as_ref())))
     }
 
-    /// Stops the predecessor, starts the node, and waits until it follows the chain.
+    /// Stops the predecessor, and starts the node.
     pub async fn take(
         &self,
         engine: &Engine,
@@ -79,8 +81,38 @@ impl Member {
         }
         self.set_stopped(engine, stored, false, progress).await?;
         let expected = [self.workload.clone()];
-        watch::wait_ready(connection, &stored.head.chain, &expected, timeout, |_| ()).await?;
-        self.wait_until_caught_up(stored, progress, timeout).await
+        let chain = &stored.head.chain;
+        tokio::select! {
+            ready = watch::wait_ready(connection, chain, &expected, timeout, |_| ()) => Ok(ready?),
+            crash = self.crash(connection) => Err(crash.into()),
+        }
+    }
+
+    /// Returns once the new pod has crashed repeatedly, so that the user can move the node back without delay.
+    async fn crash(&self, connection: &Connection) -> Obstacles {
+        let id = ObjectId {
+            group: String::new(),
+            kind: "Pod".to_owned(),
+            name: format!("{}-0", self.workload.name),
+            ..self.workload.clone()
+        };
+        loop {
+            tokio::time::sleep(5 * POLL_INTERVAL).await;
+            let pod = get(connection, &id)
+                .await
+                .ok()
+                .flatten()
+                .unwrap_or_default();
+            let mut statuses = ["initContainerStatuses", "containerStatuses"]
+                .into_iter()
+                .flat_map(|key| list(&pod, &["status", key]));
+            if statuses.any(|status| {
+                status.get("restartCount").and_then(Value::as_u64) >= Some(MAX_RESTARTS)
+            }) && let Some(error) = CrashLogs::read(connection, &pod).await.last_error()
+            {
+                return Obstacles::Crashing(id.name, error);
+            }
+        }
     }
 
     /// Stops the node, and starts the predecessor.
@@ -161,58 +193,6 @@ impl Member {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
-    }
-
-    /// Waits until the plugins find nothing wrong with the node: it answers, and sees new blocks.
-    async fn wait_until_caught_up(
-        &self,
-        stored: &ChainContext,
-        progress: &Progress,
-        timeout: Duration,
-    ) -> Result<()> {
-        let start = Instant::now();
-        while let Some(problem) = self.problem(stored, progress).await? {
-            if start.elapsed() >= timeout {
-                let node = self.subject.name.clone();
-                return Err(TakeOverError::NotCaughtUp(node, timeout, problem).into());
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
-    }
-
-    /// What the status hooks find wrong with the node.
-    async fn problem(&self, stored: &ChainContext, progress: &Progress) -> Result<Option<String>> {
-        let network = NetworkHooks::new(stored)?;
-        let executor = network.executor(progress, None);
-        let scope = OperationScope {
-            consents: &Consents::new(),
-            ..network.scope()
-        };
-        let status_hooks = hooks(&stored.services, STATUS);
-        for (service, operation) in
-            status_hooks.filter(|(_, hook)| about(hook) == self.subject.kind)
-        {
-            let call = OperationCall {
-                service,
-                services: &stored.services,
-                operation,
-                subject: &self.subject.id,
-                args: json!({}),
-                files: Vec::new(),
-                seed: chain_operate::chain_hook::random_seed(),
-                secrets: Secrets::default(),
-            };
-            let report = match run_operation(call, &scope, &stored.runtime, &executor).await {
-                Ok(report) => report,
-                Err(error) => return Ok(Some(error.to_string())),
-            };
-            let mut notes = report.notes.into_iter();
-            if let Some(note) = notes.find(|note| note.severity == Severity::Error) {
-                return Ok(Some(note.message));
-            }
-        }
-        Ok(None)
     }
 }
 

@@ -1,0 +1,246 @@
+//! What must be true around a predecessor before its pod stops: its data stays, and its Services reach the new pod.
+
+use chain_model::object::{get, list, set, text};
+use chain_process::suggestion::Suggestion;
+use serde_json::{Value, json};
+
+use super::Predecessor;
+use crate::connect::Connection;
+use crate::error::ClusterError;
+use crate::labels::{CHAIN, annotation, label, meta};
+use crate::object_api::ApiKind;
+use crate::request::ListQuery;
+
+const HOST_LABEL: &str = "kubernetes.io/hostname";
+const POD: [&str; 3] = ["spec", "template", "spec"];
+
+/// Returns the objects of a core kind. A user without the permission sees none.
+async fn visible(
+    connection: &Connection,
+    kind: &str,
+    namespace: &str,
+    labels: &str,
+) -> Result<Vec<Value>, ClusterError> {
+    let Some(kind) = ApiKind::known("", kind) else {
+        return Ok(Vec::new());
+    };
+    let query = ListQuery {
+        labels,
+        ..ListQuery::default()
+    };
+    match connection.list(&kind, namespace, query).await {
+        Err(error) if error.is_forbidden() => Ok(Vec::new()),
+        objects => objects,
+    }
+}
+
+fn pod_spec(workload: &Value) -> &Value {
+    get(workload, &POD).unwrap_or_default()
+}
+
+fn selects(service: &Value, workload: &Value) -> bool {
+    let labels = ["spec", "template", "metadata", "labels"];
+    let labels = get(workload, &labels).unwrap_or_default();
+    let selector = get(service, &["spec", "selector"]).and_then(Value::as_object);
+    selector.is_some_and(|selector| {
+        selector
+            .iter()
+            .all(|(key, value)| labels.get(key) == Some(value))
+    })
+}
+
+/// Returns the number of a named container port.
+fn port_number<'a>(workload: &'a Value, name: &str) -> Option<&'a Value> {
+    let containers = list(pod_spec(workload), &["containers"]).iter();
+    let mut ports = containers.flat_map(|container| list(container, &["ports"]));
+    ports
+        .find(|port| text(port, &["name"]) == name)?
+        .get("containerPort")
+}
+
+/// Replaces each port name that the `new` workload lacks with its number, which suits both pods. Returns whether there was one.
+fn use_port_numbers(service: &mut Value, old: &Value, new: &Value) -> bool {
+    let ports = service
+        .pointer_mut("/spec/ports")
+        .and_then(Value::as_array_mut);
+    let mut is_changed = false;
+    for port in ports.into_iter().flatten() {
+        let name = text(port, &["targetPort"]);
+        let number = port_number(old, name)
+            .filter(|number| !name.is_empty() && port_number(new, name) != Some(number));
+        if let Some(number) = number {
+            set(port, &[], "targetPort", number.clone());
+            is_changed = true;
+        }
+    }
+    is_changed
+}
+
+impl Predecessor {
+    /// Returns the name of the Helm release that manages the workload.
+    #[doc(hidden)]
+    pub async fn helm_release(
+        &self,
+        connection: &Connection,
+    ) -> Result<Option<String>, ClusterError> {
+        let workload = self.get(connection).await?.unwrap_or_default();
+        let release = annotation(&workload, "meta.helm.sh/release-name");
+        Ok((!release.is_empty()).then(|| release.to_owned()))
+    }
+
+    /// Returns the message and the hint of each reason why the `successor` would not find the node's data.
+    #[doc(hidden)]
+    pub async fn obstacles(
+        &self,
+        connection: &Connection,
+        successor: &Value,
+    ) -> Result<Vec<(String, String)>, ClusterError> {
+        let workload = self.get(connection).await?.unwrap_or_default();
+        let mut found = Vec::new();
+        let policy = ["spec", "persistentVolumeClaimRetentionPolicy"];
+        let rules = get(&workload, &policy).and_then(Value::as_object);
+        if rules.is_some_and(|rules| rules.values().any(|rule| rule == "Delete")) {
+            let retain = json!({"spec": {"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Retain", "whenDeleted": "Retain"}}});
+            let patch =
+                Suggestion::kubectl(["patch", &self.to_string(), "-p", &retain.to_string()]);
+            found.push((
+                format!(
+                    "Kubernetes deletes the PVC of {self} together with its pod or its StatefulSet"
+                ),
+                format!(
+                    "to keep the PVC, run: {}",
+                    patch.in_namespace(&self.namespace)
+                ),
+            ));
+        }
+        let [Some(claims), Some(volumes)] =
+            ["PersistentVolumeClaim", "PersistentVolume"].map(|kind| ApiKind::known("", kind))
+        else {
+            return Ok(found);
+        };
+        let used = list(pod_spec(successor), &["volumes"]).iter();
+        for name in
+            used.filter_map(|volume| get(volume, &["persistentVolumeClaim", "claimName"])?.as_str())
+        {
+            let Some(claim) = connection.get(&claims, &self.namespace, name).await? else {
+                let message = format!(
+                    "PVC {name}, which {} uses, does not exist",
+                    meta(successor, "name")
+                );
+                found.push((
+                    message,
+                    "run `convert` again, and apply its result".to_owned(),
+                ));
+                continue;
+            };
+            let name = text(&claim, &["spec", "volumeName"]);
+            let is_pinned = get(pod_spec(successor), &["nodeSelector", HOST_LABEL]).is_some();
+            if name.is_empty() || is_pinned {
+                continue;
+            }
+            let volume = match connection.get(&volumes, "", name).await {
+                Err(error) if error.is_forbidden() => continue,
+                volume => volume?.unwrap_or_default(),
+            };
+            if get(&volume, &["spec", "hostPath"]).is_some()
+                && get(&volume, &["spec", "nodeAffinity"]).is_none()
+            {
+                found.extend(self.unpinned_volume(connection, &workload, name).await?);
+            }
+        }
+        Ok(found)
+    }
+
+    /// On another Kubernetes node, a `hostPath` volume is an empty folder.
+    async fn unpinned_volume(
+        &self,
+        connection: &Connection,
+        workload: &Value,
+        volume: &str,
+    ) -> Result<Option<(String, String)>, ClusterError> {
+        let hosts = visible(connection, "Node", "", "").await?;
+        let pods = visible(
+            connection,
+            "Pod",
+            &self.namespace,
+            &super::selector(workload),
+        )
+        .await?;
+        let runs_pod = |host: &&Value| {
+            pods.iter()
+                .any(|pod| text(pod, &["spec", "nodeName"]) == meta(host, "name"))
+        };
+        let host = hosts.iter().find(runs_pod).filter(|_| hosts.len() > 1);
+        Ok(host.map(|host| {
+            let term = json!({"matchExpressions": [{"key": HOST_LABEL, "operator": "In", "values": [label(host, HOST_LABEL)]}]});
+            let affinity = json!({"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}});
+            let patch = Suggestion::kubectl(["patch", "pv", volume, "-p", &affinity.to_string()]);
+            (
+                format!("the data of {self} is on Kubernetes node {}, but the new pod could start on another one", meta(host, "name")),
+                format!("to bind the volume to its Kubernetes node, run: {patch}"),
+            )
+        }))
+    }
+
+    /// Makes the ports of the workload's Services suit the `successor` too. Returns the Services that do not select its pod.
+    #[doc(hidden)]
+    pub async fn share_services(
+        &self,
+        connection: &Connection,
+        successor: &Value,
+        dry_run: bool,
+    ) -> Result<Vec<String>, ClusterError> {
+        let (Some(workload), Some(kind)) =
+            (self.get(connection).await?, ApiKind::known("", "Service"))
+        else {
+            return Ok(Vec::new());
+        };
+        let services =
+            visible(connection, "Service", &self.namespace, &format!("!{CHAIN}")).await?;
+        let mut lost = Vec::new();
+        for mut service in services
+            .into_iter()
+            .filter(|service| selects(service, &workload))
+        {
+            let name = meta(&service, "name").to_owned();
+            if !selects(&service, successor) {
+                lost.push(name);
+            } else if use_port_numbers(&mut service, &workload, successor) && !dry_run {
+                connection
+                    .replace(&kind, &self.namespace, &name, &service)
+                    .await?;
+            }
+        }
+        Ok(lost)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn workload(ports: &Value) -> Value {
+        json!({"spec": {"template": {"spec": {"containers": [{"ports": ports}]}}}})
+    }
+
+    #[test]
+    fn only_port_names_that_the_new_pod_lacks_become_numbers() {
+        let old = workload(&json!([
+            {"name": "json-rpc", "containerPort": 8545},
+            {"name": "ws", "containerPort": 8546},
+            {"name": "metrics", "containerPort": 9000},
+            {"containerPort": 1},
+        ]));
+        let new = workload(
+            &json!([{"name": "ws", "containerPort": 8546}, {"name": "metrics", "containerPort": 9545}]),
+        );
+        let with = |targets: Value| {
+            let ports = targets.as_array().unwrap().iter();
+            json!({"spec": {"ports": ports.map(|target| json!({"targetPort": target})).collect::<Value>()}})
+        };
+        let mut service = with(json!(["json-rpc", "ws", "metrics", 30303]));
+        assert!(use_port_numbers(&mut service, &old, &new));
+        assert_eq!(service, with(json!([8545, "ws", 9000, 30303])));
+        assert!(!use_port_numbers(&mut service, &old, &new));
+    }
+}

@@ -1,0 +1,179 @@
+//! Asks the plugins about the nodes of a takeover, wherever each node runs. A ready pod is not enough: another tool's pod may be
+//! ready before its node answers.
+
+use std::time::Duration;
+
+use chain_cluster::predecessor::Running;
+use chain_model::finding::Code;
+use chain_operate::operate::{GATE, STATUS, about, hooks};
+use chain_operate::secrets::Secrets;
+use chain_runtime::contract::{Severity, Subject};
+use chain_verdict::Change;
+use futures::future::join_all;
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::member::Member;
+use super::{POLL_INTERVAL, TakeOverError};
+use crate::change::ChangeEvent;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use crate::transaction::edit_head;
+use crate::{Event, Progress, Result, with_causes};
+
+/// The chain, with the original workload in place of each node that has not moved.
+pub(super) struct Network {
+    chain: ChainContext,
+    /// The IDs of the nodes with a ready pod, and whether that pod is the original one.
+    ready: Vec<(String, bool)>,
+}
+
+impl Network {
+    pub async fn now(stored: &ChainContext, members: &[Member]) -> Result<Self> {
+        let (mut chain, mut ready) = (stored.clone(), Vec::new());
+        for member in members {
+            let (old, new) = member.places(stored).await?;
+            let is_original = old != Running::No;
+            let mut subjects = chain.topology.subjects.iter_mut();
+            if let Some(node) = subjects.find(|node| is_original && node.id == member.subject.id) {
+                node.workload = Some(member.predecessor.to_string());
+            }
+            if [old, new].contains(&Running::Ready) {
+                ready.push((member.subject.id.clone(), is_original));
+            }
+        }
+        Ok(Self { chain, ready })
+    }
+
+    /// Waits until a node answers and sees new blocks. After a restart, it must also pass the health check between restarts.
+    pub async fn wait_for(
+        &self,
+        node: &Subject,
+        has_restarted: bool,
+        timeout: Duration,
+        progress: &Progress,
+    ) -> Result<()> {
+        let (chain, start) = (&self.chain, Instant::now());
+        while let Some(problem) = self.problem(node).await {
+            if start.elapsed() >= timeout {
+                return Err(TakeOverError::NotCaughtUp(node.name.clone(), timeout, problem).into());
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        let is_due = chain.head.unchecked_nodes().any(|id| *id == node.id);
+        if !has_restarted && !is_due {
+            return Ok(());
+        }
+        let network = NetworkHooks::new(chain)?;
+        let executor = network.executor(progress, None);
+        for hook in hooks(&chain.services, GATE).filter(|(_, hook)| about(hook) == node.kind) {
+            let secrets = network.secrets(hook, &node.id).await?;
+            let report = network
+                .call(hook, &node.id, json!({}), secrets, &executor)
+                .await?;
+            for note in &report.notes {
+                let plugin = hook.0.plugin.name();
+                progress.emit(Event::PluginNote { plugin, note });
+            }
+        }
+        let passed = edit_head(&chain.store, |head| {
+            if let Some(record) = head.subjects.get_mut(&node.id) {
+                record.due.remove(GATE);
+            }
+        });
+        Ok(passed.await.map(drop)?)
+    }
+
+    /// Returns the first error that a hook `status` reports about a node.
+    async fn problem(&self, node: &Subject) -> Option<String> {
+        let asking = async {
+            let network = NetworkHooks::new(&self.chain)?;
+            let executor = network.quiet_executor();
+            let status = hooks(&self.chain.services, STATUS);
+            for hook in status.filter(|(_, hook)| about(hook) == node.kind) {
+                let call = network.call(hook, &node.id, json!({}), Secrets::default(), &executor);
+                let mut notes = call.await?.notes.into_iter();
+                if let Some(note) = notes.find(|note| note.severity == Severity::Error) {
+                    return Ok(Some(note.message));
+                }
+            }
+            Result::<_>::Ok(None)
+        };
+        Box::pin(asking)
+            .await
+            .unwrap_or_else(|error| Some(with_causes(&error)))
+    }
+
+    /// Describes the nodes besides `node` that are missing.
+    async fn missing(&self, node: &Subject, members: &[Member]) -> Result<Vec<String>> {
+        let answers = members.iter().map(|Member { subject, .. }| async move {
+            let ready = self.ready.iter().find(|(id, _)| *id == subject.id);
+            match ready {
+                Some((_, is_original)) => (subject, *is_original, self.problem(subject).await),
+                None => (subject, false, Some("its pod is not ready".to_owned())),
+            }
+        });
+        let answers = join_all(answers).await;
+        // If no original node answers, the plugins cannot query them, and their readiness must suffice.
+        let can_query = answers
+            .iter()
+            .any(|(_, is_original, problem)| *is_original && problem.is_none());
+        let missing = answers
+            .into_iter()
+            .filter_map(|(other, is_original, problem)| {
+                let problem =
+                    problem.filter(|_| other.id != node.id && (can_query || !is_original))?;
+                Some(format!("{} ({problem})", other.name))
+            });
+        let mut missing: Vec<String> = missing.collect();
+        if missing.is_empty() && can_query {
+            let ready: Vec<String> = self.ready.iter().map(|(id, _)| id.clone()).collect();
+            let view = NetworkHooks::new(&self.chain)?.view(&ready).await?;
+            let restart = Change {
+                returning: view.unobservable(),
+                ..Change::restart([node.id.clone()].into())
+            };
+            let shortage = view
+                .judge(&restart)
+                .refusal()
+                .filter(|_| !view.other_voters().is_empty());
+            missing.extend(shortage.map(|shortage| view.describe(&shortage)));
+        }
+        Ok(missing)
+    }
+}
+
+/// Waits until the network can do without `node`.
+pub(super) async fn wait_for_others(
+    node: &Subject,
+    members: &[Member],
+    stored: &ChainContext,
+    timeout: Duration,
+    progress: &Progress,
+) -> Result<()> {
+    let (start, mut is_reported) = (Instant::now(), false);
+    loop {
+        let network = Network::now(stored, members).await?;
+        let down = network.missing(node, members).await?;
+        if down.is_empty() {
+            return Ok(());
+        }
+        if start.elapsed() >= timeout {
+            let (node, namespace) = (node.name.clone(), node.namespace.clone());
+            return Err(TakeOverError::OthersDown {
+                node,
+                down,
+                namespace,
+            }
+            .into());
+        }
+        if !std::mem::replace(&mut is_reported, true) {
+            let message = format!("{} waits for {}", node.name, down.join(", "));
+            let hint = "to move the node anyway, pass --allow-quorum-loss".to_owned();
+            progress.emit(ChangeEvent::PreflightWarning(
+                &Code::NoQuorum.warning(message, hint),
+            ));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
