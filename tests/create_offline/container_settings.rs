@@ -70,8 +70,8 @@ fn a_variable_that_cannot_work_is_refused() {
             "the argument --data-path",
         ),
         (
-            "[{name: BESU_LOGGING, value: DEBUG}]",
-            "the argument --logging",
+            "[{name: BESU_PERMISSIONS_NODES_CONTRACT_ENABLED, value: true}]",
+            "--client-plugin-images",
         ),
         (
             "[{name: BESU_RPC_HTTP_TLS_ENABLED, value: true}]",
@@ -95,6 +95,36 @@ fn a_variable_that_cannot_work_is_refused() {
             &format!("stack: evm, nodes: 1, services: {{client: {{env: {variables}}}}}"),
         );
         place.refused(CREATE, 1).assert_contains(expected);
+    }
+}
+
+#[test]
+fn a_besu_configuration_file_adds_to_the_chain_file() {
+    let place = Place::new();
+    write_spec(
+        &place,
+        "nodes: 1, services: {client: {options: {logging: warn}, env: [{name: BESU_MAX_PEERS, value: 7}]}}",
+    );
+    let create = format!("{CREATE} -f config.toml");
+    place.write(
+        "config.toml",
+        "data-path=\"/d\"\nlogging=\"DEBUG\"\nrevert-reason-enabled=true\n",
+    );
+    let output = place.run(&create);
+    output.assert_contains("--revert-reason-enabled=true");
+    output.assert_contains("--logging=WARN");
+    place
+        .refused("apply x -f config.toml --dry-run=client", 1)
+        .assert_contains("only some settings");
+
+    place.write("config.toml", "[Rpc]\nrpc-http-tls-enabled=true\n[Privacy]\nprivacy-enabled=true\ntx-pool-disable-locals=true\n");
+    let refusal = place.refused(&create, 1);
+    for key in [
+        "--rpc-http-tls-enabled",
+        "--privacy-enabled",
+        "use --tx-pool-no-local-priority",
+    ] {
+        refusal.assert_contains(key);
     }
 }
 

@@ -64,6 +64,10 @@ pub static CHAINS: [Chain; 9] = [
 
 pub static TEMPLATE: Chain = created("cometbft", Stack::Template, FOUR, "stack: cometbft");
 
+/// A chain from before Besu changed the encoding of its messages.
+#[rustfmt::skip]
+pub static OLD_BESU: Chain = created("besu-24", Stack::Qbft, FOUR, "stack: evm, nodes: 4, services: {client: {image: 'hyperledger/besu:24.12.1'}}");
+
 /// Networks with several parties. The first chain belongs to the party alpha, and its ID names the network.
 pub static NETWORKS: [&[Chain]; 3] = [&GOQUORUM_PARTIES, &FABRIC_PARTIES, &BESU_PARTIES];
 
@@ -129,7 +133,7 @@ impl Chain {
         let found = CHAINS
             .iter()
             .chain(NETWORKS.map(|parties| &parties[0]))
-            .chain([&TEMPLATE])
+            .chain([&TEMPLATE, &OLD_BESU])
             .find(|chain| chain.id == id);
         found.unwrap_or_else(|| panic!("unknown chain `{id}`"))
     }

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use sha2::{Digest as _, Sha256};
 
-use super::chains::{CHAINS, Chain, NETWORKS, Stack, TEMPLATE};
+use super::chains::{CHAINS, Chain, NETWORKS, OLD_BESU, Stack, TEMPLATE};
 use super::invariants::Violation;
 use super::world::parties::Parties;
 
@@ -105,6 +105,24 @@ const FIRST_SHARED_SEED: usize = 1_000_000;
 /// The first seed whose chain has a template stack.
 const FIRST_TEMPLATE_SEED: usize = 2_000_000;
 
+/// The first seed that upgrades Besu across the change of its message encoding.
+const FIRST_UPGRADE_SEED: usize = 3_000_000;
+
+/// Many of these upgrades are refused. None may halt the chain.
+#[rustfmt::skip]
+const UPGRADE_STEPS: &[Choice] = &[
+    (4, ALL, "try {upgrade}"),
+    (8, ALL, "kill {2-60} {upgrade}"),
+    (2, ALL, "hold {2-60} {upgrade} / {query}"),
+    (2, ALL, "try stop {node}"),
+    (1, ALL, "try restart {node}"),
+    (1, ALL, "try scale {size}"),
+    (1, ALL, "try rollback"),
+    (1, ALL, "try backup"),
+    (2, ALL, "try apply"),
+    (2, ALL, "heal"),
+];
+
 /// The steps of a network with several parties. `{party}` and `{other}` select the party to which the following placeholders refer.
 #[rustfmt::skip]
 const SHARED_STEPS: &[Choice] = &[
@@ -198,6 +216,11 @@ impl Generator {
                 self.chain.party().to_owned()
             }
             "query" => self.choose(QUERIES),
+            "upgrade" => {
+                let tag =
+                    self.one_of(&["25.12.0", "26.5.0", "26.8.0", "26.8.0", "26.11.2", "latest"]);
+                format!("set image client=hyperledger/besu:{tag}")
+            }
             "operation" => self.one_of(&[
                 "stop {node}",
                 "start --all",
@@ -258,7 +281,9 @@ impl Scenario {
             chain = Chain::find("fabric");
         }
         let (mut choices, mut length) = (STEPS, length);
-        if seed >= FIRST_TEMPLATE_SEED {
+        if seed >= FIRST_UPGRADE_SEED {
+            (choices, chain) = (UPGRADE_STEPS, &OLD_BESU);
+        } else if seed >= FIRST_TEMPLATE_SEED {
             chain = &TEMPLATE;
         } else if let Some(index) = seed.checked_sub(FIRST_SHARED_SEED) {
             // Most of these choices have several steps.
@@ -365,7 +390,7 @@ fn selected() -> Vec<(String, Scenario)> {
             .collect();
     }
     let length = setting("STEPS").map_or(8, |steps| steps.parse().unwrap());
-    let seeds = setting("SEEDS").unwrap_or("35,1000007,1000030,1-2,5-7,2000000".to_owned());
+    let seeds = setting("SEEDS").unwrap_or("35,1000007,1000030,1-2,5-7,2000000,3000000".to_owned());
     let seeds = seeds.split(',').flat_map(|range| {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         first.parse().unwrap()..=last.parse().unwrap()

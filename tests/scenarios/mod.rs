@@ -1,6 +1,7 @@
 //! Runs sequences of commands and faults through the binary, and checks invariants after each step.
 //! `docs/contributing/testing.md` describes the notation and the settings.
 
+mod besu;
 mod chains;
 mod command;
 mod generator;

@@ -10,6 +10,7 @@ use quorum_rehearsal::ledger::Ledger;
 use quorum_rehearsal::voters::Voters;
 use serde_json::{Value, json};
 
+use super::besu::Besu;
 use super::chains::{Chain, Stack};
 use super::snapshot::{Snapshot, entries, name_in, text};
 use crate::fabric::front::now_ms;
@@ -48,6 +49,8 @@ pub struct Network {
     pub isolated: BTreeSet<String>,
     /// The nodes that run far behind the others, until their pods are replaced.
     pub held_back: BTreeSet<String>,
+    /// The last process of each Besu node.
+    pub besu: BTreeMap<String, Besu>,
     voters: Voters,
     raft: Cluster,
 }
@@ -70,6 +73,7 @@ impl Network {
             ledger: Ledger::default(),
             isolated: BTreeSet::new(),
             held_back: BTreeSet::new(),
+            besu: BTreeMap::new(),
             voters: Voters::default(),
             raft: Cluster::default(),
         }
@@ -143,7 +147,7 @@ impl Network {
 
     fn running_voters(&self) -> Vec<(String, String)> {
         let nodes = self.identities.clone().into_iter();
-        nodes
+        let voters: Vec<_> = nodes
             .filter(|(node, identity)| {
                 self.running.contains(node)
                     && self.voters.members.contains(identity)
@@ -151,7 +155,13 @@ impl Network {
                     && !self.isolated.contains(node)
                     && !self.held_back.contains(node)
             })
-            .collect()
+            .collect();
+        let groups = (0..3).map(|group| {
+            let mut members = voters.clone();
+            members.retain(|(node, _)| self.besu.get(node).is_none_or(|besu| besu.groups()[group]));
+            members
+        });
+        groups.max_by_key(Vec::len).unwrap()
     }
 
     fn needed(&self) -> usize {
@@ -259,8 +269,11 @@ impl Network {
         }
     }
 
-    /// Whether a Raft member has lost its log, and its pod does not have a new Raft ID yet.
+    /// Whether Besu rejects its arguments, or a Raft member has lost its log and its pod does not have a new Raft ID yet.
     pub fn crashes(&self, node: &str, pod: &Value) -> bool {
+        if let Some(besu) = Besu::of(pod) {
+            return !besu.starts();
+        }
         self.lost_logs.get(node).is_some_and(|highest| {
             let containers = pod["spec"]["containers"].to_string();
             let (_, rest) = containers
@@ -313,12 +326,16 @@ impl Network {
         if let Some(answer) = self.ledger.pool.answer(method, params) {
             return answer;
         }
+        let client_name = |node: &str| json!(self.besu.get(node).map(Besu::client_name));
+        if method == "web3_clientVersion" {
+            return Ok(client_name(node));
+        }
         if method == "admin_peers" {
             let entry = |peer: &String| {
-                self.ledger.peer(
-                    peer,
-                    &format!("enode://{}@192.0.2.1:30303", self.node_keys[peer]),
-                )
+                let enode = format!("enode://{}@192.0.2.1:30303", self.node_keys[peer]);
+                let mut entry = self.ledger.peer(peer, &enode);
+                entry["name"] = client_name(peer);
+                entry
             };
             return Ok(self.peers(node).into_iter().map(entry).collect());
         }

@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::runtime::watcher::{Config, Event, watcher};
 use serde_json::{Value, json};
 
+use super::besu::Besu;
 use super::chains::{Chain, Stack};
 use super::network::{Network, party_of};
 use super::plane_folder;
@@ -190,6 +191,11 @@ impl Nodes {
             nodes.partition(|node| self.is_damaged(node, &self.pods[node]));
         let mut network = self.network.lock().unwrap();
         self.damaged = damaged;
+        let processes = self
+            .pods
+            .iter()
+            .filter_map(|(node, pod)| Some((self.chain.member(node), Besu::of(pod)?)));
+        network.besu.extend(processes);
         network
             .running
             .retain(|node| party_of(node) != self.chain.party());

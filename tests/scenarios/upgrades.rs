@@ -2,7 +2,7 @@
 
 use chain_rehearsal::TextAssertions as _;
 
-use super::chains::{Chain, Stack, created};
+use super::chains::{Chain, OLD_BESU, Stack, created};
 use super::snapshot::has_image;
 use super::world::World;
 use crate::support::hints::suggested;
@@ -96,6 +96,72 @@ fn a_besu_image_counts_only_if_its_node_has_started() {
         .run(&set("26.11.0"))
         .output
         .assert_contains("besu:26.11.2 has opened the data");
+}
+
+const LEGACY_FLAG: &str = "--Xbft-legacy-protocol-encoding";
+
+#[test]
+fn an_upgrade_across_the_bft_encoding_keeps_the_quorum_and_removes_its_flag() {
+    let mut world = World::new(&OLD_BESU);
+    let set = |tag| format!("set image client=hyperledger/besu:{tag}");
+    let revision = world.now.head["revision"].clone();
+    let preview = world.succeed(&set("26.8.0 --dry-run")).unwrap().output;
+    preview.assert_contains("use the legacy BFT encoding");
+    let preview = world.succeed(&set("26.5.0 --dry-run")).unwrap().output;
+    preview.assert_contains("without --dry-run, this command would fail");
+    world
+        .run(&set("latest"))
+        .output
+        .assert_contains("--client-version VERSION");
+    let refusal = world.run(&set("26.5.0")).output;
+    refusal.assert_contains("can halt the chain");
+    assert_eq!(world.read().head["revision"], revision);
+
+    world.step(suggested(&refusal)[0]).unwrap();
+    world.settle();
+    for pod in world.now.pods.values() {
+        assert!(has_image(pod, "besu:26.11.2"));
+        pod["spec"].to_string().assert_lacks(LEGACY_FLAG);
+    }
+    world.now.revision["spec"]
+        .to_string()
+        .assert_lacks("bftEncoding");
+}
+
+#[test]
+fn a_validator_with_another_encoding_is_no_spare_voter() {
+    let mut world = World::new(&OLD_BESU);
+    let nodes = "[{services: {client: {image: 'hyperledger/besu:26.5.0'}}}, {}, {}, {}]";
+    let file = format!(
+        "spec: {{stack: evm, nodes: {nodes}, services: {{client: {{image: 'hyperledger/besu:24.12.1'}}}}}}"
+    );
+    world.user.write_file("mixed.yaml", &file);
+    world.run("apply -f mixed.yaml --allow-quorum-loss");
+    world.settle();
+    let status = world.run("status").output;
+    status.assert_contains("26.5.0");
+    status.assert_lacks("fault tolerance: 1");
+    status.assert_lacks("kubectl chain rollback");
+    world.run("doctor").output.assert_contains("encoding");
+    world
+        .run("stop node1")
+        .output
+        .assert_contains("--allow-quorum-loss");
+    assert!(world.read().pods.contains_key("node1"));
+}
+
+#[test]
+fn no_hint_offers_a_downgrade_that_bonsai_cannot_make() {
+    static BONSAI: Chain = created(
+        "bonsai",
+        Stack::Qbft,
+        "node0",
+        "stack: evm, nodes: 1, services: {client: {options: {storageFormat: bonsai}}}",
+    );
+    let mut world = World::new(&BONSAI);
+    let refusal = world.run("set image client=hyperledger/besu:26.8.0").output;
+    refusal.assert_contains("besu storage revert-code-format");
+    refusal.assert_lacks("--version-compatibility-protection");
 }
 
 #[test]

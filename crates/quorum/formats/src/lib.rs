@@ -16,6 +16,8 @@ pub use plugin_yaml as yaml;
 use plugin_ethereum::keccak;
 
 pub mod account;
+#[doc(hidden)]
+pub mod besu_releases;
 pub mod cakeshop;
 pub mod client_flags;
 pub mod commit_seals;
@@ -29,6 +31,8 @@ pub mod grafana;
 pub mod json_members;
 pub mod key_pair;
 pub mod keystore;
+#[doc(hidden)]
+pub mod live_objects;
 pub mod node_key;
 pub mod node_list;
 pub mod permission_config;

@@ -50,6 +50,12 @@ impl Version {
         tag.parse().map_err(|_| refused())
     }
 
+    /// Returns the release that a pre-release leads to.
+    #[must_use]
+    pub const fn without_pre_release(&self) -> Self {
+        Self::new(self.major, self.minor, self.patch)
+    }
+
     const fn numbers(&self) -> (u64, u64, u64) {
         (self.major, self.minor, self.patch)
     }

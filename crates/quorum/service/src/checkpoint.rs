@@ -5,14 +5,25 @@ use serde_json::Value;
 
 use crate::DATA_VOLUME;
 
+/// Returns the pod fragment for a Besu whose data folder is the root of the volume.
+pub fn root_rules() -> Value {
+    pod_fragment(DATA_VOLUME, &besu_rules(""))
+}
+
+fn besu_rules(folder: &str) -> [Rule; 4] {
+    let path = |name: &str| format!("{folder}{name}");
+    [
+        Rule::link(&path("*.sst")),
+        Rule::link(&path("*.blob")),
+        // RocksDB reuses only the write-ahead logs that it has created since its start. The start truncates the newest log.
+        Rule::link(&path("*.log")).older_than("*.log"),
+        Rule::omit(&path("caches/logBloom-*")),
+    ]
+}
+
 /// Returns the pod fragment with the rules of both clients. After a migration, a volume has the data of both.
 pub fn rules() -> Value {
     let rules = [
-        Rule::link("*besu/*.sst"),
-        Rule::link("*besu/*.blob"),
-        // RocksDB reuses only the write-ahead logs that it has created since its start. The start truncates the newest log.
-        Rule::link("*besu/*.log").older_than("*.log"),
-        Rule::omit("*besu/caches/logBloom-*"),
         // At its start, goleveldb may overwrite a table that its manifest does not know.
         Rule::link("*.ldb").older_than("MANIFEST-*"),
         Rule::append("*/ancient/*dat"),
@@ -21,5 +32,8 @@ pub fn rules() -> Value {
         Rule::link("*raft-snap/*.snap"),
         Rule::omit("*geth/triecache/*"),
     ];
-    pod_fragment(DATA_VOLUME, &rules)
+    pod_fragment(
+        DATA_VOLUME,
+        &[besu_rules("*besu/").as_slice(), &rules].concat(),
+    )
 }

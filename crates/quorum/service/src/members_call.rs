@@ -31,6 +31,15 @@ pub struct MembersCall {
     pub miner_is_author: bool,
 }
 
+/// For `latest`, Besu lists the validators that have signed the newest block, without the effect of a vote in that block.
+fn newest_block(method: &str) -> Value {
+    json!([if method == "qbft_getValidatorsByBlockNumber" {
+        "pending"
+    } else {
+        "latest"
+    }])
+}
+
 impl MembersCall {
     /// The call for the chain's client; none if it names no method.
     pub fn of(host: &dyn Host) -> Option<Self> {
@@ -38,15 +47,16 @@ impl MembersCall {
         let votes = known::<ClientVotes>(host, CHAIN, CLIENT).and_then(|client| client.votes);
         if let Some(votes) = votes {
             return Some(Self {
+                params: newest_block(&votes.list),
                 method: votes.list,
-                params: json!(["latest"]),
                 miner_is_author: true,
             });
         }
         if let Some(namespace) = crate::voting::namespace(host) {
+            let method = VoteMethods::in_namespace(&namespace).list;
             return Some(Self {
-                method: VoteMethods::in_namespace(&namespace).list,
-                params: json!(["latest"]),
+                params: newest_block(&method),
+                method,
                 miner_is_author: !matches!(namespace.as_str(), "istanbul" | "clique"),
             });
         }

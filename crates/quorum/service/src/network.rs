@@ -4,11 +4,12 @@
 //! ends as soon as a node stops, even on a halted chain. A signature proves that a validator takes part, even without a direct
 //! connection.
 
+mod encodings;
 mod own_nodes;
 mod peers;
 mod signatures;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{StepRunner, join};
 use chain_plugin_sdk::quorum::{Group, Liveness, Rule};
@@ -16,6 +17,7 @@ use chain_plugin_sdk::{Diagnostic, error};
 use chain_verdict::{Change, Outcome, Shortage, View, judge};
 use quorum_formats::address::Address;
 
+pub use self::encodings::{Client, Mismatch};
 pub use self::own_nodes::NO_PEERS;
 use self::peers::Peers;
 use self::signatures::Signatures;
@@ -57,6 +59,8 @@ pub struct NetworkView {
     pub needed: usize,
     rule: Rule,
     peers: Peers,
+    clients: BTreeMap<String, Client>,
+    mismatches: BTreeMap<String, Mismatch>,
 }
 
 impl NetworkView {
@@ -65,6 +69,7 @@ impl NetworkView {
     pub async fn observe(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState]) -> Self {
         let mut view = Self::observe_others(runner, probe, states).await;
         own_nodes::classify(runner, probe, states, &mut view).await;
+        encodings::classify(runner, probe, states, &mut view).await;
         view
     }
 
@@ -146,7 +151,7 @@ impl NetworkView {
                 .collect(),
             needed: probe.consensus.needed(voters.len()),
             rule: probe.consensus.rule(),
-            peers: Peers::default(),
+            ..Self::default()
         }
     }
 
@@ -192,13 +197,27 @@ impl NetworkView {
         read(&View {
             quorums: &[quorum],
             requirements: &[],
-            state: &|id| Some(self.state(id)),
+            // A node without a vote follows the chain with any encoding, but would not count after a vote.
+            state: &|id| match self.state(id) {
+                Liveness::Alive if self.mismatch(id).is_some() => Some(Liveness::Unknown),
+                state => Some(state),
+            },
         })
     }
 
     /// Returns the member with this ID.
     pub fn member(&self, id: &str) -> Option<&Member> {
         self.members.iter().find(|member| member.id == id)
+    }
+
+    /// Returns the version and the encoding of a node or peer that runs Besu.
+    pub fn client(&self, id: &str) -> Option<&Client> {
+        self.clients.get(id)
+    }
+
+    /// Returns why a node or peer cannot take part as a validator, if its version is the reason.
+    pub fn mismatch(&self, id: &str) -> Option<&Mismatch> {
+        self.mismatches.get(id)
     }
 
     /// The ID may also be the address of a peer that is not a member yet.

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 
 use chain_plugin_sdk::async_operation::{Retry, StepRunner, join_all};
 use chain_plugin_sdk::{Diagnostics, Host, Subject, Topology};
+use quorum_formats::besu_releases::ClientName;
 use quorum_formats::commit_seals;
 use quorum_formats::enode::NodeId;
 use serde_json::{Value, json};
@@ -66,6 +67,8 @@ pub struct NodeState {
     pub proposals: Vec<(String, bool)>,
     /// The members of the Raft cluster. Empty if the node is not a member.
     pub raft_members: Vec<Member>,
+    /// Its version, if it runs Besu.
+    pub client: Option<ClientName>,
 }
 
 impl NodeState {
@@ -212,6 +215,7 @@ impl ChainProbe {
             ("eth_getBlockByNumber", json!(["latest", false])),
             ("net_peerCount", json!([])),
             ("txpool_status", json!([])),
+            ("web3_clientVersion", json!([])),
         ];
         let members = self.members.as_ref();
         calls.extend(members.map(|call| (call.method.as_str(), call.params.clone())));
@@ -247,6 +251,9 @@ impl ChainProbe {
                 .filter_map(|(address, join)| Some((address.to_ascii_lowercase(), join.as_bool()?)))
                 .collect(),
             raft_members: members.and_then(raft_cluster::read).unwrap_or_default(),
+            client: results
+                .get("web3_clientVersion")
+                .and_then(|name| ClientName::parse(name.as_str()?)),
         })
     }
 
@@ -329,6 +336,18 @@ impl ChainProbe {
         id: &str,
         heights: RangeInclusive<u64>,
     ) -> Result<Vec<Vec<String>>, RpcError> {
+        self.signers_with_seals(runner, id, heights, MAX_RECOVERED_BLOCKS)
+            .await
+    }
+
+    /// Like [`Self::signers`], with Besu's commit seals of the newest `sealed` blocks.
+    pub(crate) async fn signers_with_seals(
+        &self,
+        runner: &StepRunner,
+        id: &str,
+        heights: RangeInclusive<u64>,
+        sealed: u64,
+    ) -> Result<Vec<Vec<String>>, RpcError> {
         const BLOCK: &str = "eth_getBlockByNumber";
         let method = match &self.members {
             _ if self.consensus.identity == Identity::Account => "clique_getSnapshot",
@@ -349,8 +368,7 @@ impl ChainProbe {
             .await?;
         let last = *heights.end();
         let signers = heights.zip(&blocks).map(|(height, block)| {
-            let recovered =
-                (last - height < MAX_RECOVERED_BLOCKS).then(|| commit_seals::signers(block));
+            let recovered = (last - height < sealed).then(|| commit_seals::signers(block));
             let recovered = recovered.flatten().unwrap_or_default();
             // Releases of GoQuorum differ in the case of the keys.
             let proposer = [

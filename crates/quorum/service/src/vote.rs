@@ -19,6 +19,7 @@ use quorum_formats::address::Address;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+pub use self::ballots::supporters;
 use crate::facts::VoteMethods;
 use crate::fault::{at as fault_at, refuse, refuse_with};
 use crate::network::{Member, NetworkView, member_id};
@@ -162,6 +163,7 @@ impl Vote {
                 return self.finish(&client, &decided.validators).await;
             }
             let view = NetworkView::observe(&runner, &self.probe, &states).await;
+            self.check_encoding(&view)?;
             if let Some(says) = self.awaited_target(&view, runner.now_ms())? {
                 retry.pause(CHAIN, &says).await;
                 continue;
@@ -176,6 +178,19 @@ impl Vote {
                 .await;
         }
         Err(self.timed_out())
+    }
+
+    /// Refuses a new validator that the others would not understand. Each of its turns would cost a round change.
+    fn check_encoding(&self, view: &NetworkView) -> Result<(), Diagnostics> {
+        let target = self.target_id();
+        let mismatch = view.mismatch(&target).filter(|found| found.is_certain);
+        let Some(mismatch) = mismatch.filter(|_| self.join && !self.allow_quorum_loss) else {
+            return Ok(());
+        };
+        let name = self.probe.nodes.describe(&target);
+        let message = format!("{name} cannot be a validator: {}", mismatch.reason());
+        let hint = mismatch.remedy(&self.probe, &target);
+        Err(refuse_with("encoding", "", message, hint))
     }
 
     /// Describes what the new validator must do before the vote. A validator that does not take part costs a round change in each
@@ -367,13 +382,15 @@ impl Vote {
         changed.insert(self.target_id());
         let refusal = view.refusal(&change, |shortage| {
             let absent = shortage.absent.iter();
-            let down: Vec<String> = absent.map(|id| self.probe.nodes.describe(id)).collect();
+            let down: Vec<String> = absent.clone().map(|id| self.probe.nodes.describe(id)).collect();
+            let mismatch = absent.clone().find_map(|id| view.mismatch(id));
             let count = shortage.members.len();
             format!(
-                "the change would break quorum: {} of {count} validators must run, with {} down: {}",
+                "the change would break quorum: {} of {count} validators must run, with {} down: {}{}",
                 self.probe.consensus.needed(count),
                 down.len(),
-                down.join(", ")
+                down.join(", "),
+                mismatch.map_or_else(String::new, |found| format!(" ({})", found.reason()))
             )
         });
         refusal.filter(|_| !self.allow_quorum_loss)

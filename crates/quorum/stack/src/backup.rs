@@ -14,7 +14,7 @@ use crate::options::Options;
 pub const NAME: &str = "backup-rules";
 
 /// The clients read their keys from Secrets, but a volume from another tool can hold keys too.
-const OWN_FILES: [&str; 9] = [
+const OWN_FILES: [&str; 11] = [
     "besu/key",
     "besu/txpool.dump",
     "dd/geth/nodekey",
@@ -22,7 +22,9 @@ const OWN_FILES: [&str; 9] = [
     "dd/geth/transactions.rlp",
     "dd/keystore",
     "dd/nodekey",
+    "key",
     "tm",
+    "txpool.dump",
     ".discarded",
 ];
 /// The flags that select the format of the database, or how much history it has.

@@ -144,6 +144,10 @@ impl Gate<'_> {
             if missing == Missing::Proposal && self.disagrees_on_order(&state) {
                 return self.order_mismatch(&state);
             }
+            if missing == Missing::Proposal && announced != Some(missing) && state.client.is_some()
+            {
+                self.check_encoding().await?;
+            }
             let now_ms = runner.now_ms();
             let needs_others = !matches!(missing, Missing::Blocks(_) | Missing::Peers);
             if state.height > height || !needs_others {
@@ -221,6 +225,24 @@ impl Gate<'_> {
             }
         }
         Some(Missing::Proposal)
+    }
+
+    /// Fails if the other validators cannot read the node's proposals, instead of waiting for one until the timeout.
+    async fn check_encoding(&self) -> Result<(), Diagnostics> {
+        let probe = self.probe;
+        let states = probe.states(self.runner, probe.own_ids()).await;
+        let view = NetworkView::observe(self.runner, probe, &states).await;
+        let Some(mismatch) = view.mismatch(self.id).filter(|found| found.is_certain) else {
+            return Ok(());
+        };
+        let name = probe.nodes.name(self.id);
+        let message = format!("{name} cannot propose a block: {}", mismatch.reason());
+        Err(refuse_with(
+            NAME,
+            "",
+            message,
+            mismatch.remedy(probe, self.id),
+        ))
     }
 
     /// Whether the node has missed three turns on a chain whose validators GoQuorum sorts in two ways.

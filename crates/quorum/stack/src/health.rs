@@ -2,6 +2,7 @@
 //!
 //! On a healthy network it sends one request to each node, compares block hashes, and waits for one block if a block is due.
 
+mod encodings;
 mod joined;
 mod parties;
 mod pool;
@@ -33,7 +34,14 @@ pub const NAME: &str = "health";
 const FAR_BEHIND: u64 = 10;
 
 /// The codes of the errors that keep the chain from committing, unless they are about one node.
-const OUTAGES: [&str; 5] = ["quorum", "stalled", "raft", "no-peers", pool::CODE];
+const OUTAGES: [&str; 6] = [
+    "quorum",
+    "stalled",
+    "raft",
+    "no-peers",
+    encodings::CODE,
+    pool::CODE,
+];
 
 /// The entry for the descriptor.
 pub fn operation() -> Operation {
@@ -106,6 +114,10 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
             return behind;
         }
     }
+    findings.extend(encodings::check(probe, view));
+    if findings.iter().any(|note| note.severity == Severity::Error) {
+        return findings;
+    }
     if has_lost_quorum(runner, probe, view, &states, args).await {
         return vec![view.quorum_error(probe, |id| !args.is_running(id))];
     }
@@ -115,7 +127,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     } else {
         findings.extend(validators::without_node(probe, view, top));
         findings.extend(parties::missing_connections(probe, view));
-        findings.extend(votes::check(probe, view, &states, &top.validators));
+        findings.extend(votes::check(runner, probe, view, &states).await);
     }
     let gas_warning = if needs_network {
         None

@@ -4,6 +4,7 @@ use std::fmt;
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
+use quorum_formats::besu_releases::Feature;
 use quorum_formats::version::Version;
 use quorum_service::fault::refuse_with;
 use serde::{Deserialize, Serialize};
@@ -63,19 +64,16 @@ impl Fork {
     }
 
     /// The first release that runs the fork on a private network, with the genesis file that this plugin writes.
-    const fn first_release(self) -> Version {
-        match self {
-            Self::Berlin => Version::new(0, 0, 0),
-            // These need `zeroBaseFee`.
-            Self::London | Self::Paris => Version::new(22, 10, 0),
-            Self::Shanghai => Version::new(24, 3, 0),
-            // Earlier releases validate withdrawals when they import BFT blocks.
-            Self::Cancun => Version::new(24, 5, 2),
-            // Earlier releases require the system contracts of proof of stake, or have the withdrawals bug of 26.1.0.
-            Self::Prague => Version::new(26, 2, 0),
-            // Earlier releases ignore `GAS_CAP`, and would reject blocks that later releases accept.
-            Self::Osaka => Version::new(26, 7, 0),
-        }
+    fn first_release(self) -> Version {
+        let feature = match self {
+            Self::Berlin => return Version::new(0, 0, 0),
+            Self::London | Self::Paris => Feature::ZeroBaseFee,
+            Self::Shanghai => Feature::Shanghai,
+            Self::Cancun => Feature::Cancun,
+            Self::Prague => Feature::Prague,
+            Self::Osaka => Feature::Osaka,
+        };
+        feature.first_release()
     }
 
     /// The newest fork that a release supports. An image tag without a version counts as the newest release.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::{Blob, CallContext, Configured, Diagnostics};
 use quorum_formats::address::Address;
+use quorum_formats::besu_releases::Feature;
 use quorum_formats::genesis::block::Block;
 use quorum_formats::genesis::{Alloc, Allocation};
 use quorum_formats::version::Version;
@@ -17,7 +18,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use crate::fork::{Fork, GAS_CAP};
-use crate::options::{CONTAINER, Options};
+use crate::options::Options;
 use crate::schedule::{GenesisFork, Schedule, config_of};
 use crate::{config_values, contract_notes, existing_genesis, goquorum_genesis, transitions};
 
@@ -26,9 +27,6 @@ pub const FILE: &str = "genesis.json";
 
 /// When block 0 was made, in seconds since 1970: the time that Besu's own examples have.
 const TIMESTAMP: u64 = 0x58ee_40ba;
-
-/// The first release that reads `emptyblockperiodseconds`; those before call it `xemptyblockperiodseconds`.
-const FIRST_WITH_EMPTY_PERIOD: Version = Version::new(26, 5, 0);
 
 /// What the plugin says about the chain.
 #[derive(Serialize)]
@@ -130,7 +128,7 @@ fn first_fork(nodes: &Nodes, at: &CallContext<'_>) -> Result<Fork, Diagnostics> 
     let default = if counts_blocks || funded_account::has_earlier_keys(nodes, at) {
         Fork::Berlin
     } else {
-        Fork::newest(crate::release::of_image(&at.image(CONTAINER)).as_ref())
+        Fork::newest(Options::release_of(at)?.as_ref())
     };
     Ok(schedule.fork.unwrap_or(default))
 }
@@ -172,7 +170,7 @@ fn generate(
         ));
     }
     let chain_id = options.chain_id(&nodes.topology.chain);
-    let version = crate::release::of_image(&at.image(CONTAINER));
+    let version = Options::release_of(at)?;
     let mut settings = bft(consensus, version.as_ref())?;
     // Keys from an earlier release must give their original genesis file.
     if !gas_limit::has_previous_default(nodes, at) {
@@ -249,10 +247,10 @@ fn check_timeout(consensus: &ConsensusFacts) -> Result<(), Diagnostics> {
 
 /// The name under which a release reads the period of empty blocks; the newest when the release is not known.
 pub fn empty_period_key(version: Option<&Version>) -> &'static str {
-    if version.is_some_and(|version| *version < FIRST_WITH_EMPTY_PERIOD) {
-        "xemptyblockperiodseconds"
-    } else {
+    if Feature::StableEmptyPeriod.is_in(version) {
         "emptyblockperiodseconds"
+    } else {
+        "xemptyblockperiodseconds"
     }
 }
 

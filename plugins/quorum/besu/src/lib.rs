@@ -3,9 +3,12 @@
 //! It works with the consensus `qbft` and `ibft2`, whose facts become Besu's own configuration here. Besu keeps no accounts: who
 //! sends transactions signs them outside. Private transactions ended with Besu 25.6, so a privacy manager is refused.
 
+mod arguments;
 mod config_values;
 mod contract_notes;
+mod convert;
 mod discovery;
+mod encoding;
 mod existing_genesis;
 mod fork;
 mod genesis;
@@ -15,9 +18,10 @@ mod keys;
 mod node;
 mod operations;
 mod options;
+mod plugin_jars;
 mod pool;
-mod release;
 mod schedule;
+mod settings;
 mod transitions;
 mod upgrade;
 
@@ -109,13 +113,14 @@ impl Plugin for Besu {
             images: vec![
                 Image {
                     name: CONTAINER.to_owned(),
-                    default: "hyperledger/besu:26.11.2".to_owned(),
+                    default: options::DEFAULT_IMAGE.to_owned(),
                 },
                 quorum_service::rpc_proxy::image(),
             ],
             ports: [node::ports(), vec![quorum_service::rpc_proxy::port()]].concat(),
             resources: node::resources(),
             operations: operations::operations(),
+            formats: convert::formats(),
             budget: genesis_settings::budget().into(),
             ..Descriptor::default()
         })
@@ -193,7 +198,7 @@ impl Besu {
     }
 }
 
-export_plugin!(Besu, operate = RunningOperation);
+export_plugin!(Besu, operate = RunningOperation, convert = Besu);
 
 #[cfg(test)]
 mod tests;

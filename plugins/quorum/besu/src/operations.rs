@@ -12,15 +12,16 @@ use quorum_service::{
 };
 use quorum_service::{admission, genesis_file, metrics};
 
-use crate::options::CONTAINER;
-use crate::upgrade;
+use crate::node::DATA_FOLDER;
+use crate::options::{CONTAINER, Options};
+use crate::{encoding, upgrade};
 
 /// The blocks and the state on the data volume. The marker of an import from GoQuorum is not among them.
-const CHAIN_DATA: &[&str] = &[
-    "besu/database",
-    "besu/caches",
-    "besu/DATABASE_METADATA.json",
-    "besu/VERSION_METADATA.json",
+const CHAIN_DATA: [&str; 4] = [
+    "database",
+    "caches",
+    "DATABASE_METADATA.json",
+    "VERSION_METADATA.json",
 ];
 
 const SAVED_POOL: drop_transaction::Client = drop_transaction::Client {
@@ -52,7 +53,18 @@ impl Operate for RunningOperation {
             transition_check::NAME => transition_check::start(topology, &request, host)?,
             upgrade::SCHEDULE => upgrade::schedule(topology, &request, host)?,
             upgrade::CHECK => upgrade::check(topology, request, host)?,
-            resync::NAME => resync::start(topology, request, host, CHAIN_DATA)?,
+            encoding::NAME => encoding::start(topology, &request, host)?,
+            resync::NAME => {
+                let options: Options = serde_json::from_str(&request.options).unwrap_or_default();
+                let paths = CHAIN_DATA.map(|name| {
+                    if options.data_at_root {
+                        name.to_owned()
+                    } else {
+                        format!("{DATA_FOLDER}/{name}")
+                    }
+                });
+                resync::start(topology, request, host, &paths)?
+            }
             drop_transaction::NAME => {
                 drop_transaction::start(topology, &request, host, SAVED_POOL)?
             }
@@ -78,6 +90,7 @@ pub fn operations() -> Vec<Operation> {
     all.push(genesis_file::operation());
     all.push(transition_check::operation());
     all.extend(upgrade::operations());
+    all.push(encoding::operation());
     all.push(metrics::operation());
     all.push(resync::operation());
     all.push(chain_plugin_sdk::rotate::operation(rotation::NAME));

@@ -1,19 +1,28 @@
 //! The options of the client.
 
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::container::{self, Container};
 use chain_plugin_sdk::schema::{self, JsonSchema, MAX_SAFE_INTEGER, SmartDefault, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics};
+use quorum_formats::besu_releases::{self, LEGACY_FLAG};
 use quorum_formats::quantity::Quantity;
+use quorum_formats::version::Version;
 use quorum_service::fault::at as fault_at;
-use quorum_service::genesis_settings::{Imported, Settings};
+use quorum_service::genesis_settings::{self, Imported};
 use quorum_service::{alloc, funded_account, gas_limit};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::keys::ImportedKey;
 use crate::schedule::Schedule;
+use crate::settings::Settings;
 
 /// The name of the container and of its image.
 pub const CONTAINER: &str = "besu";
+
+/// The default image.
+pub const DEFAULT_IMAGE: &str = "hyperledger/besu:26.11.2";
 
 /// The kind of the claim on a chain id: two chains with the same id would accept each other's transactions. It is that of the
 /// other clients of the stack.
@@ -24,6 +33,18 @@ const BALANCE: &str = "1000000000000000000000000000";
 
 /// The pattern of an account address.
 const ADDRESS: &str = "^0x[0-9a-fA-F]{40}$";
+
+/// The pattern of a host name. A script uses such a name without quotes.
+const HOST: &str = "^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$";
+
+/// The encoding in which validators with Besu 26.6 or later write their messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum BftEncoding {
+    Auto,
+    Legacy,
+    Transitional,
+}
 
 /// The options.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
@@ -101,8 +122,26 @@ pub struct Options {
     #[schemars(extend("enum" = ["off", "error", "warn", "info", "debug", "trace"]))]
     pub logging: String,
     /// extra arguments to append to the client's command line
-    #[schemars(extend("x-chain-reserved" = crate::node::reserved_arguments()))]
+    #[schemars(extend("x-chain-reserved" = crate::arguments::reserved()))]
     pub extra_args: Vec<String>,
+    /// Besu version of an image whose tag names none (default: the newest)
+    #[schemars(pattern("^[0-9]{2}[.][0-9]{1,2}[.][0-9]{1,2}$"))]
+    pub version: Option<String>,
+    /// encoding of BFT messages: `legacy` suits validators before Besu 26.1; with `auto`, `apply` sets and removes `transitional`
+    /// during an upgrade (default: auto)
+    pub bft_encoding: Option<BftEncoding>,
+    /// images with Besu plugin JARs in /plugins or /opt/besu/plugins; each needs `sh` and `cp`
+    #[schemars(length(max = 8), inner(pattern("^[a-zA-Z0-9][a-zA-Z0-9._:/@-]{0,511}$")), extend("default" = null))]
+    pub plugin_images: Vec<String>,
+    /// keep the data at the root of the volume instead of in its folder `besu`; `convert` sets this for a takeover
+    #[schemars(extend("x-chain-fixed" = true, "default" = null))]
+    pub data_at_root: bool,
+    /// host names of the pods that nodes replace, by node name; `convert` sets this for a takeover
+    #[schemars(extend("additionalProperties" = {"type": "string", "pattern": HOST}, "default" = null))]
+    pub former_hosts: BTreeMap<String, String>,
+    #[serde(rename = "x-chain-container")]
+    #[schemars(skip)]
+    pub container: Container,
 }
 
 /// The rules by which a genesis file selects the consensus plugin. A file with both keys has migrated to QBFT.
@@ -131,7 +170,16 @@ pub fn schema() -> Value {
         keywords.insert("x-chain-advisories".to_owned(), advisories());
         // Besu records its version in the data folder, and exits if a newer version has opened that folder.
         let argument = "--version-compatibility-protection=false";
-        let one_way = json!({"option": "extraArgs", "argument": argument});
+        let barriers = besu_releases::database_changes().map(|(version, format, revert)| {
+            json!({
+                "version": version.to_string(),
+                "when": format.map_or(json!({}), |format| json!({"storageFormat": format})),
+                "remedy": format!("run `besu storage {revert}` with the newer version on each stopped node"),
+            })
+        });
+        let barriers: Value = barriers.collect();
+        let one_way = json!({"option": "extraArgs", "argument": argument, "versionOption": "version", "barriers": barriers});
+        keywords.insert(container::KEYWORD.to_owned(), true.into());
         keywords.insert("x-chain-one-way".to_owned(), one_way);
     }
     schema::merge([
@@ -154,31 +202,42 @@ impl Options {
     /// follow from the name.
     pub fn chain_id(&self, name: &str) -> u64 {
         self.chain_id
-            .unwrap_or_else(|| quorum_service::genesis_settings::default_chain_id(name))
+            .unwrap_or_else(|| genesis_settings::default_chain_id(name))
     }
 
-    /// The value of a flag in `extraArgs`, given as `NAME=VALUE` or as two arguments.
-    pub fn extra_arg(&self, name: &str) -> Option<&str> {
-        let words = self
-            .extra_args
-            .iter()
-            .flat_map(|argument| argument.splitn(2, '='));
-        words.skip_while(|word| *word != name).nth(1)
+    /// Returns the settings in `extraArgs` and `env`.
+    pub fn settings(&self) -> Settings {
+        Settings::new(&self.extra_args, &self.container.env)
     }
 
-    /// Whether `extraArgs` names a file with settings, which a flag would override.
-    pub fn has_config_file(&self) -> bool {
-        ["--profile", "--config-file"]
-            .iter()
-            .any(|flag| self.extra_arg(flag).is_some())
+    /// Returns the version of an image: the one in its tag, or else the stated one. `None` counts as the newest release.
+    pub fn release(&self, image: &str) -> Option<Version> {
+        besu_releases::of_image(image).or_else(|| self.version.as_ref()?.parse().ok())
+    }
+
+    /// Returns the [version](Self::release) that a call is about.
+    pub fn release_of(at: &CallContext<'_>) -> Result<Option<Version>, Diagnostics> {
+        Ok(Self::of(at)?.release(&at.image(CONTAINER)))
+    }
+
+    /// Returns whether the user has turned the legacy encoding on or off, instead of leaving it to `apply`.
+    pub fn pinned_encoding(&self) -> Option<bool> {
+        let by_option = (self.bft_encoding == Some(BftEncoding::Legacy)).then_some(true);
+        self.settings().switch(LEGACY_FLAG).or(by_option)
+    }
+
+    /// Returns whether a release that has both encodings writes the legacy encoding.
+    pub fn writes_legacy(&self) -> bool {
+        let is_chosen = self.bft_encoding == Some(BftEncoding::Transitional);
+        self.pinned_encoding().unwrap_or(is_chosen)
     }
 
     /// The consensus settings of an imported genesis file.
     pub fn imported(&self) -> Imported {
         let read = if self.from_goquorum {
-            Settings::of_goquorum
+            genesis_settings::Settings::of_goquorum
         } else {
-            Settings::of_besu
+            genesis_settings::Settings::of_besu
         };
         Imported::of(self.genesis.as_deref(), read)
     }

@@ -1,26 +1,28 @@
 //! The flags for the transaction pool, and for the selection of transactions from it.
 
+use chain_plugin_sdk::container::INVALID_SETTING;
+use chain_plugin_sdk::{Diagnostic, warning};
+use quorum_formats::besu_releases::Feature;
 use quorum_formats::version::Version;
 
 use crate::options::Options;
-
-/// The first release that can save its pool at shutdown.
-const FIRST_WITH_SAVED_POOL: Version = Version::new(23, 4, 0);
-
-/// The first release in which the other flags all work.
-const FIRST_WITH_LIMITS: Version = Version::new(24, 3, 0);
-
-/// The first release that can suggest a gas price without sampling blocks.
-const FIRST_WITHOUT_SAMPLING: Version = Version::new(26, 7, 0);
-
-/// The first release whose layered pool selects free transactions from accounts without a balance.
-const FIRST_WITH_FREE_LAYERED_POOL: Version = Version::new(26, 7, 1);
+use crate::settings::{Setting, Settings};
 
 /// Besu accepts these flags only with the sequenced pool.
 const SEQUENCED_FLAGS: [&str; 3] = [
     "--tx-pool-limit-by-account-percentage",
     "--tx-pool-max-size",
     "--tx-pool-retention-hours",
+];
+
+/// Besu accepts these flags only with the layered pool.
+const LAYERED_FLAGS: [&str; 6] = [
+    "--tx-pool-enable-balance-check",
+    "--tx-pool-layer-max-capacity",
+    "--tx-pool-max-future-by-sender",
+    "--tx-pool-max-prioritized",
+    "--tx-pool-max-prioritized-by-type",
+    "--tx-pool-min-score",
 ];
 
 /// The settings of Besu's enterprise profile that suit the layered pool, and that no other flag sets.
@@ -36,8 +38,6 @@ const SELECTION_TIME_MS: u64 = 5000;
 
 /// Besu's default for that time otherwise, in percent of the block period.
 const SELECTION_TIME_PERCENT: u64 = 75;
-/// Earlier releases exit if they get `--profile`.
-const FIRST_WITH_PROFILES: Version = Version::new(24, 2, 0);
 
 /// The flags for the option `profile`. Besu does not start with both its enterprise profile and the layered pool, because the
 /// profile sets one of [`SEQUENCED_FLAGS`].
@@ -48,7 +48,7 @@ pub fn profile(options: &Options, version: Option<&Version>) -> Vec<(&'static st
         ENTERPRISE_SETTINGS
             .map(|(name, value)| (name, value.to_owned()))
             .into()
-    } else if version.is_some_and(|version| *version < FIRST_WITH_PROFILES) {
+    } else if !Feature::Profiles.is_in(version) {
         Vec::new()
     } else {
         vec![("profile", options.profile.clone())]
@@ -61,7 +61,6 @@ pub fn arguments(
     period_ms: u64,
     version: Option<&Version>,
 ) -> Vec<(&'static str, String)> {
-    let since = |first: Version| version.is_none_or(|version| *version >= first);
     let mut flags = Vec::from_iter(
         options
             .target_gas_limit
@@ -69,10 +68,10 @@ pub fn arguments(
     );
     let mut set = |name, value: &str| flags.push((name, value.to_owned()));
     // Without this, a restart drops accepted transactions, and the gap blocks all later nonces of their senders.
-    if since(FIRST_WITH_SAVED_POOL) {
+    if Feature::SavedPool.is_in(version) {
         set("tx-pool-enable-save-restore", "true");
     }
-    if !since(FIRST_WITH_LIMITS) {
+    if !Feature::PoolLimits.is_in(version) {
         return flags;
     }
     let percent = 100 * SELECTION_TIME_MS / period_ms.max(1);
@@ -81,8 +80,20 @@ pub fn arguments(
     }
     // Besu does not start with a flag of the other pool.
     match implementation(options, version).as_deref() {
-        Some("sequenced" | "legacy") => set("tx-pool-limit-by-account-percentage", "0.25"),
-        Some("layered") => set("tx-pool-max-future-by-sender", "1024"),
+        Some("sequenced" | "legacy") => {
+            set("tx-pool-limit-by-account-percentage", "0.25");
+            if options.profile == "none" {
+                set("tx-pool", "sequenced");
+            }
+        }
+        Some("layered") => {
+            set("tx-pool-max-future-by-sender", "1024");
+            let skips_free_transactions =
+                Feature::BalanceCheck.is_in(version) && !Feature::FreeLayeredPool.is_in(version);
+            if skips_free_transactions && options.min_gas_price == 0 {
+                set("tx-pool-enable-balance-check", "false");
+            }
+        }
         _ => {}
     }
     flags
@@ -92,7 +103,7 @@ pub fn arguments(
 /// Foundry pay 1 wei. An imported genesis file can belong to a network whose validators charge for gas.
 pub fn free_gas(options: &Options, version: Option<&Version>) -> Option<(&'static str, String)> {
     let is_free = options.min_gas_price == 0 && options.genesis.is_none();
-    let is_supported = version.is_none_or(|version| *version >= FIRST_WITHOUT_SAMPLING);
+    let is_supported = Feature::PriceWithoutSampling.is_in(version);
     (is_free && is_supported).then(|| ("api-gas-price-blocks", "0".to_owned()))
 }
 
@@ -101,19 +112,39 @@ pub fn free_gas(options: &Options, version: Option<&Version>) -> Option<(&'stati
 /// The layered pool is preferred. A full sequenced pool drops the newest transaction, so transactions behind a missing nonce can
 /// fill that pool and block all senders for 13 hours.
 fn implementation(options: &Options, version: Option<&Version>) -> Option<String> {
-    if let Some(name) = options.extra_arg("--tx-pool") {
-        return Some(name.to_lowercase());
+    let settings = options.settings();
+    if let Some(setting) = settings.get("tx-pool") {
+        return setting.value.as_deref().map(str::to_lowercase);
     }
-    let needs_sequenced = version.is_some_and(|version| *version < FIRST_WITH_FREE_LAYERED_POOL)
-        || SEQUENCED_FLAGS
-            .iter()
-            .any(|flag| options.extra_arg(flag).is_some());
-    let name = if needs_sequenced && options.profile != "none" {
+    let is_safer = !Feature::FreeLayeredPool.is_in(version) && options.profile != "none";
+    let needs_sequenced = first_of(&settings, &SEQUENCED_FLAGS).is_some()
+        || (is_safer && first_of(&settings, &LAYERED_FLAGS).is_none());
+    let name = if needs_sequenced {
         "sequenced"
     } else {
         "layered"
     };
-    (!options.has_config_file()).then(|| name.to_owned())
+    (!settings.has_config_file()).then(|| name.to_owned())
+}
+
+fn first_of<'a>(settings: &'a Settings, flags: &[&str]) -> Option<&'a Setting> {
+    flags.iter().find_map(|flag| settings.get(flag))
+}
+
+/// Returns a note if the user's settings belong to different pools.
+pub fn conflict(settings: &Settings) -> Option<Diagnostic> {
+    let selects = |layered: bool| {
+        let pool = settings.get("tx-pool").filter(|pool| pool.value.is_some());
+        pool.filter(|pool| pool.is("layered") == layered)
+    };
+    let layered = first_of(settings, &LAYERED_FLAGS).or_else(|| selects(true))?;
+    let sequenced = first_of(settings, &SEQUENCED_FLAGS).or_else(|| selects(false))?;
+    let message = format!(
+        "{} is for the layered transaction pool and {} is for the sequenced pool, so Besu does not start",
+        layered.describe(),
+        sequenced.describe()
+    );
+    Some(warning(INVALID_SETTING, "", message).hint("remove the settings of one pool"))
 }
 
 #[cfg(test)]

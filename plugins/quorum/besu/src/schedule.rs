@@ -4,9 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::container::INVALID_SETTING;
 use chain_plugin_sdk::schema::{JsonSchema, MAX_SAFE_INTEGER, schemars};
-use chain_plugin_sdk::{CallContext, Diagnostics, warning};
+use chain_plugin_sdk::{CallContext, Diagnostic, Diagnostics, warning};
+use quorum_formats::besu_releases::Feature;
 use quorum_formats::genesis::block::File;
+use quorum_formats::version::Version;
 use quorum_service::facts::{ConsensusFacts, known};
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::transitions::{FIRST_TIME, take, with_config};
@@ -16,7 +19,7 @@ use serde_json::{Map, Value, json};
 
 use crate::existing_genesis::setting;
 use crate::fork::{Fork, GAS_CAP, PATH};
-use crate::options::CONTAINER;
+use crate::options::Options;
 use crate::{genesis, transitions};
 
 /// Activation times in seconds since 1970. A fork without a time activates together with the next fork that has one.
@@ -174,10 +177,33 @@ pub fn check_image(at: &CallContext<'_>) -> Result<(), Diagnostics> {
         .into_keys()
         .chain(generated.fork)
         .chain(requested);
-    let version = crate::release::of_image(&at.image(CONTAINER));
+    let version = Options::release_of(at)?;
     forks
         .max()
         .map_or(Ok(()), |fork| fork.check_release(version.as_ref()))
+}
+
+/// Returns a note if the chain uses Shanghai, and this version rejects its blocks.
+pub fn withdrawals_bug(
+    at: &CallContext<'_>,
+    version: Option<&Version>,
+) -> Result<Option<Diagnostic>, Diagnostics> {
+    if !Feature::WithdrawalsBug.is_in(version) || Feature::WithdrawalsFix.is_in(version) {
+        return Ok(None);
+    }
+    let genesis = at.host.kept(&at.own_of(CHAIN, genesis::FILE));
+    let config = config_of(&String::from_utf8_lossy(&genesis.unwrap_or_default()));
+    let is_affected =
+        Fork::of_config(&config).is_time_based() || !at.options::<Schedule>()?.times().is_empty();
+    let message = format!(
+        "Besu {} rejects the blocks of a chain with Shanghai or later",
+        Feature::WithdrawalsBug.first_release()
+    );
+    let hint = format!(
+        "use Besu {} or later",
+        Feature::BothEncodings.first_release()
+    );
+    Ok(is_affected.then(|| warning(INVALID_SETTING, "", message).hint(hint)))
 }
 
 /// The forks that another party has scheduled at a time that `own` does not have.

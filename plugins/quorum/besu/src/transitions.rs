@@ -5,19 +5,14 @@
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::address::Address;
+use quorum_formats::besu_releases::Feature;
 use quorum_formats::version::Version;
 use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::transitions::{self, PATH, Transition, block_of, take, take_list};
 use serde_json::{Map, Value, json};
 
 use crate::genesis;
-use crate::options::CONTAINER;
-
-/// The first release that reads a period of empty blocks.
-const FIRST_WITH_EMPTY_PERIOD: Version = Version::new(24, 10, 0);
-
-/// The first release that applies a transition at a time.
-const FIRST_WITH_TIME: Version = Version::new(26, 4, 0);
+use crate::options::Options;
 
 /// What Besu does not change at a block, and what there is instead.
 const UNKNOWN: [(&str, &str); 3] = [
@@ -50,7 +45,7 @@ pub fn add(
     let Some(all) = of(at)? else {
         return Ok(());
     };
-    let version = crate::release::of_image(&at.image(CONTAINER));
+    let version = Options::release_of(at)?;
     check(&all, kind, version.as_ref())?;
     let is_time_based = original.as_object().and_then(first_fork_time).is_some();
     for transition in &all {
@@ -119,14 +114,15 @@ fn check(all: &[Transition], kind: &str, version: Option<&Version>) -> Result<()
                 );
             }
         }
-        for (name, value, first) in [
+        for (name, value, feature) in [
             (
                 "emptyBlockPeriod",
                 transition.empty_block_period,
-                FIRST_WITH_EMPTY_PERIOD,
+                Feature::EmptyPeriod,
             ),
-            ("time", transition.time, FIRST_WITH_TIME),
+            ("time", transition.time, Feature::TimedTransitions),
         ] {
+            let first = feature.first_release();
             if let Some(version) = version.filter(|it| value.is_some() && **it < first) {
                 return refused(
                     format!("`{name}` requires Besu {first} or later, found {version}"),

@@ -18,6 +18,7 @@ use std::error::Error;
 
 use chain_plugin_sdk::descriptor::Format;
 use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology, companion_files};
+use quorum_formats::live_objects::LiveObjects;
 use quorum_formats::qubernetes::{NodeEntry, Qubernetes, QubernetesError};
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::{CLIENT, CONSENSUS, EXPLORER, MONITOR, PRIVACY, RELEASE, STACK};
@@ -28,7 +29,7 @@ use self::keys::FoundKeys;
 pub use self::keys::key_locations;
 use self::notes::Notes;
 use self::overlay::Overlay;
-use self::take_over::{LiveObjects, take_over};
+use self::take_over::take_over;
 
 /// The format.
 pub const QUBERNETES: &str = "qubernetes";

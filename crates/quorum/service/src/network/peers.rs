@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use quorum_formats::besu_releases::ClientName;
 use quorum_formats::enode::NodeId;
 use serde_json::{Value, json};
 
@@ -25,6 +26,8 @@ pub(super) struct Peers {
     by_id: BTreeMap<String, Peer>,
     /// The IDs of the peers of each node that listed its peers.
     pub of_node: BTreeMap<String, BTreeSet<String>>,
+    /// The versions of the peers that run Besu, by member ID.
+    pub clients: BTreeMap<String, ClientName>,
     /// Whether any node listed its peers.
     pub are_listed: bool,
     /// Whether every node listed its peers, and all of them are nodes of known parties.
@@ -60,6 +63,7 @@ impl Peers {
             .collect();
         let mut peers = Self {
             by_id: BTreeMap::new(),
+            clients: BTreeMap::new(),
             of_node: lists
                 .iter()
                 .map(|(state, _)| (state.id.clone(), BTreeSet::new()))
@@ -89,6 +93,9 @@ impl Peers {
             {
                 heads.insert(id.clone(), head);
             }
+            let name = entry.get("name").and_then(Value::as_str);
+            let client = name.and_then(ClientName::parse);
+            peers.clients.extend(client.map(|name| (id.clone(), name)));
             peers.by_id.insert(id, Peer::default());
         }
         let hashes = heads.values().map(|head| json!([head.hash, false]));

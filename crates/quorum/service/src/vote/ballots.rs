@@ -22,7 +22,7 @@ struct Ballot {
 }
 
 /// Returns the member IDs of the validators that have voted to add `target`, or to remove it.
-pub(super) async fn supporters(
+pub async fn supporters(
     runner: &StepRunner,
     probe: &ChainProbe,
     top: &NodeState,

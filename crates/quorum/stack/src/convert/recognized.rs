@@ -32,6 +32,8 @@ pub const HELM_KEYS: [&str; 10] = [
 
 const GUIDE: &str = "docs/guides/migrate-besu.md#helm-charts-and-bevel";
 
+const TAKE_OVER: &str = "convert its live objects: kubectl get statefulsets,configmaps,secrets,pvc -o yaml | kubectl chain convert -";
+
 fn value<'a>(root: Option<&'a Node>, path: &str) -> Option<&'a Node> {
     path.split('.').try_fold(root?, |node, key| node.get(key))
 }
@@ -98,5 +100,11 @@ pub fn helm_values(text: &str) -> Diagnostics {
         "a Besu or GoQuorum chart"
     };
     let message = format!("this file has Helm values for {chart}, which cannot be converted");
-    refuse_with(CODE, "", message, start_with(client, consensus))
+    let hint = start_with(client, consensus);
+    let hint = if has("node.besu") && !is_goquorum {
+        format!("to take over a running network, {TAKE_OVER}\nhint: {hint}")
+    } else {
+        hint
+    };
+    refuse_with(CODE, "", message, hint)
 }

@@ -11,9 +11,9 @@ pub fn without_node(probe: &ChainProbe, view: &NetworkView, top: &NodeState) -> 
     if probe.joins_network || top.height == 0 {
         return Diagnostics::new();
     }
-    let orphans = view
-        .absent()
-        .filter(|member| probe.nodes.subject(&member.id).is_err());
+    let orphans = view.absent().filter(|member| {
+        probe.nodes.subject(&member.id).is_err() && view.mismatch(&member.id).is_none()
+    });
     let notes = orphans.map(|member| {
         let address = member.id.to_ascii_lowercase();
         let remove = probe.nodes.command(&format!("run remove-validator validator={address}"));

@@ -2,19 +2,25 @@
 
 use std::collections::BTreeSet;
 
+use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
 use plugin_pods::non_voters;
 use quorum_service::network::{NetworkView, member_id};
 use quorum_service::nodes::is_initial_validator;
 use quorum_service::probe::{ChainProbe, NodeState};
+use quorum_service::vote::supporters;
 
-/// Returns the warnings. `validators` are the addresses that the highest of `states` lists.
-pub fn check(
+/// Returns the warnings. The highest of `states` lists the validators.
+pub async fn check(
+    runner: &StepRunner,
     probe: &ChainProbe,
     view: &NetworkView,
     states: &[NodeState],
-    validators: &[String],
 ) -> Diagnostics {
+    let Some(top) = states.first() else {
+        return Diagnostics::new();
+    };
+    let validators = &top.validators;
     let votes = |id: &str| {
         let mut addresses = validators.iter();
         addresses.any(|address| probe.is_identity_of(address, id))
@@ -24,12 +30,22 @@ pub fn check(
     }
     let proposals: BTreeSet<_> = states.iter().flat_map(|state| &state.proposals).collect();
     if !proposals.is_empty() {
-        let note =
-            |(target, join): &(String, bool)| unfinished(probe, view, validators, target, *join);
-        return proposals.into_iter().map(note).collect();
+        let mut notes = Diagnostics::new();
+        for (target, join) in proposals {
+            let has_passed = validators.contains(target) == *join
+                || has_just_passed(runner, probe, top, target, *join).await;
+            notes.push(unfinished(
+                probe, view, validators, target, *join, has_passed,
+            ));
+        }
+        return notes;
     }
-    let is_candidate =
-        |node: &&Subject| is_initial_validator(node) && view.is_alive(&node.id) && !votes(&node.id);
+    let is_candidate = |node: &&Subject| {
+        is_initial_validator(node)
+            && view.is_alive(&node.id)
+            && view.mismatch(&node.id).is_none()
+            && !votes(&node.id)
+    };
     let candidates: Vec<&Subject> = probe.nodes.own().filter(is_candidate).collect();
     non_voters::warnings(
         validators.len(),
@@ -39,7 +55,21 @@ pub fn check(
     )
 }
 
-/// Whether a node could sign blocks now. A vote for any other node can halt the chain.
+/// With IBFT 2.0, Besu lists the result of a vote only from the next block on.
+async fn has_just_passed(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    top: &NodeState,
+    target: &str,
+    join: bool,
+) -> bool {
+    let target = target.parse().ok();
+    let Some(target) = target.filter(|_| probe.consensus.kind == "ibft2") else {
+        return false;
+    };
+    supporters(runner, probe, top, target, join).await.len() > top.validators.len() / 2
+}
+
 /// The remedy completes a harmless vote. For a harmful vote it is the opposite operation, which only discards the proposals.
 fn unfinished(
     probe: &ChainProbe,
@@ -47,8 +77,10 @@ fn unfinished(
     validators: &[String],
     target: &String,
     join: bool,
+    has_passed: bool,
 ) -> Diagnostic {
-    let runs = |address: &String| view.is_alive(&member_id(probe, address));
+    let can_sign = |id: &str| view.is_alive(id) && view.mismatch(id).is_none();
+    let runs = |address: &String| can_sign(&member_id(probe, address));
     // `None` means that the set has no quorum.
     let tolerance = |set: &[String]| {
         let running = set.iter().filter(|address| runs(address)).count();
@@ -57,7 +89,7 @@ fn unfinished(
     let mut after = validators.to_vec();
     after.retain(|address| address != target);
     after.extend(join.then(|| target.clone()));
-    let (state, complete) = if validators.contains(target) == join {
+    let (state, complete) = if has_passed {
         (
             "has passed, but is not recorded, so the disruption budget may be wrong",
             true,
@@ -68,7 +100,7 @@ fn unfinished(
             false,
         )
     } else if join && !runs(target) {
-        ("is pending, but that validator is not in sync", false)
+        ("is pending, but that validator could not take part", false)
     } else if tolerance(validators) == Some(0) {
         ("is pending, and the chain tolerates no failure", true)
     } else {

@@ -5,6 +5,7 @@ use quorum_service::fixture;
 
 use super::*;
 use crate::Besu;
+use crate::options::CONTAINER;
 use crate::transitions::tests::rendered;
 
 const IMAGE: &str = "hyperledger/besu:26.8.0";

@@ -6,6 +6,7 @@ use serde_json::from_str;
 
 use super::*;
 use crate::Besu;
+use crate::options::CONTAINER;
 
 const CONTRACT: &str = "0x0000000000000000000000000000000000007777";
 

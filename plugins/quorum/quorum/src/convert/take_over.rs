@@ -4,20 +4,16 @@
 //! without a running pod, whose workloads say in whose place they step; `kubectl chain take-over` then moves one node after
 //! the other. New pods have the labels of the old ones, too: so the Services that are there lead to both.
 
-mod live;
-
 use std::collections::BTreeSet;
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, error, warning};
 use quorum_formats::address::Address;
 use quorum_formats::genesis::summary::{Kind, Summary};
+use quorum_formats::live_objects::{Container, LiveObjects, template_labels};
 use quorum_formats::node_key::NodeKey;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::{CLIENT, PRIVACY};
 use serde_json::{Map, Value, json};
-
-use self::live::Container;
-pub use self::live::LiveObjects;
 
 /// The code of its diagnostics.
 const CODE: &str = "take-over";
@@ -170,8 +166,9 @@ fn remarks(chain: &Value) -> Diagnostics {
 
 /// The genesis file that all nodes have.
 fn genesis(running: &[RunningNode<'_>]) -> Result<String, Diagnostics> {
-    let files: BTreeSet<Option<&str>> = running.iter().map(|it| it.client.file(GENESIS)).collect();
-    match (files.first().copied().flatten(), files.len()) {
+    let files: BTreeSet<Option<String>> =
+        running.iter().map(|it| it.client.file(GENESIS)).collect();
+    match (files.first().and_then(Option::as_ref), files.len()) {
         // An option with a line end is a text, and no path.
         (Some(text), 1) => Ok(format!("{}\n", text.trim_end())),
         _ => Err(refuse_with(
@@ -197,7 +194,7 @@ impl<'a> RunningNode<'a> {
         let privacy = ["tessera", "constellation"]
             .into_iter()
             .find_map(|name| Some((name, container(name)?)));
-        let labels = live::template_labels(found);
+        let labels = template_labels(found);
         let labels = labels.map(|(key, text)| (key.to_owned(), json!(text)));
         Ok(Self {
             name,
@@ -254,7 +251,7 @@ impl<'a> RunningNode<'a> {
         let late = !genesis.members.is_empty()
             && !genesis
                 .members
-                .contains(&self.member(genesis, key, account)?);
+                .contains(&self.member(genesis, &key, &account)?);
         if late {
             values.push((vec!["options", "validator"], json!(false)));
         }

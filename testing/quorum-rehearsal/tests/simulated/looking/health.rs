@@ -267,7 +267,7 @@ fn an_unfinished_vote_is_completed_unless_it_is_harmful() {
         (4, true, false, "is pending", 3),
         (3, true, false, "without fault tolerance", 3),
         (4, false, true, "without fault tolerance", 4),
-        (5, false, true, "is not in sync", 5),
+        (5, false, true, "could not take part", 5),
         (4, true, true, "budget may be wrong", 4),
     ] {
         let mut network = Network::voting("qbft", before, before);

@@ -2,7 +2,10 @@
 
 use std::rc::Rc;
 
-use quorum_formats::yaml::Node;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use crate::yaml::Node;
 
 /// Objects of a cluster.
 #[derive(Debug, Default)]
@@ -31,27 +34,31 @@ impl LiveObjects {
         self.0.is_empty()
     }
 
+    /// Returns the objects of a kind.
+    pub fn of_kind<'a>(&'a self, kind: &str) -> impl Iterator<Item = &'a Node> {
+        let objects = self.0.iter().map(AsRef::as_ref);
+        objects.filter(move |object| text(object, &["kind"]) == Some(kind))
+    }
+
     /// An object by its kind and name.
     pub fn find(&self, kind: &str, name: &str) -> Option<&Node> {
-        let is = |it: &&Rc<Node>| {
-            text(it, &["kind"]) == Some(kind) && text(it, &["metadata", "name"]) == Some(name)
-        };
-        self.0.iter().find(is).map(AsRef::as_ref)
+        self.of_kind(kind)
+            .find(|object| text(object, &["metadata", "name"]) == Some(name))
     }
 }
 
 /// The node below some keys.
-fn below<'a>(node: &'a Node, path: &[&str]) -> Option<&'a Node> {
+pub fn below<'a>(node: &'a Node, path: &[&str]) -> Option<&'a Node> {
     path.iter().try_fold(node, |at, key| at.get(key))
 }
 
 /// The text below some keys.
-fn text<'a>(node: &'a Node, path: &[&str]) -> Option<&'a str> {
+pub fn text<'a>(node: &'a Node, path: &[&str]) -> Option<&'a str> {
     below(node, path)?.text()
 }
 
 /// The items of the list below some keys; none when there is no list.
-fn items<'a>(node: &'a Node, path: &[&str]) -> &'a [Rc<Node>] {
+pub fn items<'a>(node: &'a Node, path: &[&str]) -> &'a [Rc<Node>] {
     below(node, path).map(Node::items).unwrap_or_default()
 }
 
@@ -67,6 +74,7 @@ pub fn template_labels(workload: &Node) -> impl Iterator<Item = (&str, &str)> {
 /// A container of a workload, with the volumes of its pod.
 #[derive(Debug)]
 pub struct Container<'a> {
+    workload: &'a Node,
     container: &'a Node,
     volumes: &'a [Rc<Node>],
     live: &'a LiveObjects,
@@ -79,10 +87,22 @@ impl<'a> Container<'a> {
         let mut containers = items(pod, &["containers"]).iter();
         let container = containers.find(|it| text(it, &["name"]) == Some(name))?;
         Some(Self {
+            workload,
             container,
             volumes: items(pod, &["volumes"]),
             live,
         })
+    }
+
+    /// Returns the container's own entry in the pod.
+    pub fn node(&self) -> &'a Node {
+        self.container
+    }
+
+    /// Returns the words of `command` and `args`.
+    pub fn command_line(&self) -> impl Iterator<Item = &'a str> {
+        let words = ["command", "args"].map(|key| items(self.container, &[key]));
+        words.into_iter().flatten().filter_map(|word| word.text())
     }
 
     /// Its image.
@@ -125,37 +145,71 @@ impl<'a> Container<'a> {
         Some(found.as_ref())
     }
 
-    /// The claim, and the folder in it, that appear at a path.
-    pub fn place(&self, path: &str) -> Option<(&'a str, String)> {
+    /// Returns the mount that shows a path, and the path within its volume.
+    fn locate(&self, path: &str) -> Option<(&'a Node, String)> {
         let mounted = self.mounts().filter_map(|mount| {
             let at = text(mount, &["mountPath"])?.trim_end_matches('/');
             let rest = path.strip_prefix(at)?;
             if !rest.is_empty() && !rest.starts_with('/') {
                 return None;
             }
-            let volume = self.volume(mount)?;
-            let claim = text(volume, &["persistentVolumeClaim", "claimName"])?;
             let folder = text(mount, &["subPath"]).unwrap_or_default();
-            let folder = format!("{}{rest}", folder.trim_end_matches('/'));
-            Some((at.len(), claim, folder.trim_matches('/').to_owned()))
+            let inner = format!("{}{rest}", folder.trim_end_matches('/'));
+            Some((at.len(), mount, inner.trim_matches('/').to_owned()))
         });
         // A mount may lie within another one: the longest path is what the container sees.
-        let (_, claim, folder) = mounted.max_by_key(|(length, ..)| *length)?;
+        let (_, mount, inner) = mounted.max_by_key(|(length, ..)| *length)?;
+        Some((mount, inner))
+    }
+
+    /// Returns the paths of the mounts that show none of `paths`.
+    pub fn mounts_without(&self, paths: &[&str]) -> Vec<&'a str> {
+        let used = paths.iter().filter_map(|path| self.locate(path));
+        let used: Vec<&Node> = used.map(|(mount, _)| mount).collect();
+        let others = self.mounts().filter(|mount| !used.contains(mount));
+        others
+            .filter_map(|mount| text(mount, &["mountPath"]))
+            .collect()
+    }
+
+    /// Returns the source of the volume that shows a path, such as `csi`.
+    pub fn volume_kind(&self, path: &str) -> Option<&'a str> {
+        let keys = self.volume(self.locate(path)?.0)?.entries().iter();
+        keys.map(|entry| entry.key.as_str())
+            .find(|key| *key != "name")
+    }
+
+    /// The claim, and the folder in it, that appear at a path.
+    pub fn place(&self, path: &str) -> Option<(String, String)> {
+        let (mount, folder) = self.locate(path)?;
+        let name = text(mount, &["name"])?;
+        let mut templates = items(self.workload, &["spec", "volumeClaimTemplates"]).iter();
+        let claim = if templates.any(|claim| text(claim, &["metadata", "name"]) == Some(name)) {
+            format!("{name}-{}-0", text(self.workload, &["metadata", "name"])?)
+        } else {
+            text(self.volume(mount)?, &["persistentVolumeClaim", "claimName"])?.to_owned()
+        };
         Some((claim, folder))
     }
 
-    /// The text of a `ConfigMap` that appears as the file at a path.
-    pub fn file(&self, path: &str) -> Option<&'a str> {
-        let mount = self
-            .mounts()
-            .find(|it| text(it, &["mountPath"]) == Some(path))?;
-        let part = text(mount, &["subPath"])?;
-        let volume = below(self.volume(mount)?, &["configMap"])?;
-        let mut renamed = items(volume, &["items"]).iter();
-        let key = renamed
-            .find(|it| text(it, &["path"]) == Some(part))
-            .and_then(|it| text(it, &["key"]));
-        let map = self.live.find("ConfigMap", text(volume, &["name"])?)?;
-        text(map, &["data", key.unwrap_or(part)])
+    /// Returns one value of a `ConfigMap`.
+    pub fn config_value(&self, name: &str, key: &str) -> Option<&'a str> {
+        text(self.live.find("ConfigMap", name)?, &["data", key])
+    }
+
+    /// Returns the text of the `ConfigMap` or Secret that appears as the file at a path.
+    pub fn file(&self, path: &str) -> Option<String> {
+        let (mount, inner) = self.locate(path)?;
+        let volume = self.volume(mount)?;
+        let source = volume.get("configMap").or_else(|| volume.get("secret"))?;
+        let mut renamed = items(source, &["items"]).iter();
+        let renamed = renamed.find(|item| text(item, &["path"]) == Some(&inner));
+        let key = renamed.and_then(|item| text(item, &["key"]));
+        let key = key.unwrap_or(&inner);
+        let Some(secret) = text(source, &["secretName"]) else {
+            return Some(self.config_value(text(source, &["name"])?, key)?.to_owned());
+        };
+        let encoded = text(self.live.find("Secret", secret)?, &["data", key])?;
+        String::from_utf8(STANDARD.decode(encoded).ok()?).ok()
     }
 }

@@ -1,0 +1,210 @@
+//! Finds the Besu validators that cannot read each other's messages.
+//!
+//! Such validators have all blocks and all peers, so only their versions reveal that they take no part. The quorum counts the
+//! largest group in which all validators understand each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::async_operation::StepRunner;
+use chain_plugin_sdk::quorum::Liveness;
+use quorum_formats::besu_releases::{ClientName, Encoding, Feature, LEGACY_FLAG};
+use quorum_formats::version::Version;
+
+use super::{NetworkView, member_id};
+use crate::probe::{ChainProbe, NodeState};
+
+/// The most blocks whose seals are read to learn the flags of validators. Each seal costs a public key recovery.
+const MAX_BLOCKS: u64 = 32;
+
+/// What is known about the Besu of a node.
+#[derive(Debug, Clone)]
+pub struct Client {
+    /// The release that the node reports.
+    pub version: Version,
+    /// The encodings that the node reads and writes.
+    pub encoding: Encoding,
+}
+
+/// Why a node cannot take part as a validator, or may not.
+#[derive(Debug, Clone)]
+pub struct Mismatch {
+    /// The node's own client.
+    pub client: Client,
+    /// The ID of a validator that counts toward the quorum, and that the node does not understand.
+    pub other: String,
+    /// That validator's client.
+    pub other_client: Client,
+    /// False if the mismatch depends on a flag that cannot be seen.
+    pub is_certain: bool,
+}
+
+impl Client {
+    fn describe(&self) -> String {
+        let flag = match self.encoding {
+            Encoding::Both {
+                writes_legacy: Some(true),
+            } => " with the legacy BFT encoding",
+            _ => "",
+        };
+        format!("Besu {}{flag}", self.version)
+    }
+}
+
+impl Mismatch {
+    /// Returns the reason for the node's state.
+    pub fn reason(&self) -> String {
+        let verb = if self.is_certain { "cannot" } else { "may not" };
+        format!(
+            "{} {verb} exchange consensus messages with {}",
+            self.client.describe(),
+            self.other_client.describe()
+        )
+    }
+
+    /// Returns the change that lets the node `id` take part.
+    pub fn remedy(&self, probe: &ChainProbe, id: &str) -> String {
+        let nodes = &probe.nodes;
+        let is_own = |id: &str| nodes.subject(id).is_ok_and(|node| !node.foreign);
+        let mut pair = [(id, &self.client), (&self.other, &self.other_client)];
+        pair.sort_by_key(|(_, client)| client.encoding);
+        let [(older, older_client), (newer, newer_client)] = pair;
+        let apply = nodes.chain_command("apply");
+        let upgrade = |id: &str| {
+            let first = Feature::BothEncodings.first_release();
+            if is_own(id) {
+                let set_image = nodes.command("set image client=IMAGE");
+                format!("upgrade to Besu {first} or later: {set_image}")
+            } else {
+                let name = nodes.describe(id);
+                format!("ask the operator of {name} to upgrade to Besu {first} or later")
+            }
+        };
+        match (older_client.encoding, newer_client.encoding) {
+            (_, Encoding::Current) => upgrade(newer),
+            // `apply` sets the flag for own validators by itself, and removes it later.
+            (Encoding::Legacy, _) if is_own(newer) && is_own(older) => apply,
+            (Encoding::Legacy, _) if is_own(newer) => {
+                format!("{apply} --client-bft-encoding legacy")
+            }
+            (Encoding::Legacy, _) if !is_own(older) => format!(
+                "ask the operator of {} to start Besu with --{LEGACY_FLAG}",
+                nodes.describe(newer)
+            ),
+            _ if is_own(newer) => format!("{apply} --client-bft-encoding auto"),
+            _ => upgrade(older),
+        }
+    }
+}
+
+/// Reads the clients of this party's nodes and of their peers, and marks the voters that the others do not understand.
+pub(super) async fn classify(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    states: &[NodeState],
+    view: &mut NetworkView,
+) {
+    let own = states.iter();
+    let own = own.filter_map(|state| Some((&state.id, state.client.as_ref()?)));
+    let names: BTreeMap<&String, &ClientName> = own.chain(&view.peers.clients).collect();
+    let client = |name: &ClientName| Client {
+        version: name.version.clone(),
+        encoding: name.encoding(),
+    };
+    let clients = names.iter().map(|(id, name)| ((*id).clone(), client(name)));
+    let mut clients: BTreeMap<String, Client> = clients.collect();
+    let voters: BTreeSet<&String> = view.voters().map(|member| &member.id).collect();
+    let of_voters = || voters.iter().filter_map(|id| clients.get(*id));
+    let is_in_doubt = of_voters().any(|client| client.encoding.writes_legacy().is_none())
+        && of_voters().any(|client| client.encoding <= Encoding::Current);
+    if let Some(top) = states.first().filter(|_| is_in_doubt) {
+        learn_from_seals(runner, probe, top, &mut clients).await;
+    }
+    // The plugin announces the flag in the identity of this party's nodes, unless the user has set an identity.
+    for state in states {
+        if let Some((client, name)) = clients.get_mut(&state.id).zip(state.client.as_ref())
+            && let Encoding::Both { writes_legacy } = &mut client.encoding
+            && name.identity.is_none()
+        {
+            writes_legacy.get_or_insert(false);
+        }
+    }
+    let alive = view.voters().filter(|voter| voter.state != Liveness::Down);
+    let alive: Vec<&str> = alive.map(|voter| voter.id.as_str()).collect();
+    view.mismatches = mismatches(&clients, &alive);
+    view.clients = clients;
+    for voter in view.members.iter_mut().filter(|member| member.votes) {
+        let mismatch = view.mismatches.get(&voter.id);
+        if let Some(mismatch) = mismatch.filter(|_| voter.state != Liveness::Down) {
+            voter.reason = mismatch.reason();
+            voter.state = if mismatch.is_certain {
+                Liveness::Down
+            } else {
+                Liveness::Unknown
+            };
+        }
+    }
+}
+
+/// A validator seals only proposals that it can read. So a seal from a release with one encoding shows the proposer's flag.
+async fn learn_from_seals(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    top: &NodeState,
+    clients: &mut BTreeMap<String, Client>,
+) {
+    let count = MAX_BLOCKS.min(2 * top.validators.len() as u64);
+    let heights = top.height.saturating_sub(count) + 1..=top.height;
+    let blocks = probe
+        .signers_with_seals(runner, &top.id, heights, count)
+        .await;
+    let mut seen = BTreeSet::new();
+    // A restart can change the flag, so only the newest block of each proposer counts.
+    for signers in blocks.unwrap_or_default().iter().rev() {
+        let ids: Vec<String> = signers.iter().map(|id| member_id(probe, id)).collect();
+        let Some(proposer) = ids.first().filter(|id| seen.insert((*id).clone())) else {
+            continue;
+        };
+        let readers = ids.iter().filter_map(|id| clients.get(id));
+        let single = readers.map(|reader| reader.encoding).min();
+        if let Some(single) = single.filter(|encoding| *encoding <= Encoding::Current)
+            && let Some(client) = clients.get_mut(proposer)
+            && let Encoding::Both { writes_legacy } = &mut client.encoding
+        {
+            *writes_legacy = writes_legacy.or(single.writes_legacy());
+        }
+    }
+}
+
+/// Compares each node with the largest group of `voters` that understand each other.
+fn mismatches(clients: &BTreeMap<String, Client>, voters: &[&str]) -> BTreeMap<String, Mismatch> {
+    let voters = voters.iter().filter_map(|id| clients.get_key_value(*id));
+    let group = |belongs: fn(Encoding) -> bool| -> Vec<(&String, &Client)> {
+        let members = voters.clone().filter(|(_, voter)| belongs(voter.encoding));
+        members.collect()
+    };
+    // The last group wins a tie. A flag fixes the validators outside that group, whereas the others would need an upgrade.
+    let groups = [
+        group(|encoding| encoding > Encoding::Current),
+        group(|encoding| encoding.writes_legacy() == Some(false)),
+        group(|encoding| encoding.writes_legacy() == Some(true)),
+    ];
+    let mut largest = groups.into_iter().max_by_key(Vec::len).unwrap_or_default();
+    largest.sort_by_key(|(_, voter)| voter.encoding);
+    largest.dedup_by_key(|(_, voter)| voter.encoding);
+    let compare = |client: &Client| {
+        let verdicts = largest.iter().filter_map(|(other, other_client)| {
+            let understands = client.encoding.understands(other_client.encoding);
+            (understands != Some(true)).then(|| Mismatch {
+                client: client.clone(),
+                other: (*other).clone(),
+                other_client: (*other_client).clone(),
+                is_certain: understands.is_some(),
+            })
+        });
+        verdicts.max_by_key(|mismatch| mismatch.is_certain)
+    };
+    let nodes = clients.iter();
+    nodes
+        .filter_map(|(id, client)| Some((id.clone(), compare(client)?)))
+        .collect()
+}

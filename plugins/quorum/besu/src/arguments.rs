@@ -1,0 +1,195 @@
+//! The command line of a node.
+
+use chain_plugin_sdk::{CallContext, Diagnostics};
+use quorum_formats::besu_releases::{Feature, LEGACY_FLAG, LEGACY_IDENTITY};
+use quorum_formats::version::Version;
+use quorum_service::facts::{ClientChain, ConsensusFacts};
+use quorum_service::fault::refuse_with;
+use quorum_service::{CHAIN, CLIENT, MONITOR, Nodes, admission, bootnodes, rpc_proxy};
+use serde_json::{Value, json};
+
+use crate::discovery::Discovery;
+use crate::node::{DATA, FILES, GRAPHQL_PORT, PERMISSIONS};
+use crate::options::{CONTAINER, Options};
+use crate::settings::{Settings, canonical};
+use crate::{genesis, keys, pool};
+
+/// Returns the arguments of the node that a call is about, including the user's.
+pub fn of_node(
+    nodes: &Nodes,
+    at: &CallContext<'_>,
+    options: &Options,
+    discovery: &Discovery,
+    consensus: &ConsensusFacts,
+) -> Result<Vec<String>, Diagnostics> {
+    let node = nodes.subject(&at.call.subject)?;
+    let (version, mut settings) = (options.release(&at.image(CONTAINER)), options.settings());
+    let version = version.as_ref();
+    let mut peering = discovery.arguments(bootnodes::advertised_host(nodes, node));
+    peering.extend(admission_arguments(options, nodes, at)?);
+    let mut pool = pool::arguments(options, consensus.block_period_ms, version);
+    // Nodes from earlier releases keep their pods.
+    if quorum_service::funded_account::has_keys_since(3, at) {
+        pool.extend(pool::free_gas(options, version));
+    }
+    let chain: ClientChain = at.fact(CHAIN, CLIENT)?;
+    let mut own = own_arguments(
+        options,
+        &chain,
+        &consensus.kind,
+        nodes,
+        version,
+        &pool,
+        &peering,
+    );
+    // A release without the flag would exit, so the user's flag has the same effect as the option.
+    let legacy = canonical(LEGACY_FLAG);
+    settings.0.retain(|setting| setting.flag != legacy);
+    if options.writes_legacy() && Feature::BothEncodings.is_in(version) {
+        own.push(format!("--{LEGACY_FLAG}=true"));
+        own.push(format!("--identity={LEGACY_IDENTITY}"));
+    }
+    let mut all = Settings::new(&settings.merge(own, &reserved()), &[]).0;
+    let proxied = rpc_proxy::client_address(&nodes.extra);
+    all.retain(|setting| {
+        proxied.is_none() || !["rpc-http-host", "rpc-http-port"].contains(&setting.flag.as_str())
+    });
+    let mut all: Vec<String> = all.into_iter().flat_map(|setting| setting.words).collect();
+    if let Some((address, port)) = proxied {
+        all.extend([
+            format!("--rpc-http-host={address}"),
+            format!("--rpc-http-port={port}"),
+        ]);
+    }
+    Ok(all)
+}
+
+/// The arguments that decide which nodes may connect.
+///
+/// Besu's own allowlist compares addresses instead of keys, so it fails behind NAT. Static peers are known by their keys, and are
+/// exempt from the peer limit. A limit of 0 therefore admits only them.
+fn admission_arguments(
+    options: &Options,
+    nodes: &Nodes,
+    at: &CallContext<'_>,
+) -> Result<Vec<(&'static str, String)>, Diagnostics> {
+    let mut arguments = Vec::new();
+    let mut banned = quorum_service::rotation::banned_node_ids(at.host);
+    if options.permissioned {
+        if let Some(limit) = options.settings().get("max-peers") {
+            let message = format!("{} would turn off `permissioned`", limit.describe());
+            let hint = "remove that setting; nodes in the node list are exempt from the peer limit";
+            return Err(refuse_with("permissioned", "/extraArgs", message, hint));
+        }
+        arguments.push(("max-peers", "0".to_owned()));
+    } else {
+        banned.extend(admission::former_node_ids(nodes, at.host));
+    }
+    arguments.extend((!banned.is_empty()).then(|| ("banned-node-ids", banned.join(","))));
+    Ok(arguments)
+}
+
+fn own_arguments(
+    options: &Options,
+    chain: &ClientChain,
+    kind: &str,
+    nodes: &Nodes,
+    version: Option<&Version>,
+    pool: &[(&str, String)],
+    peering: &[(&str, String)],
+) -> Vec<String> {
+    let api = genesis::namespace(kind).to_ascii_uppercase();
+    let apis = format!("ETH,NET,WEB3,ADMIN,DEBUG,TXPOOL,{api}");
+    let mut all = Vec::new();
+    let mut set = |name: &str, value: &str| all.push(format!("--{name}={value}"));
+    for (name, value) in pool::profile(options, version) {
+        set(name, &value);
+    }
+    set("data-path", DATA);
+    set("genesis-file", &format!("{FILES}/{}", genesis::FILE));
+    set("network-id", &chain.network_id.to_string());
+    set(
+        "node-private-key-file",
+        &format!("{FILES}/keys/{}", keys::NODE_KEY),
+    );
+    set("static-nodes-file", &format!("{DATA}/static-nodes.json"));
+    for (name, value) in peering {
+        set(name, value);
+    }
+    set("nat-method", "NONE");
+    set("sync-mode", "FULL");
+    set(
+        "data-storage-format",
+        &options.storage_format.to_ascii_uppercase(),
+    );
+    set("min-gas-price", &options.min_gas_price.to_string());
+    for (name, value) in pool {
+        set(name, value);
+    }
+    set("logging", &options.logging.to_ascii_uppercase());
+    set("host-allowlist", "*");
+    set("rpc-http-enabled", "true");
+    set("rpc-http-host", "0.0.0.0");
+    set("rpc-http-api", &apis);
+    // More than the proxy can open. At the limit, Besu also refuses the kubelet's probes.
+    set("rpc-http-max-active-connections", "2560");
+    // Applications query events from block 0. With Besu's limit of 5,000 blocks, they fail once the chain is seven hours old.
+    if Feature::LogRange.is_in(version) && !options.settings().has_config_file() {
+        set("rpc-max-logs-range", "0");
+    }
+    if options.ws {
+        set("rpc-ws-enabled", "true");
+        set("rpc-ws-host", "0.0.0.0");
+        let published = rpc_proxy::apis(&nodes.extra).unwrap_or(apis);
+        set("rpc-ws-api", &published.to_ascii_uppercase());
+    }
+    if options.graphql {
+        set("graphql-http-enabled", "true");
+        set("graphql-http-host", "0.0.0.0");
+    }
+    if !options.cors_origins.is_empty() {
+        set("rpc-http-cors-origins", &options.cors_origins);
+        if options.graphql {
+            set("graphql-http-cors-origins", &options.cors_origins);
+        }
+    }
+    if options.metrics || nodes.extra.service(MONITOR).is_some() {
+        set("metrics-enabled", "true");
+        set("metrics-host", "0.0.0.0");
+    }
+    if !options.allowed_accounts.is_empty() {
+        set("permissions-accounts-config-file-enabled", "true");
+        set(
+            "permissions-accounts-config-file",
+            &format!("{DATA}/{PERMISSIONS}"),
+        );
+    }
+    all
+}
+
+/// The arguments on which the volume, the keys, the Services, the probes and the operations depend.
+pub fn reserved() -> Value {
+    let file = |path: String| json!({"values": [path], "required": true});
+    json!({
+        "--data-path": {"values": [DATA], "required": true, "ledger": true},
+        "--key-value-storage": {"values": ["rocksdb"], "ledger": true},
+        "--data-storage-format": {"option": "storageFormat"},
+        "--genesis-file": file(format!("{FILES}/{}", genesis::FILE)),
+        "--node-private-key-file": file(format!("{FILES}/keys/{}", keys::NODE_KEY)),
+        "--static-nodes-file": file(format!("{DATA}/static-nodes.json")),
+        "--security-module": {"values": ["localfile"]},
+        "--network": {},
+        "--network-id": {"option": "networkId"},
+        "--min-gas-price": {"option": "minGasPrice"},
+        "--p2p-enabled": {"values": ["true"]},
+        "--p2p-port": {"values": ["30303"]},
+        "--rpc-http-enabled": {"values": ["true"]},
+        "--rpc-http-host": {"values": ["0.0.0.0", "127.0.0.1"]},
+        "--rpc-http-port": {"values": ["8545", "8544"]},
+        "--rpc-http-authentication-enabled": {"values": ["false"]},
+        "--rpc-http-tls-enabled": {"values": ["false"]},
+        "--rpc-ws-port": {"values": ["8546"]},
+        "--graphql-http-port": {"values": [GRAPHQL_PORT.to_string()]},
+        "--metrics-port": {"values": ["9545"]},
+    })
+}

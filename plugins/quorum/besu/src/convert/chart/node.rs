@@ -1,0 +1,349 @@
+//! Reads one release of the chart `besu-node` from its StatefulSet, and from the objects that its pod mounts.
+
+use chain_plugin_sdk::container::Variable;
+use chain_plugin_sdk::{Diagnostics, error};
+use quorum_formats::besu_releases::{self, Feature};
+use quorum_formats::live_objects::{Container, LiveObjects, below, items, template_labels, text};
+use quorum_formats::node_key::NodeKey;
+use quorum_formats::yaml::Node;
+use serde_json::{Map, Value, json};
+
+use super::EXPORT_HINT;
+use crate::convert::translation::{Omission, Translation, join};
+use crate::convert::{CODE, config_file};
+use crate::settings::{Setting, Settings};
+
+/// The pod labels that the host sets to its own values.
+const OWN_LABELS: [&str; 4] = ["component", "instance", "managed-by", "name"];
+
+/// The chart's init container, which gives the volume to the user that the new pod has too.
+const PERMISSION_FIX: &str = "volume-permission-besu";
+
+/// Besu's minimum gas price without a profile, in wei.
+const DEFAULT_GAS_PRICE: u64 = 1000;
+
+const JOIN_HINT: &str = "remove it from the release first, or replace the node instead: see \
+    docs/guides/migrate-besu.md#move-a-running-network";
+
+/// A running node.
+pub struct OldNode {
+    /// The name of the Helm release.
+    pub name: String,
+    /// The name of the StatefulSet and of its Service.
+    pub workload: String,
+    pub namespace: String,
+    pub image: String,
+    pub key: NodeKey,
+    pub genesis: String,
+    /// The name of the PVC.
+    pub claim: String,
+    /// The enode URLs of its static nodes and bootnodes.
+    pub peers: Vec<String>,
+    /// The JSON-RPC namespaces that it serves over HTTP.
+    pub apis: Vec<String>,
+    pub pull_secrets: Vec<String>,
+    pub translation: Translation,
+    /// The keys `image`, `resources` and `env` of the client.
+    pub container: Map<String, Value>,
+    pub storage: Map<String, Value>,
+    pub placement: Map<String, Value>,
+    /// What the new pod keeps from the old pod's template.
+    template: Value,
+}
+
+fn json_of(node: &Node, path: &[&str]) -> Option<Value> {
+    let value: Value = below(node, path)?.read().ok()?;
+    (value != json!({}) && !value.is_null()).then_some(value)
+}
+
+/// Returns the arguments of Besu, if the container runs nothing else. The chart starts Besu from a shell script.
+fn arguments(container: &Container<'_>) -> Option<Vec<String>> {
+    let words = container.command_line().flat_map(str::split_whitespace);
+    let words = words.filter(|word| *word != "\\");
+    let mut words = words
+        .skip_while(|word| ["sh", "bash", "-c", "exec"].contains(&word.trim_start_matches("/bin/")))
+        .peekable();
+    words.next_if(|word| word.ends_with("besu") || word.ends_with("besu-entry.sh"));
+    let words: Vec<String> = words.map(|word| word.replace(['"', '\''], "")).collect();
+    let is_plain = |word: &String| !word.contains([';', '|', '`', '>']) && word != "&&";
+    let starts_with_flag = words.first().is_none_or(|word| word.starts_with('-'));
+    (starts_with_flag && words.iter().all(is_plain)).then_some(words)
+}
+
+impl OldNode {
+    /// Returns the node, or all reasons why it cannot be taken over.
+    pub fn read(set: &Node, live: &LiveObjects) -> Result<Self, Diagnostics> {
+        let workload = text(set, &["metadata", "name"]).unwrap_or_default();
+        let fault = |problem: String, hint: &str| {
+            error(CODE, "", format!("statefulset/{workload} {problem}")).hint(hint)
+        };
+        let lacks = |what: &str| {
+            vec![fault(
+                format!("needs {what}, which the objects do not include"),
+                EXPORT_HINT,
+            )]
+        };
+        let pod = below(set, &["spec", "template", "spec"]).unwrap_or(set);
+        let names = |key| {
+            items(pod, &[key])
+                .iter()
+                .filter_map(|entry| text(entry, &["name"]))
+        };
+        let main = names("containers").find(|name| name.ends_with("besu"));
+        let container = main.and_then(|name| Container::find(set, name, live));
+        let container = container.ok_or_else(|| lacks("a Besu container"))?;
+        let others = names("containers").chain(names("initContainers"));
+        let others = others.filter(|name| Some(*name) != main && *name != PERMISSION_FIX);
+        let mut faults: Diagnostics = others
+            .map(|name| {
+                fault(
+                    format!("has the container {name}, which the chain cannot run"),
+                    JOIN_HINT,
+                )
+            })
+            .collect();
+        if below(set, &["spec", "replicas"]).and_then(Node::number) > Some(1) {
+            faults.push(fault(
+                "has several replicas".to_owned(),
+                "scale it to one replica",
+            ));
+        }
+        let Some(arguments) = arguments(&container) else {
+            faults.push(fault(
+                "runs a script that does more than start Besu".to_owned(),
+                JOIN_HINT,
+            ));
+            return Err(faults);
+        };
+        let (variables, env) = environment(&container);
+        let mut settings = Settings::new(&arguments, &variables);
+        if let Some(path) = settings.get("config-file").map(Setting::text) {
+            let file = container
+                .file(path)
+                .ok_or_else(|| lacks("its configuration file"))?;
+            let read = config_file::read(&file);
+            settings
+                .0
+                .extend(read.map_err(|reason| vec![fault(format!("has {reason}"), EXPORT_HINT)])?);
+        }
+        let path = |flag: &str| settings.get(flag).map_or("", Setting::text);
+        let used = [
+            "config-file",
+            "data-path",
+            "genesis-file",
+            "node-private-key-file",
+            "static-nodes-file",
+        ];
+        for mount in container.mounts_without(&used.map(path)) {
+            faults.push(fault(
+                format!("mounts {mount}, which the new pod would lack"),
+                JOIN_HINT,
+            ));
+        }
+        let mut own = settings.0.clone();
+        own.retain(|setting| !["config-file", "bootnodes"].contains(&setting.flag.as_str()));
+        let mut translation = Translation::of(&own);
+        faults.extend(unsupported(&translation).map(|problem| fault(problem, JOIN_HINT)));
+        if container.volume_kind(path("node-private-key-file")) == Some("csi") {
+            faults.push(fault(
+                "reads its key from a secret store".to_owned(),
+                "copy the key into a Secret, and set `cluster.cloudNativeServices: false`",
+            ));
+        }
+        let place = container
+            .place(path("data-path"))
+            .filter(|(_, folder)| folder.is_empty());
+        faults.extend(place.is_none().then(|| {
+            fault(
+                "does not keep its data at the root of a PVC".to_owned(),
+                JOIN_HINT,
+            )
+        }));
+        let Some((claim, _)) = place.filter(|_| faults.is_empty()) else {
+            return Err(faults);
+        };
+        let key = container
+            .file(path("node-private-key-file"))
+            .ok_or_else(|| lacks("the Secret with its node key"))?;
+        let key = NodeKey::parse(key.trim())
+            .map_err(|_| vec![fault("has an invalid node key".to_owned(), EXPORT_HINT)])?;
+        let genesis = container
+            .file(path("genesis-file"))
+            .ok_or_else(|| lacks("its genesis file"))?;
+        let mut peers: Vec<String> = match path("static-nodes-file") {
+            "" => Vec::new(),
+            list => {
+                let list = container
+                    .file(list)
+                    .and_then(|list| serde_json::from_str(&list).ok());
+                list.ok_or_else(|| lacks("a valid list of static nodes"))?
+            }
+        };
+        let listed = |flag| {
+            settings
+                .get(flag)
+                .into_iter()
+                .flat_map(Setting::items)
+                .map(str::to_owned)
+        };
+        peers.extend(listed("bootnodes"));
+        let image = container.image().to_owned();
+        add_defaults(&mut translation.options, &image);
+        let client = [
+            ("image", Some(json!(image))),
+            ("resources", json_of(container.node(), &["resources"])),
+            ("env", (!env.is_empty()).then(|| json!(env))),
+        ];
+        let placement = [
+            "affinity",
+            "nodeSelector",
+            "priorityClassName",
+            "tolerations",
+        ]
+        .map(|key| (key, json_of(pod, &[key])));
+        let claims = items(set, &["spec", "volumeClaimTemplates"])
+            .iter()
+            .map(AsRef::as_ref);
+        let mut claims = live
+            .find("PersistentVolumeClaim", &claim)
+            .into_iter()
+            .chain(claims);
+        let size =
+            claims.find_map(|claim| text(claim, &["spec", "resources", "requests", "storage"]));
+        let release = text(set, &["metadata", "labels", "app.kubernetes.io/release"]);
+        Ok(Self {
+            name: release.unwrap_or(workload).replace('.', "-"),
+            workload: workload.to_owned(),
+            namespace: text(set, &["metadata", "namespace"])
+                .unwrap_or_default()
+                .to_owned(),
+            apis: listed("rpc-http-api").collect(),
+            pull_secrets: names("imagePullSecrets").map(str::to_owned).collect(),
+            container: present(client),
+            storage: present([("size", size.map(Value::from))]),
+            placement: present(placement),
+            template: template(set, pod),
+            image,
+            key,
+            genesis,
+            claim,
+            peers,
+            translation,
+        })
+    }
+
+    /// Returns the host name of the old pod, which resolves only while that pod runs.
+    pub fn host(&self) -> String {
+        format!("{0}-0.{0}", self.workload)
+    }
+
+    /// Returns the patch of the new workload.
+    pub fn patch(&self) -> Value {
+        json!({
+            "target": {"kind": "StatefulSet", "name": format!("{{chain}}-{}", self.name)},
+            "patch": {
+                "metadata": {"annotations": {"chain.dev/replaces": format!("statefulset/{}", self.workload)}},
+                "spec": {"template": self.template},
+            },
+        })
+    }
+}
+
+fn present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Map<String, Value> {
+    let fields = fields.into_iter();
+    fields
+        .filter_map(|(key, value)| Some((key.to_owned(), value?)))
+        .collect()
+}
+
+/// Returns the variables from which Besu reads a known value, and the variables that the new container keeps.
+fn environment(container: &Container<'_>) -> (Vec<Variable>, Vec<Variable>) {
+    let all = items(container.node(), &["env"]).iter();
+    let all = all.filter_map(|entry| entry.read::<Variable>().ok());
+    let mut all: Vec<Variable> = all
+        .filter(|variable| !["POD_IP", "POD_NAME"].contains(&variable.name.as_str()))
+        .collect();
+    for variable in &mut all {
+        let reference = variable
+            .value_from
+            .as_ref()
+            .and_then(|source| source.get("configMapKeyRef"));
+        let part = |key| reference?.get(key)?.as_str();
+        if let Some(value) = part("name")
+            .zip(part("key"))
+            .and_then(|(name, key)| container.config_value(name, key))
+        {
+            (variable.value, variable.value_from) = (value.to_owned(), None);
+        }
+    }
+    all.into_iter().partition(|variable| {
+        Setting::variable(variable).is_some_and(|setting| setting.value.is_some())
+    })
+}
+
+/// Describes the settings with which applications or the node itself would behave differently in the new pod.
+fn unsupported(translation: &Translation) -> impl Iterator<Item = String> {
+    let ports = translation.omitted.get(&Omission::OtherPort);
+    let ports =
+        ports.map(|names| format!("sets {} to other than Besu's default ports", join(names)));
+    let paths = &translation.paths;
+    let paths = (!paths.is_empty()).then(|| format!("needs the files of {}", join(paths)));
+    let arguments = translation
+        .options
+        .get("extraArgs")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let computed = arguments
+        .filter_map(Value::as_str)
+        .filter(|argument| argument.contains('$'));
+    let computed = computed.map(|argument| {
+        format!(
+            "computes {} in its script",
+            argument.split('=').next().unwrap_or_default()
+        )
+    });
+    ports.into_iter().chain(paths).chain(computed)
+}
+
+/// Sets the options whose defaults differ from Besu's own.
+fn add_defaults(options: &mut Map<String, Value>, image: &str) {
+    let version = besu_releases::of_image(image);
+    let has = |feature: Feature| feature.is_in(version.as_ref());
+    let is_enterprise = options.contains_key("profile");
+    let is_bonsai =
+        has(Feature::BonsaiDefault) && !(is_enterprise && has(Feature::EnterpriseForest));
+    for (option, value) in [
+        (
+            "storageFormat",
+            json!(if is_bonsai { "bonsai" } else { "forest" }),
+        ),
+        (
+            "minGasPrice",
+            json!(if is_enterprise { 0 } else { DEFAULT_GAS_PRICE }),
+        ),
+        ("profile", json!("none")),
+        ("ws", json!(false)),
+    ] {
+        options.entry(option).or_insert(value);
+    }
+}
+
+/// The labels keep the old Service working, and the annotations keep Prometheus scraping.
+fn template(set: &Node, pod: &Node) -> Value {
+    let is_own = |key: &str| {
+        key.strip_prefix("app.kubernetes.io/")
+            .is_some_and(|name| OWN_LABELS.contains(&name))
+    };
+    let labels: Value = template_labels(set)
+        .filter(|(key, _)| !is_own(key))
+        .collect();
+    let mut annotations = json_of(set, &["spec", "template", "metadata", "annotations"]);
+    if let Some(Value::Object(annotations)) = &mut annotations {
+        annotations.retain(|key, _| !key.starts_with("kubectl.kubernetes.io/"));
+    }
+    let metadata = present([("labels", Some(labels)), ("annotations", annotations)]);
+    let spec =
+        json_of(pod, &["securityContext"]).map(|context| json!({"securityContext": context}));
+    present([("metadata", Some(metadata.into())), ("spec", spec)]).into()
+}

@@ -1,0 +1,121 @@
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use super::*;
+
+const GENESIS: &str =
+    include_str!("../../../../../tests/fixtures/quorum/besu-genesis-release.yaml");
+const RELEASE: &str = include_str!("../../../../../tests/fixtures/quorum/besu-release.yaml");
+
+fn release(number: u8) -> String {
+    let key = STANDARD.encode(format!("{number:064x}"));
+    let text = RELEASE.replace("RELEASE", &format!("v{number}"));
+    text.replace("NODE_KEY", &key)
+}
+
+fn messages(notes: &Diagnostics) -> String {
+    let lines: Vec<&str> = notes.iter().map(|note| note.message.as_str()).collect();
+    lines.join("\n")
+}
+
+#[test]
+fn each_node_keeps_its_key_volume_image_and_storage_format() {
+    let forest = release(5).replace("p2p-port=30303", "data-storage-format=\"FOREST\"");
+    let (chain, notes) = chart::read(&[GENESIS, &release(1), &release(2), &forest]).unwrap();
+    let spec = &chain["spec"];
+    let client = &spec["services"]["client"];
+    assert_eq!(client["image"], "hyperledger/besu:24.12.1");
+    assert_eq!(client["env"], json!([{"name": "TZ", "value": "UTC"}]));
+    assert_eq!(client["options"]["storageFormat"], "bonsai");
+    assert_eq!(client["options"]["minGasPrice"], 0);
+    assert_eq!(
+        client["options"]["extraArgs"],
+        json!([
+            "--max-peers=40",
+            "--revert-reason-enabled=true",
+            "--rpc-http-api=ETH,NET,ADMIN,QBFT,TRACE"
+        ])
+    );
+    assert_eq!(client["options"].get("bootnodes"), None);
+    assert_eq!(spec["services"]["consensus"]["plugin"], "qbft");
+    assert_eq!(spec["nodeClaims"]["v2"], "data-besu-node-v2-0");
+    assert_eq!(spec["storage"]["size"], "20Gi");
+    let key = |number: u8| format!("{number:064x}");
+    assert_eq!(
+        spec["nodes"][0],
+        json!({"name": "v1", "services": {"client": {"options": {"nodeKey": key(1)}}}})
+    );
+    assert_eq!(
+        spec["nodes"][2],
+        json!({
+            "name": "v5",
+            "options": {"validator": false},
+            "services": {"client": {"options": {"nodeKey": key(5), "storageFormat": "forest"}}},
+        })
+    );
+    assert_eq!(
+        spec["patches"][0]["patch"]["spec"]["template"]["metadata"]["labels"],
+        json!({"app.kubernetes.io/release": "v1"})
+    );
+    assert!(messages(&notes).contains("rpc-http-api=PRIV"));
+}
+
+#[test]
+fn a_listed_peer_of_another_operator_becomes_a_bootnode() {
+    let (chain, _) = chart::read(&[GENESIS, &release(2)]).unwrap();
+    let bootnodes = &chain["spec"]["services"]["client"]["options"]["bootnodes"];
+    assert!(
+        bootnodes[0]
+            .as_str()
+            .unwrap()
+            .starts_with("enode://79be667e")
+    );
+}
+
+#[test]
+fn one_run_names_every_node_that_cannot_move() {
+    let sidecar = "containers:\n            - {name: tessera, image: tessera}";
+    let faults = chart::read(&[
+        GENESIS,
+        &release(1).replace("containers:", sidecar),
+        &release(2).replace("p2p-port=30303", "p2p-port=30304"),
+        &release(3).replace("exec /opt", "./prepare.sh; exec /opt"),
+        &release(4).replace("kind: Secret", "kind: Other"),
+        &release(5).replace("mountPath: /data}", "mountPath: /data, subPath: a}"),
+    ]);
+    assert_eq!(
+        messages(&faults.unwrap_err()),
+        "statefulset/besu-node-v1 has the container tessera, which the chain cannot run\n\
+         statefulset/besu-node-v2 sets p2p-port to other than Besu's default ports\n\
+         statefulset/besu-node-v3 runs a script that does more than start Besu\n\
+         statefulset/besu-node-v4 needs the Secret with its node key, which the objects do not include\n\
+         statefulset/besu-node-v5 does not keep its data at the root of a PVC"
+    );
+}
+
+#[test]
+fn a_configuration_file_becomes_options_and_arguments() {
+    let (chain, notes) = settings_of(
+        "data-path='/d'\nminer-enabled=false\nlogging='DEBUG'\n[TxPool]\ntx-pool-price-bump=0\n\
+         [Rpc]\nrpc-ws-enabled=false\nrpc-http-port=9000\nXplugins-external-enabled=true",
+    )
+    .unwrap();
+    assert_eq!(
+        chain["spec"]["services"]["client"]["options"],
+        json!({"logging": "debug", "ws": false, "extraArgs": ["--Xplugins-external-enabled=true", "--tx-pool-price-bump=0"]})
+    );
+    let text = messages(&notes);
+    for key in ["data-path", "miner-enabled", "rpc-http-port"] {
+        assert!(text.contains(&format!("ignoring {key}:")), "{text}");
+    }
+}
+
+#[test]
+fn an_error_does_not_quote_the_file() {
+    let faults = settings_of("logging='INFO'\npassword=hunter2\n").unwrap_err();
+    let text = messages(&faults);
+    assert!(
+        text.starts_with("invalid TOML in line 2") && !text.contains("hunter2"),
+        "{text}"
+    );
+}

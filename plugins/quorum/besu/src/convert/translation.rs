@@ -1,0 +1,237 @@
+//! Turns the settings of a node that runs elsewhere into options and `extraArgs`.
+//!
+//! This refuses nothing. What a node cannot use goes to `extraArgs`, whose check knows the version, and names all mistakes at once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::schema::MAX_SAFE_INTEGER;
+use chain_plugin_sdk::{Diagnostics, warning};
+use quorum_formats::besu_releases::{self, LEGACY_FLAG, Removal};
+use serde_json::{Map, Value, json};
+
+use super::{CODE, info};
+use crate::arguments::reserved;
+use crate::settings::{Setting, Settings, canonical};
+
+/// Addresses and paths that are different in a pod.
+const OF_THE_POD: [&str; 15] = [
+    "data-path",
+    "discovery-enabled",
+    "graphql-http-host",
+    "host-allowlist",
+    "host-whitelist",
+    "metrics-host",
+    "nat-method",
+    "p2p-enabled",
+    "p2p-host",
+    "p2p-interface",
+    "rpc-http-enabled",
+    "rpc-http-host",
+    "rpc-ws-host",
+    "xdns-enabled",
+    "xdns-update-enabled",
+];
+
+/// Why a setting is left out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Omission {
+    /// The chain sets it.
+    Managed,
+    /// It selects a port other than the chain's.
+    OtherPort,
+    /// It has no effect on such a network, or belongs to a feature that is off.
+    NoEffect,
+    Genesis,
+    NodeKey,
+    NodeList,
+}
+
+/// The result.
+#[derive(Debug, Default)]
+pub struct Translation {
+    /// The client's options, including `extraArgs`.
+    pub options: Map<String, Value>,
+    /// The names of the settings that are left out.
+    pub omitted: BTreeMap<Omission, BTreeSet<String>>,
+    /// The names of the settings in `extraArgs` that name a file or a folder.
+    pub paths: BTreeSet<String>,
+    passed: Vec<String>,
+}
+
+impl Translation {
+    /// Translates settings that are in the order of their precedence.
+    pub fn of(settings: &[Setting]) -> Self {
+        let (all, reserved) = (Settings(settings.to_vec()), reserved());
+        let (mut result, mut arguments) = (Self::default(), Vec::new());
+        let mut seen = BTreeSet::new();
+        for setting in settings.iter().filter(|setting| seen.insert(&setting.flag)) {
+            let name = setting.name.trim_start_matches('-').to_owned();
+            if let Some(omission) = omission(setting, &all, &reserved) {
+                result.omitted.entry(omission).or_default().insert(name);
+                continue;
+            }
+            if let Some((option, value)) = option(setting) {
+                result.options.insert(option.to_owned(), value);
+                continue;
+            }
+            let is_removed =
+                |item: &&str| besu_releases::removal(&setting.flag, Some(item)).is_some();
+            let (removed, kept): (Vec<&str>, Vec<&str>) = setting.items().partition(is_removed);
+            for item in &removed {
+                let names = result.omitted.entry(Omission::NoEffect).or_default();
+                names.insert(format!("{name}={item}"));
+            }
+            let value = match (removed.is_empty(), kept.is_empty()) {
+                (true, _) => setting.text().to_owned(),
+                (false, false) => kept.join(","),
+                (false, true) => continue,
+            };
+            arguments.push(format!("--{}={value}", flag_name(setting)));
+            if is_path(&setting.flag) {
+                result.paths.insert(name.clone());
+            }
+            result.passed.push(name);
+        }
+        if !arguments.is_empty() {
+            arguments.sort();
+            result.options.insert("extraArgs".into(), arguments.into());
+        }
+        result
+    }
+
+    /// Names every setting that is not an option now.
+    pub fn notes(&self) -> Diagnostics {
+        let mut notes = Diagnostics::new();
+        for (omission, names) in &self.omitted {
+            let (reason, hint) = match omission {
+                Omission::Managed => ("the chain sets addresses, ports and paths itself", None),
+                Omission::OtherPort => (
+                    "nodes use Besu's default ports",
+                    Some("to publish other ports, use `expose`"),
+                ),
+                Omission::NoEffect => ("no effect on this network", None),
+                Omission::Genesis => (
+                    "the path is that of another computer",
+                    Some("to keep the network, pass its genesis file with `--client-genesis FILE`"),
+                ),
+                Omission::NodeKey => (
+                    "each node has its own key",
+                    Some("to keep a key, set `nodeKeyFile` in `nodes[].services.client.options`"),
+                ),
+                Omission::NodeList => (
+                    "the chain lists its own nodes",
+                    Some("to add other nodes, pass the list with `--client-bootnodes FILE`"),
+                ),
+            };
+            let note = warning(CODE, "", format!("ignoring {}: {reason}", join(names)));
+            notes.push(match hint {
+                Some(hint) => note.hint(hint),
+                None => note,
+            });
+        }
+        if !self.paths.is_empty() {
+            let message = format!("the pods do not have the files of {}", join(&self.paths));
+            notes.push(warning(CODE, "", message).hint(MOUNT_HINT));
+        }
+        if !self.passed.is_empty() {
+            notes.push(info(format!("kept in `extraArgs`: {}", join(&self.passed))));
+        }
+        notes
+    }
+}
+
+/// The remedy for a setting that names a file.
+pub const MOUNT_HINT: &str = "mount each file with a patch, or remove its setting; the options `allowedAccounts` and \
+    `permissioned` replace the permission files";
+
+pub fn join<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    let names = names.into_iter().map(String::as_str);
+    names.collect::<Vec<_>>().join(", ")
+}
+
+/// Flags are case-sensitive, but a variable does not show the case. Only the `X` of experimental flags is a capital.
+fn flag_name(setting: &Setting) -> String {
+    match setting.flag.strip_prefix('x') {
+        _ if !setting.is_variable() && setting.name.len() > 2 => {
+            setting.name.trim_start_matches('-').to_owned()
+        }
+        Some(rest) => format!("X{rest}"),
+        None => setting.flag.clone(),
+    }
+}
+
+fn is_path(flag: &str) -> bool {
+    let mut endings = ["-file", "-path", "-dir", "-directory"].into_iter();
+    endings.any(|ending| flag.ends_with(ending))
+}
+
+fn omission(setting: &Setting, all: &Settings, reserved: &Value) -> Option<Omission> {
+    let flag = setting.flag.as_str();
+    let accepted = reserved.pointer(&format!("/--{flag}/values"));
+    let mut accepted = accepted.and_then(Value::as_array).into_iter().flatten();
+    let is_on = |feature: Removal| {
+        all.0.iter().any(|other| {
+            besu_releases::removal(&other.flag, None).is_some_and(|(_, of)| of == feature)
+                && other.flag.ends_with("-enabled")
+                && all.switch(&other.flag) == Some(true)
+        })
+    };
+    // Such a switch would otherwise turn off the option `allowedAccounts`.
+    let switch = format!("{}-enabled", flag.trim_end_matches("-enabled"));
+    let is_unused_file = flag.starts_with("permissions-") && all.switch(&switch) != Some(true);
+    match (flag, besu_releases::removal(flag, None)) {
+        ("genesis-file", _) => Some(Omission::Genesis),
+        ("node-private-key-file", _) => Some(Omission::NodeKey),
+        ("static-nodes-file", _) => Some(Omission::NodeList),
+        _ if OF_THE_POD.contains(&flag) => Some(Omission::Managed),
+        _ if accepted
+            .clone()
+            .take(1)
+            .any(|value| value == setting.text()) =>
+        {
+            Some(Omission::Managed)
+        }
+        _ if flag.ends_with("-port") && accepted.next().is_some() => Some(Omission::OtherPort),
+        (_, Some((_, Removal::Harmless))) => Some(Omission::NoEffect),
+        (_, Some((_, feature @ Removal::Unsupported(_)))) => {
+            (!is_on(feature)).then_some(Omission::NoEffect)
+        }
+        _ => (is_unused_file || setting.text().is_empty()).then_some(Omission::NoEffect),
+    }
+}
+
+/// Returns the option that has the effect of a setting.
+fn option(setting: &Setting) -> Option<(&'static str, Value)> {
+    let lower = setting.text().to_lowercase();
+    let number = || {
+        lower
+            .parse()
+            .ok()
+            .filter(|number: &u64| *number <= MAX_SAFE_INTEGER)
+    };
+    let switch = || lower.parse::<bool>().ok();
+    let one_of = |values: &[&str]| values.contains(&lower.as_str()).then(|| json!(lower));
+    Some(match setting.flag.as_str() {
+        "bootnodes" => ("bootnodes", setting.items().collect()),
+        "data-storage-format" => ("storageFormat", one_of(&["forest", "bonsai"])?),
+        "graphql-http-enabled" => ("graphql", switch()?.into()),
+        "logging" => (
+            "logging",
+            one_of(&["off", "error", "warn", "info", "debug", "trace"])?,
+        ),
+        "metrics-enabled" => ("metrics", switch()?.into()),
+        "min-gas-price" => ("minGasPrice", number()?.into()),
+        "network-id" => ("networkId", number()?.into()),
+        "profile" if lower == "enterprise" || lower == "private" => {
+            ("profile", "enterprise".into())
+        }
+        "rpc-http-cors-origins" if lower != "none" => ("corsOrigins", setting.text().into()),
+        "rpc-ws-enabled" => ("ws", switch()?.into()),
+        "target-gas-limit" => ("targetGasLimit", number()?.into()),
+        flag if flag == canonical(LEGACY_FLAG) => (
+            "bftEncoding",
+            json!(if switch()? { "legacy" } else { "auto" }),
+        ),
+        _ => return None,
+    })
+}

@@ -1,0 +1,128 @@
+//! Decides whether validators keep understanding each other during and after a rolling restart, with or without the legacy flag.
+
+use quorum_formats::besu_releases::Encoding;
+use quorum_formats::version::Version;
+
+/// A validator of any operator.
+#[derive(Debug, Clone)]
+pub struct Validator {
+    pub id: String,
+    /// Its encoding now, if that is known.
+    pub before: Option<Encoding>,
+    /// The version that it reports.
+    pub version: Option<Version>,
+    /// False for a node of this party that is down. Such a node starts with its target.
+    pub runs: bool,
+    /// False if the quorum already excludes the validator because of its encoding.
+    pub counts: bool,
+    /// What a node of this party runs after the change.
+    pub target: Option<Target>,
+}
+
+/// The version of a node after a change.
+#[derive(Debug, Clone)]
+pub struct Target {
+    /// `None` counts as the newest release.
+    pub version: Option<Version>,
+    /// The user's own value of the legacy flag.
+    pub pinned: Option<bool>,
+}
+
+/// Two validators that understand each other now, but not throughout the change.
+#[derive(Debug)]
+pub struct Loss<'a> {
+    pub changed: &'a Validator,
+    pub other: &'a Validator,
+    /// False if the other validator's version or flag is unknown.
+    pub is_certain: bool,
+}
+
+impl Validator {
+    fn after(&self, flag: bool) -> Option<Encoding> {
+        let target = self.target.as_ref().map(|target| {
+            let flag = target.pinned.unwrap_or(flag);
+            Encoding::of(target.version.as_ref(), Some(flag))
+        });
+        target.or(self.before)
+    }
+}
+
+/// Returns whether a node that goes from `before` to `after` keeps understanding `other`, if it does now.
+fn keeps(before: Encoding, after: Encoding, other: Option<Encoding>) -> Option<bool> {
+    let reads_more = after > Encoding::Current && after.writes_legacy() == before.writes_legacy();
+    if after == before || reads_more {
+        return Some(true);
+    }
+    other?.understands(after)
+}
+
+/// Returns the first pair that the change splits.
+pub fn first_loss(validators: &[Validator], flag: bool) -> Option<Loss<'_>> {
+    let counted = || validators.iter().filter(|validator| validator.counts);
+    counted().find_map(|changed| {
+        let (before, after) = changed.before.zip(changed.after(flag))?;
+        if changed.target.is_none() || before == after {
+            return None;
+        }
+        let mut others = counted().filter(|other| {
+            other.id != changed.id
+                && other
+                    .before
+                    .and_then(|encoding| encoding.understands(before))
+                    != Some(false)
+        });
+        others.find_map(|other| {
+            let in_the_end = match other.target {
+                Some(_) => other.after(flag)?.understands(after),
+                None => Some(true),
+            };
+            let meets = other.target.is_none() || (other.runs && changed.runs);
+            let meanwhile = if meets {
+                keeps(before, after, other.before)
+            } else {
+                Some(true)
+            };
+            (meanwhile != Some(true) || in_the_end != Some(true)).then(|| Loss {
+                changed,
+                other,
+                is_certain: meanwhile == Some(false) || in_the_end == Some(false),
+            })
+        })
+    })
+}
+
+/// Returns how many pairs do not understand each other after the change.
+fn mismatches(validators: &[Validator], flag: bool) -> usize {
+    let mut encodings: Vec<Encoding> = validators
+        .iter()
+        .filter_map(|validator| validator.after(flag))
+        .collect();
+    encodings.sort();
+    let groups = encodings.chunk_by(|one, other| one == other);
+    let groups: Vec<_> = groups
+        .filter_map(|group| Some((*group.first()?, group.len())))
+        .collect();
+    let pairs = groups
+        .iter()
+        .flat_map(|one| groups.iter().map(move |other| (one, other)));
+    pairs
+        .filter(|(one, other)| one.0.understands(other.0) == Some(false))
+        .map(|(one, other)| one.1 * other.1)
+        .sum()
+}
+
+/// Returns whether the nodes should get the flag. They get it only if the change is safer with it, or unites more validators.
+pub fn best_flag(validators: &[Validator]) -> bool {
+    let cost = |flag| {
+        (
+            first_loss(validators, flag).is_some(),
+            mismatches(validators, flag),
+        )
+    };
+    cost(true) < cost(false)
+}
+
+/// Returns whether the validators still need the flag when all of them have their targets.
+pub fn is_needed_at_the_end(validators: &[Validator]) -> bool {
+    mismatches(validators, true) < mismatches(validators, false)
+}

@@ -1,0 +1,111 @@
+//! Finds the settings with which Besu would not start, or that would have no effect.
+
+use chain_plugin_sdk::container::INVALID_SETTING;
+use chain_plugin_sdk::{Diagnostic, Diagnostics, warning};
+use quorum_formats::besu_releases::{self, CONTRACT_PERMISSIONING, Removal};
+use quorum_formats::version::Version;
+
+use super::{LISTS, Setting, Settings, heap};
+use crate::options::Options;
+use crate::pool;
+
+/// The code of a setting that Besu ignores.
+const UNUSED: &str = "unused";
+
+/// Flags that do only a part of what an option does: the flag, the flag that completes it, and the option.
+const INCOMPLETE: [(&str, &str, &str); 2] = [
+    ("graphql-http-enabled", "graphql-http-host", "graphql"),
+    ("metrics-enabled", "metrics-host", "metrics"),
+];
+
+/// Returns a note for each such setting of a node. `arguments` is the node's whole command line.
+pub fn notes(options: &Options, version: Option<&Version>, arguments: &[String]) -> Diagnostics {
+    let settings = options.settings();
+    let effective = Settings::new(arguments, &options.container.env);
+    let mut notes = Diagnostics::new();
+    for setting in &settings.0 {
+        notes.extend(removed(setting, options, version));
+        notes.extend(without_effect(setting, &settings, &effective));
+    }
+    notes.extend(pool::conflict(&settings));
+    notes.extend(heap::notes(&options.container));
+    notes
+}
+
+/// Returns the note for a setting that this version no longer has. Besu exits because of an unknown flag or value, but silently
+/// ignores an unknown variable.
+fn removed(setting: &Setting, options: &Options, version: Option<&Version>) -> Option<Diagnostic> {
+    let removal = |item| {
+        let removal = besu_releases::removal(&setting.flag, item);
+        removal.filter(|(release, _)| version.is_none_or(|version| version >= *release))
+    };
+    let items: Vec<&str> = setting.items().collect();
+    let items = items
+        .into_iter()
+        .filter(|item| removal(Some(item)).is_some());
+    let items: Vec<&str> = items.collect();
+    let (release, removal) = removal(items.first().copied())?;
+    let subject = match items.as_slice() {
+        [] => setting.describe(),
+        items => format!("{} of {}", items.join(" and "), setting.describe()),
+    };
+    let is_ignored = setting.is_variable() && items.is_empty();
+    let is_off = setting.is("false");
+    let (is_harmless, hint) = match removal {
+        // A plugin JAR may read the variable.
+        Removal::Unsupported(_) if is_ignored && !options.plugin_images.is_empty() => return None,
+        Removal::Unsupported(CONTRACT_PERMISSIONING) if !is_off => (
+            false,
+            format!(
+                "for {CONTRACT_PERMISSIONING}, add a plugin JAR with `--client-plugin-images IMAGE` and use its settings, or use \
+                 a version before {release}"
+            ),
+        ),
+        Removal::Unsupported(feature) if !is_off => (
+            false,
+            format!("for {feature}, use a version before {release}"),
+        ),
+        Removal::Replaced(flag) => (false, format!("use --{flag} instead")),
+        _ => (true, format!("remove {subject}")),
+    };
+    let code = if is_ignored && is_harmless {
+        UNUSED
+    } else {
+        INVALID_SETTING
+    };
+    let message = format!("Besu {release} removed {subject}");
+    Some(warning(code, "", message).hint(hint))
+}
+
+/// `effective` has the plugin's own arguments too.
+fn without_effect(
+    setting: &Setting,
+    settings: &Settings,
+    effective: &Settings,
+) -> Option<Diagnostic> {
+    let flag = setting.flag.as_str();
+    let first = settings.get(flag)?;
+    let incomplete = INCOMPLETE.iter().find(|(name, completion, _)| {
+        *name == flag && setting.is("true") && !effective.has(completion)
+    });
+    let (reason, hint) = match flag {
+        "bootnodes" if effective.switch("discovery-enabled") == Some(false) => (
+            "discovery is off".to_owned(),
+            "use the option `bootnodes`, which also dials these nodes without discovery".to_owned(),
+        ),
+        "host-allowlist" if !setting.has_wildcard() => (
+            "the probes use the pod's IP address, so Besu accepts every host name".to_owned(),
+            "restrict access with a NetworkPolicy or an Ingress".to_owned(),
+        ),
+        _ if setting.is_variable() && !first.is_variable() && !LISTS.contains(&flag) => (
+            format!("Besu prefers {}", first.describe()),
+            "remove one of the two settings".to_owned(),
+        ),
+        _ => (
+            "Besu then listens only on the pod's loopback address".to_owned(),
+            format!("use the option `{}`", incomplete?.2),
+        ),
+    };
+    let message = format!("{} has no effect: {reason}", setting.describe());
+    Some(warning(UNUSED, "", message).hint(hint))
+}
