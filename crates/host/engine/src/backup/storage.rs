@@ -1,4 +1,4 @@
-//! Where backups are stored. A path that starts with `s3://` names an object, and any other path names a file.
+//! Where backups are stored. A path that starts with `s3://` names an object, and a path that is no URL names a file.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -7,13 +7,24 @@ use std::path::Path;
 use super::{TargetFile, s3};
 use crate::{ErrorContext as _, Interrupt, Result};
 
-fn s3_url(path: &Path) -> Option<&str> {
-    path.to_str().filter(|text| text.starts_with("s3://"))
+/// Returns the URL of an object, or `None` for a file. Fails for the URL of any other storage.
+fn s3_url(path: &Path) -> io::Result<Option<&str>> {
+    let text = path.to_str().unwrap_or_default();
+    match text.split_once("://") {
+        Some(("s3", _)) => Ok(Some(text)),
+        Some((scheme, _)) if !scheme.contains(std::path::is_separator) => {
+            Err(io::Error::other(format!(
+                "`{scheme}://` is not supported: expected a file or s3://BUCKET/KEY\nhint: for storage with an S3 API, use s3:// \
+                 and set AWS_ENDPOINT_URL; otherwise use a local file, and copy it with your provider's tool"
+            )))
+        }
+        _ => Ok(None),
+    }
 }
 
 /// Opens a backup. After `interrupt`, a read that waits for S3 fails at once.
 pub(super) fn open(path: &Path, interrupt: &Interrupt) -> io::Result<Box<dyn Read>> {
-    Ok(match s3_url(path) {
+    Ok(match s3_url(path)? {
         Some(url) => Box::new(s3::Download::open(s3::Location::object(url)?, interrupt)?),
         None => Box::new(File::open(path)?),
     })
@@ -21,7 +32,7 @@ pub(super) fn open(path: &Path, interrupt: &Interrupt) -> io::Result<Box<dyn Rea
 
 /// Returns the names of the entries in a folder.
 pub(crate) fn list(folder: &Path) -> io::Result<Vec<String>> {
-    if let Some(url) = s3_url(folder) {
+    if let Some(url) = s3_url(folder)? {
         return s3::list(url);
     }
     fs::read_dir(folder)?
@@ -30,7 +41,7 @@ pub(crate) fn list(folder: &Path) -> io::Result<Vec<String>> {
 }
 
 pub(crate) fn delete(path: &Path) -> io::Result<()> {
-    match s3_url(path) {
+    match s3_url(path)? {
         Some(url) => s3::delete(s3::Location::object(url)?),
         None => fs::remove_file(path),
     }
@@ -48,7 +59,7 @@ impl Target {
     /// `expected_bytes` is an upper estimate, which selects the S3 part size. After `interrupt`, a write or commit that waits for
     /// S3 fails at once. A file uses neither argument.
     pub fn create(path: &Path, expected_bytes: u64, interrupt: &Interrupt) -> Result<Self> {
-        Ok(match s3_url(path) {
+        Ok(match s3_url(path).context("cannot write the backup")? {
             Some(url) => {
                 let upload = s3::Location::object(url)
                     .and_then(|location| s3::Upload::begin(location, expected_bytes, interrupt));
@@ -87,5 +98,29 @@ impl Write for Target {
 
     fn flush(&mut self) -> io::Result<()> {
         self.writer().flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_of_other_storage_is_not_a_file() {
+        let interrupt = Interrupt::default();
+        for url in [
+            "gs://b/a.age",
+            "az://b/a",
+            "https://b.example/a",
+            "S3://b/a",
+            "file:///a",
+        ] {
+            let written = Target::create(Path::new(url), 0, &interrupt).err().unwrap();
+            let read = open(Path::new(url), &interrupt).err().unwrap();
+            for message in [crate::with_causes(&written), read.to_string()] {
+                assert!(message.contains("expected a file or s3://"), "{message}");
+            }
+        }
+        assert_eq!(s3_url(Path::new("./gs://a")).unwrap(), None);
     }
 }
