@@ -105,7 +105,7 @@ impl Templates {
         environment.set_formatter(move |output, _, value| lock(&shared).print(output, value));
         filters::add_to(&mut environment);
         for (name, source) in files {
-            let added = environment.add_template_owned(name.clone(), source.clone());
+            let added = environment.add_template_owned(name.clone(), keep_shell_lengths(source));
             added.map_err(describe)?;
         }
         Ok(Self {
@@ -188,6 +188,35 @@ impl Templates {
     }
 }
 
+/// Escapes the shell's `${#NAME}` outside of Jinja's tags, where `{#` would start a comment.
+fn keep_shell_lengths(source: &str) -> String {
+    let (mut escaped, mut rest) = (String::new(), source);
+    while let Some((before, tag)) = rest.split_once('{') {
+        let inner = |end: &str| tag.split(end).next().unwrap_or_default();
+        let is_length = before.ends_with('$')
+            && inner("}").split_once('#').is_some_and(|(start, name)| {
+                start.is_empty() && !name.ends_with('#') && !name.contains('\n')
+            });
+        let end = match tag.chars().next() {
+            Some('{') => "}}",
+            Some('%') if inner("%}").trim_matches(['%', '-', '+', ' ']) == "raw" => "endraw",
+            Some('%') => "%}",
+            Some('#') if !is_length => "#}",
+            _ => "",
+        };
+        let length = tag.find(end).map_or(tag.len(), |start| start + end.len());
+        let (skipped, after) = tag.split_at(length);
+        let brace = if is_length {
+            "{% raw %}{{% endraw %}"
+        } else {
+            "{"
+        };
+        escaped.extend([before, brace, skipped]);
+        rest = after;
+    }
+    escaped + rest
+}
+
 fn extension(name: &str) -> &str {
     name.rsplit_once('.').map_or("", |(_, extension)| extension)
 }
@@ -232,5 +261,33 @@ fn describe(error: Error) -> Failure {
         (Some(name), Some(line)) if !name.contains(':') => format!("{name}:{line}: {message}"),
         (Some(name), _) => format!("{name}: {message}"),
         (None, _) => message,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_length_of_a_shell_variable_does_not_start_a_comment() {
+        for (source, expected) in [
+            (
+                "[ ${#a[@]} = ${#} ]\n{# note #}\n${#b}\n",
+                "[ ${#a[@]} = ${#} ]\n${#b}\n",
+            ),
+            ("{% if true %}${#a}{% endif %} ${#{{ 'b' }}}", "${#a} ${#b}"),
+            (
+                "{% raw %}${#a}{% endraw %} {{ '${#b}' }} ${#c}",
+                "${#a} ${#b} ${#c}",
+            ),
+            ("{% set a = '${#a}' %}{{ a }}{# ${#b} #}", "${#a}"),
+            ("${# note #}a ${#note#}b", "$a $b"),
+        ] {
+            let files = [("start.sh".to_owned(), source.to_owned())].into();
+            let output = Templates::compile(&files)
+                .unwrap()
+                .text("start.sh", &Value::UNDEFINED);
+            assert_eq!(output.unwrap(), expected, "{source}");
+        }
     }
 }
