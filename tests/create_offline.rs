@@ -15,6 +15,7 @@ mod gitops;
 mod help;
 mod imported_genesis;
 mod msp_folders;
+mod node_lists;
 mod own_identities;
 mod platform;
 mod private_keys;
@@ -70,6 +71,14 @@ impl Place {
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(output.status.success(), "{line}\n{said}");
         String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// The warnings and notes of a command that succeeds.
+    fn messages(&self, line: &str) -> String {
+        let output = self.command(line).output().unwrap();
+        let messages = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.success(), "{line}\n{messages}");
+        messages
     }
 
     /// The one message of a command that fails.

@@ -17,7 +17,7 @@ use chain_model::state::bundle::Bundle;
 use chain_process::suggestion::suggest;
 use chain_render::chain_update::Verb;
 use chain_render::convert::{self, ConvertedFile, Reader, layout};
-use chain_render::file_kind::{FileKind, recognise};
+use chain_render::file_kind::{FileKind, list_reader, recognise};
 use chain_runtime::Catalog;
 
 /// Reads the chain that the files describe. `stack` is the value of `--stack`.
@@ -63,22 +63,36 @@ pub fn bundle(files: &[PathBuf], engine: &Engine, printer: &Printer) -> anyhow::
     into_bundle(read(files, None, None, engine, printer)?, files)
 }
 
-/// Reads what another party exported, and the chain file that describes this party's nodes, if the files include one.
-pub(crate) fn bundle_and_chain(
+/// The files of `join`.
+pub(crate) struct PartyFiles {
+    /// What another party exported.
+    pub bundle: Bundle,
+    /// The chain file that describes this party's nodes.
+    pub own: Option<LoadedSpec>,
+    /// The files that came with a node list, such as a genesis file.
+    pub companions: Vec<RawFile>,
+}
+
+/// Reads what another party exported, and this party's chain file, if the files include one.
+pub(crate) fn party_files(
     files: &[PathBuf],
     stack: Option<&str>,
     engine: &Engine,
     printer: &Printer,
-) -> anyhow::Result<(Bundle, Option<LoadedSpec>)> {
+) -> anyhow::Result<PartyFiles> {
     let mut sorted = sort(files, None, stack, engine, printer)?;
+    let companions = sorted.select_node_list(&engine.catalog);
     let has_party = !(sorted.bundles.is_empty() && sorted.others.is_empty());
     let own = sorted.chains.pop_if(|_| has_party);
     if !sorted.chains.is_empty() && own.is_some() {
         sorted.chains.extend(own);
         return Err(sorted.too_many());
     }
-    let bundle = into_bundle(sorted.into_chain_or_bundle(engine, printer)?, files)?;
-    Ok((bundle, own.map(LoadedSpec::parse).transpose()?))
+    Ok(PartyFiles {
+        bundle: into_bundle(sorted.into_chain_or_bundle(engine, printer)?, files)?,
+        own: own.map(LoadedSpec::parse).transpose()?,
+        companions,
+    })
 }
 
 fn into_bundle(read: ConvertedFile, files: &[PathBuf]) -> anyhow::Result<Bundle> {
@@ -173,8 +187,10 @@ fn sort<'a>(
                 FileKind::Bundle => sorted.bundles.push(raw),
                 FileKind::Other(reader) if named => sorted.others.push((preferred(reader), raw)),
                 FileKind::Other(reader) => sorted.found.push((preferred(reader), raw)),
-                FileKind::Faulty(error) => return Err(error.into()),
-                FileKind::Unknown => sorted.unknown.push((raw, named)),
+                FileKind::Faulty(error) if list_reader(&raw, catalog).is_none() => {
+                    return Err(error.into());
+                }
+                FileKind::Faulty(_) | FileKind::Unknown => sorted.unknown.push((raw, named)),
             }
         }
     }
@@ -202,7 +218,25 @@ fn is_damaged_bundle(raw: &RawFile, catalog: &Catalog) -> bool {
             .map_or(true, |all| all.iter().any(is_broken))
 }
 
-impl SortedDocuments<'_> {
+impl<'a> SortedDocuments<'a> {
+    /// If the files have a node list and no bundle, gives all files of other tools to the reader of that list. Returns those files.
+    fn select_node_list(&mut self, catalog: &'a Catalog) -> Vec<RawFile> {
+        let mut unknown = self.unknown.iter().enumerate();
+        let list = unknown.find_map(|(index, (raw, _))| Some((index, list_reader(raw, catalog)?)));
+        let Some((index, reader)) = list.filter(|_| self.bundles.is_empty()) else {
+            return Vec::new();
+        };
+        let companions: Vec<RawFile> = self.others.drain(..).map(|(_, raw)| raw).collect();
+        self.others.push((reader, self.unknown.remove(index).0));
+        self.others
+            .extend(companions.iter().map(|raw| (reader, raw.clone())));
+        let named = self.unknown.iter().filter(|(_, named)| *named);
+        companions
+            .into_iter()
+            .chain(named.map(|(raw, _)| raw.clone()))
+            .collect()
+    }
+
     /// Selects among the other tools' files in a folder. A chain file comes first, because users save it beside the files that
     /// they converted. Next come the formats that a file name identifies, and then the first of the other formats.
     fn select_found(&mut self, catalog: &Catalog, printer: &Printer) {
@@ -363,6 +397,13 @@ impl SortedDocuments<'_> {
 fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
     // For an object of Kubernetes the error names the line that shows that it is no chain.
     for (raw, _) in files.iter().filter(|(_, named)| *named) {
+        if list_reader(raw, catalog).is_some() {
+            let join = suggest!("join").with(file_flags(std::slice::from_ref(&raw.path)));
+            return anyhow::anyhow!(
+                "{} lists another party's nodes\nhint: to add them to a chain, run: {join}",
+                raw.path.display()
+            );
+        }
         let is_object = raw
             .tree()
             .is_ok_and(|tree| tree.get("apiVersion").is_some());

@@ -26,6 +26,7 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
+pub(crate) use self::chosen::single_service;
 use self::chosen::stack_of;
 pub use self::chosen::{install_hint, stack_name};
 use self::plugin_flag::{FlagEffect, plugin_flags};

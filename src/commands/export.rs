@@ -19,6 +19,9 @@ use chain_render::manifest::yaml;
 use chain_render::parties::update::MAX_NAME;
 use chain_runtime::contract::Subject;
 
+/// The name under which a stack returns a warning about the files that it has written.
+const WARNING_FILE: &str = ".warning";
+
 /// Export the data that another party needs to join a chain
 ///
 /// The file contains this party's nodes with their public keys and addresses,
@@ -79,12 +82,9 @@ impl Export {
         }
         let export = export::Export::read(&chain, &settings).await?;
         if !export.unreachable.is_empty() {
-            let expose = export.publish_hint.as_deref().unwrap_or(
-                "expose the chain with --expose-type NodePort or LoadBalancer, and wait until the load balancer has an address",
-            );
             let hint = format!(
-                "{expose}\nhint: for node ports, pass --host or set `host` for each node in chain.yaml\nhint: for a party in \
-                 another namespace of this cluster, pass --reach cluster"
+                "{}\nhint: for a party in another namespace of this cluster, pass --reach cluster",
+                publish_hint(&chain, export.publish_hint.as_deref())
             );
             bail!(
                 "other parties cannot reach {}: no external address\nhint: {hint}",
@@ -148,6 +148,23 @@ impl Export {
     }
 }
 
+/// Says how the peer ports get an external address. `of_option` is the hint of a stack that needs an option for that.
+fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> String {
+    let stack = &chain.resolved.stack.plugin;
+    if stack.is_template() {
+        return format!(
+            "stack `{}` is made of templates, so `expose` publishes only its client ports, and no other party can join",
+            stack.name()
+        );
+    }
+    let expose = of_option.unwrap_or(match chain.resolved.spec.expose.kind.as_deref() {
+        Some("NodePort") => "check that the stack publishes its peer ports, and that you can list Kubernetes nodes",
+        Some("LoadBalancer") => "wait until the load balancer has an address",
+        _ => "expose the chain with --expose-type NodePort or LoadBalancer, and wait until the load balancer has an address",
+    });
+    format!("{expose}\nhint: for node ports, pass --host or set `host` for each node in chain.yaml")
+}
+
 /// Refuses an address that nobody can dial. Warns about a loopback address, and about a host that replaces the `last` one.
 fn check_host(host: &str, last: Option<&str>, context: &Context) -> anyhow::Result<()> {
     let host = host.trim_matches(['[', ']']);
@@ -203,7 +220,13 @@ fn print_foreign_format(
     let runtime = context.engine.runtime()?;
     let facts = &chain.public.facts;
     for file in convert::write(format, &chain.resolved, subjects, facts, &runtime)? {
-        context.printer.data(&file.bytes)?;
+        if file.name == WARNING_FILE {
+            context
+                .printer
+                .warning(&String::from_utf8_lossy(&file.bytes));
+        } else {
+            context.printer.data(&file.bytes)?;
+        }
     }
     Ok(())
 }

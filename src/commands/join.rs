@@ -1,5 +1,6 @@
 //! `kubectl chain join`: another party's nodes become part of the chain, or a new chain becomes part of theirs.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::bail;
@@ -9,26 +10,26 @@ use super::Context;
 use super::change::{self, Input, run_stored};
 use crate::cli::change::Settings;
 use crate::cli::change::{Change, DryRun};
-use crate::cli::files;
+use crate::cli::files::{self, PartyFiles};
 use crate::cli::spec_flags::{self, Overlay, stack_name};
 use chain_cluster::Connection;
-use chain_engine::target::{in_folder, stored_file};
+use chain_engine::target::{in_cluster, in_folder, stored_file};
 use chain_engine::transaction::exclusive;
-use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
+use chain_model::spec::{ChainFile, LoadedSpec, Metadata, RawFile};
 use chain_model::state::bundle::{Bundle, BundleMetadata};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_process::suggestion::suggest;
 use chain_render::chain_update::Verb;
 use chain_render::parties::PartyChange;
-use chain_render::resolve::outside;
+use chain_render::resolve::{DEFAULT_NAME, outside};
 use chain_runtime::{Catalog, is_file_name};
 
 /// Join another party's chain, or add a party to your chain
 ///
 /// If your chain does not exist, the command creates it with the other party's
 /// genesis block, and takes flags or a chain file as `create` does. Otherwise
-/// it adds the other party's nodes as peers. The parties exchange only the
-/// output of `export`, which has no private keys.
+/// it adds the other party's nodes as peers. The parties exchange no private
+/// keys, only the output of `export`, or a node list and a genesis file.
 ///
 /// --remove disconnects a party. First remove its votes with the `run` command.
 #[derive(Debug, Clone, Args)]
@@ -39,6 +40,9 @@ use chain_runtime::{Catalog, is_file_name};
 
   # As the first party, add the second party's nodes as peers
   kubectl chain join -f beta.yaml --chain demo
+
+  # Join a Besu or GoQuorum network that runs without this tool
+  kubectl chain join -f genesis.json -f static-nodes.json --chain demo
 
   # Remove a party that has left
   kubectl chain join --remove beta --chain demo")]
@@ -60,10 +64,10 @@ pub struct Join {
         conflicts_with = "party"
     )]
     pub remove: Option<String>,
-    /// Name of your chain (default: the name of the other party's chain)
+    /// Name of your chain (default: the name in the file)
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// Local name for the other party, if its name is already in use
+    /// Local name for the other party
     #[arg(long, value_name = "NAME")]
     pub party: Option<String>,
     #[command(flatten)]
@@ -91,7 +95,12 @@ impl Join {
                 suggest!("join", "-f", "FILE")
             );
         }
-        let (mut bundle, own) = read(&self.filename, flags.stack.as_deref(), context)?;
+        let PartyFiles {
+            mut bundle,
+            own,
+            companions,
+        } = read(&self.filename, flags.stack.as_deref(), context)?;
+        let mut file_options = take_file_options(&mut bundle, &companions);
         super::export::print_digest(&bundle, context);
         if let Some(party) = self.party {
             bundle.metadata.party = party;
@@ -102,10 +111,10 @@ impl Join {
         } = metadata.unwrap_or_default();
         let flag = &mut context.engine.connect.namespace;
         *flag = flag.take().or(namespace);
-        let chain = self
-            .chain
-            .or(name)
-            .unwrap_or_else(|| bundle.metadata.name.clone());
+        let chain = match self.chain.or(name) {
+            Some(name) => name,
+            None => default_chain(&bundle, &settings, context).await?,
+        };
         let spec = own.as_ref().map(|own| &own.file.spec);
         let file_stack = spec
             .and_then(|spec| spec.stack.clone())
@@ -113,7 +122,10 @@ impl Join {
         flags.stack = flags.stack.or(file_stack.clone());
         flags.release = flags.release.or(spec.and_then(|spec| spec.release.clone()));
         settings.options.verb = Verb::Create;
-        if let Some(file) = locked_file(&chain, &settings, context).await? {
+        let stored = locked_file(&chain, &settings, context).await?;
+        // An existing chain in a folder keeps its stored spec, and only compares the fingerprint.
+        file_options.retain(|_| stored.is_none() || settings.folder.is_none());
+        if let Some(file) = stored {
             if let Some(stack) = &file.spec.stack {
                 let release = file.spec.release.as_ref();
                 adopt_stack(
@@ -168,8 +180,80 @@ impl Join {
             files: own.iter().filter_map(|own| own.path.clone()).collect(),
             flags: Overlay::new(flags, &context.matches),
         };
-        change::run_file(input, own, &settings, context).await
+        change::run_file(input, with_options(own, file_options)?, &settings, context).await
     }
+}
+
+/// An option of a service that gets the text of a file.
+struct FileOption {
+    role: String,
+    name: String,
+    text: String,
+}
+
+/// Returns the options in which the converter has placed the user's `files`, and removes that fact from the bundle.
+fn take_file_options(bundle: &mut Bundle, files: &[RawFile]) -> Vec<FileOption> {
+    let first = bundle.spec.subjects.first_mut();
+    let fact = first.and_then(|subject| subject.facts.remove("chain.dev/files"));
+    let roles: BTreeMap<String, BTreeMap<String, String>> = fact
+        .and_then(|fact| serde_json::from_value(fact).ok())
+        .unwrap_or_default();
+    let mut options = Vec::new();
+    for (role, names) in roles {
+        options.extend(names.into_iter().filter_map(|(name, file)| {
+            let file = files.iter().find(|raw| raw.path.ends_with(&file))?;
+            // Only a text with a line break is the content of a file.
+            let end = if file.text.contains('\n') { "" } else { "\n" };
+            Some(FileOption {
+                role: role.clone(),
+                name,
+                text: format!("{}{end}", file.text),
+            })
+        }));
+    }
+    options
+}
+
+/// Sets the options in this party's chain file.
+fn with_options(
+    mut own: Option<LoadedSpec>,
+    options: Vec<FileOption>,
+) -> anyhow::Result<Option<LoadedSpec>> {
+    for FileOption { role, name, text } in options {
+        let services = &mut own.get_or_insert_default().file.spec.services;
+        let service = spec_flags::single_service(services, &role)?;
+        if service.options.insert(name.clone(), text.into()).is_some() {
+            bail!(
+                "both the chain file and -f set the option `{name}` of {role}\nhint: remove one of them"
+            );
+        }
+    }
+    Ok(own)
+}
+
+/// Returns the chain that the bundle names, or else the only chain, or else the default name of a new chain.
+async fn default_chain(
+    bundle: &Bundle,
+    settings: &Settings,
+    context: &Context,
+) -> anyhow::Result<String> {
+    if !bundle.metadata.name.is_empty() {
+        return Ok(bundle.metadata.name.clone());
+    }
+    let mut target = match &settings.folder {
+        Some(folder) => in_folder(folder, None).await?,
+        None => in_cluster(&context.engine, None, true, &context.progress).await?,
+    };
+    if target.others.len() > 1 {
+        bail!(
+            "the file names no chain\nhint: select one of these with --chain: {}",
+            target.others.join(", ")
+        );
+    }
+    Ok(target
+        .others
+        .pop()
+        .unwrap_or_else(|| DEFAULT_NAME.to_owned()))
 }
 
 /// Removes another party from a chain.
@@ -272,18 +356,16 @@ fn adopt_stack(
 }
 
 /// Reads a file of `kubectl chain export`, or another tool's file that describes nodes elsewhere.
-/// Also returns this party's chain file, if the user has passed one.
 fn read(
     filename: &[PathBuf],
     stack: Option<&str>,
     context: &Context,
-) -> anyhow::Result<(Bundle, Option<LoadedSpec>)> {
-    let (bundle, own) =
-        files::bundle_and_chain(filename, stack, &context.engine, &context.printer)?;
-    if bundle.metadata == BundleMetadata::default() {
+) -> anyhow::Result<PartyFiles> {
+    let files = files::party_files(filename, stack, &context.engine, &context.printer)?;
+    if files.bundle.metadata == BundleMetadata::default() {
         bail!(
             "the file has no chain name or party name\nhint: use a file that the `export` command wrote"
         );
     }
-    Ok((bundle, own))
+    Ok(files)
 }

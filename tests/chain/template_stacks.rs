@@ -85,6 +85,9 @@ async fn the_declared_requests_feed_every_check() {
     user.fails("stop node0 node1")
         .assert_contains("of 4 validators, 3 must run");
     user.run("restart node0");
+    let refusal = user.fails("export demo");
+    refusal.assert_contains("publishes only its client ports");
+    refusal.assert_lacks("NodePort");
 
     network.lock().unwrap().isolated = Some(2);
     user.fails("stop node1")

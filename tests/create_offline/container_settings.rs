@@ -88,7 +88,10 @@ fn a_variable_that_cannot_work_is_refused() {
         ("[{name: A, valueFrom: {}}]", "exactly one source"),
         ("[{name: A}, {name: A}]", "listed twice"),
         ("[{name: A=b}]", "invalid name"),
-        ("{A: b}", "env: [{name: NAME, value: VALUE}]"),
+        ("{A: {b: c}}", "env: [{name: NAME, value: VALUE}]"),
+        ("[{name: A, valeu: b}]", "did you mean `value`"),
+        ("[{nmae: A, value: b}]", "unknown field `nmae`"),
+        ("[A=1, {A: 2}]", "listed twice"),
     ] {
         write_spec(
             &place,
@@ -215,4 +218,152 @@ fn the_default_container_of_a_peer_with_couchdb_is_the_peer() {
         .map(|pod| &pod["metadata"]["annotations"]["kubectl.kubernetes.io/default-container"])
         .collect();
     assert_eq!(defaults, ["peer"; 4]);
+}
+
+#[test]
+fn variables_may_be_written_as_in_docker_compose() {
+    let place = Place::new();
+    for env in [
+        "{A: 1.10, B: 'x=y', C: null}",
+        "[A=1.10, B=x=y, C=]",
+        "[{A: 1.10}, B=x=y, {name: C}]",
+    ] {
+        let spec = format!("stack: fabric, orgs: 1, services: {{peer: {{env: {env}}}}}");
+        write_spec(&place, &spec);
+        let peer = &containers(&place, "peer")[0];
+        assert_eq!(variable(peer, "A")["value"], "1.10", "{env}");
+        assert_eq!(variable(peer, "B")["value"], "x=y", "{env}");
+        assert_eq!(*variable(peer, "C"), json!({"name": "C"}), "{env}");
+    }
+    write_spec(
+        &place,
+        "stack: fabric, orgs: 1, channels: [c], chaincodes: [{name: a, image: 'a:1', env: [B=x=y]}]",
+    );
+    let server = &containers(&place, "chaincode")[0];
+    assert_eq!(variable(server, "B")["value"], "x=y");
+}
+
+#[test]
+fn a_preset_timeout_can_be_replaced() {
+    let place = Place::new();
+    for (role, name) in [
+        ("orderer", "ORDERER_GENERAL_CLUSTER_RPCTIMEOUT"),
+        ("peer", "CORE_PEER_KEEPALIVE_MININTERVAL"),
+    ] {
+        let spec = format!("stack: fabric, orgs: 1, services: {{{role}: {{env: [{name}=42s]}}}}");
+        write_spec(&place, &spec);
+        let container = &containers(&place, role)[0];
+        assert_eq!(variable(container, name)["value"], "42s");
+        assert_eq!(container["env"].to_string().matches(name).count(), 1);
+        assert_eq!(container["resources"].as_object().unwrap().len(), 1);
+    }
+}
+
+/// Returns the entry of `spec.patches` that an error suggests.
+fn suggested_patch(error: &str) -> &str {
+    let start = error.find("{target:").unwrap();
+    error[start..].lines().next().unwrap()
+}
+
+#[test]
+fn one_error_names_all_variables_and_a_way_that_works() {
+    let place = Place::new();
+    write_spec(
+        &place,
+        "stack: fabric, orgs: 1, services: {
+            peer: {env: [CORE_PEER_ID=a, FABRIC_LOGGING_SPEC=debug, CORE_OPERATIONS_TLS_ENABLED=TRUE, CORE_PEER_TLS_ENABLED=true]},
+            orderer: {env: {ORDERER_OPERATIONS_TLS_ENABLED: 1}},
+            ca: {plugin: fabric_ca, env: {FABRIC_CA_SERVER_TLS_ENABLED: false, FABRIC_CA_SERVER_PORT: 8054}}}",
+    );
+    let error = place.refused(CREATE, 1);
+    for expected in [
+        "6 settings cannot be used",
+        "CORE_PEER_ID in `env` of peer would replace",
+        "use the option `logging`",
+        "CORE_OPERATIONS_TLS_ENABLED in `env` of peer would break the node",
+        "ORDERER_OPERATIONS_TLS_ENABLED in `env` of orderer would break the node",
+        "use the option `tls`",
+        "port 7054",
+    ] {
+        error.assert_contains(expected);
+    }
+    let patch = suggested_patch(&error).replace("NAME", "CORE_PEER_ID");
+    write_spec(
+        &place,
+        &format!(
+            "stack: fabric, orgs: 1, patches: [{patch}], services: {{
+            orderer: {{env: {{ORDERER_OPERATIONS_TLS_ENABLED: false}}}},
+            ca: {{plugin: fabric_ca, env: {{FABRIC_CA_SERVER_TLS_ENABLED: true}}}}}}"
+        ),
+    );
+    let peer = &containers(&place, "peer")[0];
+    assert_eq!(variable(peer, "CORE_PEER_ID")["value"], "VALUE");
+}
+
+#[test]
+fn the_error_for_a_variable_of_one_fabric_node_has_its_patch() {
+    let place = Place::new();
+    let chain = "stack: fabric, orgs: [{name: mill, peers: 2}]";
+    let node = "{name: peer1, org: mill, services: {peer: {env: [A=b]}}}";
+    write_spec(&place, &format!("{chain}, nodes: [{node}]"));
+    let error = place.refused(CREATE, 1);
+    error.assert_contains("does not use `nodes`");
+    let patch = suggested_patch(&error);
+    write_spec(&place, &format!("{chain}, patches: [{patch}]"));
+    let peers = containers(&place, "peer");
+    let has_variable = |peer: &Value| peer["env"].to_string().contains("VALUE");
+    assert_eq!(
+        peers.iter().map(has_variable).collect::<Vec<_>>(),
+        [false, true]
+    );
+}
+
+#[test]
+fn a_configuration_folder_must_be_mounted() {
+    let place = Place::new();
+    let patch = "{target: {kind: StatefulSet, name: 'x-peer*'}, patch: {spec: {template: {spec: {
+        volumes: [{name: own, configMap: {name: own}}],
+        containers: [{name: peer, volumeMounts: [{name: own, mountPath: /own/core.yaml, subPath: core.yaml}]}]}}}}}";
+    for (path, is_missing) in [
+        ("/etc/hyperledger/peercfg", true),
+        ("/etc/hyperledger/fabric/", false),
+        ("/own", false),
+    ] {
+        let services = format!("{{peer: {{env: [FABRIC_CFG_PATH={path}]}}}}");
+        let spec = format!("stack: fabric, orgs: 1, services: {services}, patches: [{patch}]");
+        write_spec(&place, &spec);
+        let messages = place.messages(CREATE);
+        assert_eq!(
+            messages.contains("nothing mounts"),
+            is_missing,
+            "{messages}"
+        );
+    }
+}
+
+#[test]
+fn load_balancer_settings_are_explained() {
+    let place = Place::new();
+    let write = |expose: &str, patch: &str| {
+        let spec = format!(
+            "stack: evm, nodes: 1, expose: {{type: LoadBalancer, {expose}}}, patches: [{patch}]"
+        );
+        write_spec(&place, &spec);
+    };
+    for field in [
+        "externalTrafficPolicy",
+        "loadBalancerClass",
+        "loadBalancerIP",
+    ] {
+        write(&format!("{field}: a"), "");
+        let error = place.refused(CREATE, 1);
+        write(
+            "",
+            &suggested_patch(&error).replace("SERVICE", "x-node0-outside"),
+        );
+        place.run(CREATE).assert_contains(field);
+    }
+    write("nodes: {node0: {sourceRanges: []}}", "");
+    let messages = place.messages(CREATE);
+    messages.assert_contains("opens node0 to all addresses");
 }

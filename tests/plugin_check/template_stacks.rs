@@ -258,3 +258,16 @@ fn mistakes_are_reported_with_their_line() {
         .assert_contains(expected);
     }
 }
+
+#[test]
+fn a_volume_that_nothing_mounts_is_reported() {
+    let user = User::new();
+    let volumes = "volumes: [{name: logs, size: 1Gi}, ";
+    copy(&user, "cometbft", &[("volumes: [", volumes)]);
+    let warning = "no container mounts the volume `logs`";
+    let report = user.fails("plugin check ./mine", 0);
+    report.assert_contains(warning);
+    report.assert_lacks("volume `data`");
+    let create = "create demo --stack ./mine --dry-run=client";
+    user.fails(create, 0).assert_contains(warning);
+}

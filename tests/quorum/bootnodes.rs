@@ -104,3 +104,38 @@ async fn parties_may_use_related_stacks_but_not_different_clients() {
     let list = alpha.file("permissioned-nodes.json").await;
     assert_eq!(list.matches("enode://").count(), 2, "{list}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_chains_join_with_the_files_of_other_tools() {
+    for stack in ["evm", "quorum"] {
+        let alpha = Operator::new(plane(), &format!("lists-alpha-{stack}")).await;
+        let beta = Operator::new(plane(), &format!("lists-beta-{stack}")).await;
+        let settings = "--nodes 1 --expose-type NodePort";
+        alpha.run(&format!("create net --stack {stack} {settings}"));
+        let genesis = alpha.file("genesis.json").await;
+        let (_, list, messages) = alpha.output("export -o static-nodes --host alpha.example");
+        assert_eq!(
+            messages.contains("--Xdns-enabled"),
+            stack == "evm",
+            "{messages}"
+        );
+        beta.write_file("genesis.json", &genesis);
+        beta.write_file("static-nodes.json", &list);
+        let join = "join -f genesis.json -f static-nodes.json";
+        for flags in [settings, settings, ""] {
+            beta.run(&format!("{join} --chain net --party alpha {flags}"));
+        }
+        assert_eq!(beta.file("genesis.json").await, genesis);
+
+        let (_, list, messages) = beta.output("export -o static-nodes --host 192.0.2.2");
+        assert!(!messages.contains("--Xdns-enabled"), "{messages}");
+        alpha.write_file("genesis.json", &genesis);
+        alpha.write_file("static-nodes.json", &list);
+        alpha.run(&format!("{join} --party beta"));
+        let (_, plan, messages) = alpha.output("join --remove beta --chain net --dry-run=server");
+        assert!(
+            (plan + &messages).contains("party beta: remove node-"),
+            "{messages}"
+        );
+    }
+}

@@ -16,7 +16,7 @@ use chain_runtime::{Catalog, PluginError, is_file_name};
 ///
 /// # Errors
 /// The role has several services.
-pub(super) fn single_service<'a>(
+pub(crate) fn single_service<'a>(
     services: &'a mut BTreeMap<String, Services>,
     role: &str,
 ) -> anyhow::Result<&'a mut Service> {

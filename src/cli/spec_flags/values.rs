@@ -6,12 +6,14 @@ use anyhow::bail;
 use serde_json::{Value, json};
 
 use super::working_directory;
-use chain_render::options::{from_text, is_file, is_folder, is_secret};
+use chain_render::options::{LIST_FILE, from_text, is_file, is_folder, is_secret};
 
 /// The text of a flag as the value of an option. `folder` is that of the chain file.
 pub(super) fn option_value(schema: &Value, text: &str, folder: &Path) -> Value {
     if is_folder(schema) || (is_file(schema) && !is_secret(schema)) {
         working_directory::locate(text, folder)
+    } else if schema.get(LIST_FILE).is_some() && Path::new(text).exists() {
+        json!([working_directory::locate(text, folder)])
     } else {
         from_text(schema, text)
     }

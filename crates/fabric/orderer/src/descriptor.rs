@@ -2,7 +2,7 @@
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
 use chain_plugin_sdk::schema;
-use fabric_service::container::requests;
+use fabric_service::container::{requests, with_variable_rules};
 use fabric_service::descriptor::{disk, kinds, need, plugin, port, takes_identity};
 use fabric_service::{CHAIN, Release, image, kind, port as ports, role};
 use serde_json::Value;
@@ -10,13 +10,18 @@ use serde_json::Value;
 use crate::options::PodOptions;
 use crate::{CONTAINER, LEDGER, REPOSITORY};
 
+/// The variables of the pod that `env` may replace.
+const PRESETS: [&str; 3] = [
+    "GENERAL_BACKOFF_MAXDELAY",
+    "GENERAL_CLUSTER_RPCTIMEOUT",
+    "GENERAL_KEEPALIVE_SERVERMININTERVAL",
+];
+
 /// The descriptor of an orderer: facts about the chain, a pod for each orderer. `options` is the schema of its own options.
 pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value) -> Descriptor {
+    let options = schema::merge([schema::of::<PodOptions>(), options]);
     Descriptor {
-        options: image::by_release(
-            schema::merge([schema::of::<PodOptions>(), options]),
-            REPOSITORY,
-        ),
+        options: with_variable_rules(image::by_release(options, REPOSITORY), "ORDERER", &PRESETS),
         on: [
             (Phase::Provision, kinds(&[CHAIN])),
             (Phase::Render, kinds(&[kind::ORDERER])),

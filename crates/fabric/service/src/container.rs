@@ -18,6 +18,27 @@ pub fn environment<N: AsRef<str>, V: AsRef<str>>(all: &[(N, V)]) -> Vec<Value> {
         .collect()
 }
 
+/// Adds the rules for the `env` of a peer or an orderer to its schema of options. `prefix` starts the names of the program's
+/// variables, and `presets` are the limits and timeouts that the user may replace.
+#[doc(hidden)]
+pub fn with_variable_rules(mut options: Value, prefix: &str, presets: &[&str]) -> Value {
+    let mut rules = json!({
+        "FABRIC_LOGGING_SPEC": {"option": "logging"},
+        "FABRIC_CFG_PATH": {"path": true, "values": ["/etc/hyperledger/fabric"]},
+        format!("{prefix}_OPERATIONS_TLS_ENABLED"): {
+            "values": ["false", "0"], "reason": "probes and health checks use plain HTTP on the operations port",
+        },
+    });
+    if let Some(rules) = rules.as_object_mut() {
+        let preset = |name| (format!("{prefix}_{name}"), json!({"preset": true}));
+        rules.extend(presets.iter().map(preset));
+    }
+    if let Some(keywords) = options.as_object_mut() {
+        keywords.insert("x-chain-variables".to_owned(), rules);
+    }
+    options
+}
+
 /// An HTTP probe of a named port.
 pub fn probe(path: &str, port: &str, period: u32, failures: u32) -> Value {
     json!({

@@ -1,24 +1,30 @@
 //! Checks that the `resources` and the `env` of each service take effect in its main container.
 
+mod rules;
+
 use std::collections::BTreeSet;
 
 use chain_model::object::{list, text};
 use chain_model::spec::env;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use serde_json::Value;
 
+use self::rules::Rule;
+pub(crate) use self::rules::{mark_presets, take_presets};
 use crate::arguments::{flag_of_variable, objects_with};
 use crate::chain_update::ChainUpdateError;
 use crate::manifest::Finished;
 use crate::resolve::{Resolved, ResolvedService};
-use crate::run::Outcome;
+use crate::run::{Outcome, node_of};
 
-/// A setting without effect.
-struct Unused {
+/// A setting that has no effect, or that breaks the node.
+struct Problem {
+    /// The name of the variable or key.
+    setting: String,
     message: String,
     hint: String,
-    /// Whether the stored spec has it too.
-    is_stored: bool,
+    /// Whether a warning is enough, as for a setting that the stored spec has too.
+    is_warning: bool,
 }
 
 /// Returns the keys of the services that have rendered a part of a pod.
@@ -39,15 +45,23 @@ pub(crate) fn services_with_pods(outcome: &Outcome) -> BTreeSet<String> {
     services.map(ResolvedService::key).collect()
 }
 
-/// Refuses each new setting without effect, and returns a warning for each one that the `stored` spec already has.
+/// Refuses all new settings that cannot work, and returns a warning for each one that the `stored` spec already has.
 pub(crate) fn check(
     resolved: &Resolved,
     stored: Option<&Value>,
     with_pods: &BTreeSet<String>,
+    subjects: &[Subject],
     objects: &[Finished],
 ) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
-    let mut warnings = Vec::new();
-    for service in resolved.all().chain(resolved.overrides.values()) {
+    let (mut warnings, mut errors) = (Vec::new(), Vec::<Problem>::new());
+    let stored = stored.unwrap_or(&Value::Null);
+    let of_nodes = resolved.overrides.iter();
+    let of_nodes = of_nodes.map(|((index, _), service)| (service, Some(*index)));
+    for (service, node) in resolved
+        .all()
+        .map(|service| (service, None))
+        .chain(of_nodes)
+    {
         let mut names = env::references(&service.resources).into_iter();
         if let Some((_, name)) = names.find(|(_, name)| crate::shape::is_vault_name(name)) {
             return Err(ChainUpdateError::Fixed {
@@ -64,29 +78,107 @@ pub(crate) fn check(
         if service.resources.is_null() || !is_known {
             continue;
         }
-        for Unused {
-            message,
-            hint,
-            is_stored,
-        } in unused(service, stored.unwrap_or(&Value::Null), objects)
-        {
-            if !is_stored {
-                return Err(ChainUpdateError::Fixed { message, hint });
+        let has_no_pod = |index: &usize| {
+            let mut subjects_of_nodes = subjects.iter().map(|subject| node_of(subject, subjects));
+            !subjects_of_nodes.any(|node| node == Some(*index))
+        };
+        let problems = match node.filter(has_no_pod) {
+            Some(index) => of_unused_node(resolved, service, index, stored, subjects),
+            None => problems(service, stored, objects),
+        };
+        for problem in problems {
+            if problem.is_warning {
+                let note = Diagnostic {
+                    severity: Severity::Warning,
+                    code: "unused".to_owned(),
+                    path: String::new(),
+                    message: problem.message,
+                    hint: Some(problem.hint),
+                };
+                warnings.push((service.plugin.name().to_owned(), note));
+            } else if errors.iter().all(|other| other.message != problem.message) {
+                errors.push(problem);
             }
-            let note = Diagnostic {
-                severity: Severity::Warning,
-                code: "unused".to_owned(),
-                path: String::new(),
-                message,
-                hint: Some(hint),
-            };
-            warnings.push((service.plugin.name().to_owned(), note));
         }
     }
-    Ok(warnings)
+    refusal(&errors).map_or(Ok(warnings), Err)
 }
 
-fn unused(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> Vec<Unused> {
+/// Returns one error that names all problems.
+fn refusal(problems: &[Problem]) -> Option<ChainUpdateError> {
+    let message = match problems {
+        [] => return None,
+        [only] => only.message.clone(),
+        _ => {
+            let names: Vec<&str> = problems.iter().map(|problem| &*problem.setting).collect();
+            let lines: Vec<&str> = problems.iter().map(|problem| &*problem.message).collect();
+            let (count, names) = (names.len(), names.join(", "));
+            format!(
+                "{count} settings cannot be used: {names}\n  {}",
+                lines.join("\n  ")
+            )
+        }
+    };
+    let mut seen = BTreeSet::new();
+    let hints = problems
+        .iter()
+        .flat_map(|problem| problem.hint.split("\nhint: "));
+    let hints: Vec<&str> = hints.filter(|hint| seen.insert(*hint)).collect();
+    let hint = hints.join("\nhint: ");
+    Some(ChainUpdateError::Fixed { message, hint })
+}
+
+fn is_stored(stored: &Value, variable: &Value) -> bool {
+    let mut owners = objects_with(stored, "env").into_iter();
+    owners.any(|owner| list(owner, &["env"]).contains(variable))
+}
+
+/// Returns the entry of `spec.patches` that sets a variable in the main container of the `target`.
+fn patch(service: &ResolvedService, target: &str, name: &str) -> String {
+    let container = &service.plugin.descriptor.container;
+    let pod =
+        format!("{{containers: [{{name: {container}, env: [{{name: {name}, value: 'VALUE'}}]}}]}}");
+    format!("{{target: {{{target}}}, patch: {{spec: {{template: {{spec: {pod}}}}}}}}}")
+}
+
+/// Returns a problem for each variable of an entry of `nodes` that the stack does not turn into a pod.
+fn of_unused_node(
+    resolved: &Resolved,
+    service: &ResolvedService,
+    index: usize,
+    stored: &Value,
+    subjects: &[Subject],
+) -> Vec<Problem> {
+    let entry = resolved.spec.node_entries().into_iter().nth(index);
+    let entry = entry.unwrap_or_default();
+    let node = entry.name.unwrap_or_else(|| index.to_string());
+    let full_name = entry
+        .org
+        .map_or(node.clone(), |org| format!("{node}.{org}"));
+    let meant = subjects.iter().find(|subject| subject.name == full_name);
+    let workload =
+        meant.and_then(|subject| subject.workload.as_ref()?.strip_prefix("statefulset/"));
+    let target = format!("kind: StatefulSet, name: {}", workload.unwrap_or("NAME"));
+    let own = entry.services.get(&service.key());
+    let variables = own.into_iter().flat_map(|own| env::split(&own.resources).1);
+    let problem = |variable| {
+        let (name, stack) = (text(variable, &["name"]), resolved.stack.plugin.name());
+        Problem {
+            setting: name.to_owned(),
+            message: format!(
+                "{name} in `env` of {node} has no effect, because stack `{stack}` does not use `nodes`"
+            ),
+            hint: format!(
+                "to set a variable of one node, add this to `spec.patches` instead: {}",
+                patch(service, &target, name)
+            ),
+            is_warning: is_stored(stored, variable),
+        }
+    };
+    variables.map(problem).collect()
+}
+
+fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> Vec<Problem> {
     let (resources, variables) = env::split(&service.resources);
     let (name, plugin) = (&service.instance, service.plugin.name());
     let containers = || {
@@ -96,53 +188,85 @@ fn unused(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> Ve
                 .or_else(|| object.of_kind("Deployment"))?;
             let mut containers =
                 list(&workload.value, &["spec", "template", "spec", "containers"]).iter();
-            containers
-                .find(|container| text(container, &["name"]) == service.plugin.descriptor.container)
-                .cloned()
+            let container = containers.find(|container| {
+                text(container, &["name"]) == service.plugin.descriptor.container
+            })?;
+            Some((workload.kind().to_owned(), container.clone()))
         })
     };
-    let before = |key| {
-        objects_with(stored, key)
-            .into_iter()
-            .filter_map(move |owner| owner.get(key))
-    };
-    let was_stored =
-        |variable: &Value| before("env").any(|variables| list(variables, &[]).contains(variable));
-    if containers().next().is_none() {
+    let Some((kind, _)) = containers().next() else {
         let key = if resources.is_null() {
             "env"
         } else {
             "resources"
         };
-        return vec![Unused {
+        let mut before = objects_with(stored, "resources").into_iter();
+        return vec![Problem {
+            setting: format!("{name}.{key}"),
             message: format!(
                 "`{key}` of {name} reaches no pod, because plugin `{plugin}` has no main container"
             ),
             hint: format!("remove `{key}` from {name}"),
-            is_stored: variables.iter().all(was_stored)
-                && (resources.is_null() || before("resources").any(|old| *old == resources)),
+            is_warning: variables.iter().all(|variable| is_stored(stored, variable))
+                && (resources.is_null()
+                    || before.any(|owner| owner.get("resources") == Some(&resources))),
         }];
-    }
-    let conflict = |variable: &Value| {
-        let variable_name = text(variable, &["name"]);
-        let setting =
-            match containers().find(|container| list(container, &["env"]).contains(variable)) {
-                Some(container) => format!(
-                    "the argument {} that plugin `{plugin}` depends on",
-                    flag_of_variable(service, list(&container, &["args"]), variable_name)?
-                ),
-                None => format!(
-                    "a variable that plugin `{plugin}` sets, by itself or from another setting"
-                ),
-            };
-        Some(Unused {
-            message: format!("{variable_name} in `env` of {name} would replace {setting}"),
-            hint: format!(
-                "remove {variable_name} from `env`; to see whether an option has this effect, run: {}",
-                chain_process::suggest!("plugin", "info", plugin)
+    };
+    let find_option = format!(
+        "to see whether an option has this effect, run: {}",
+        chain_process::suggest!("plugin", "info", plugin)
+    );
+    let problem = |variable: &Value| {
+        let (variable_name, rule) = (text(variable, &["name"]), Rule::of(service, variable));
+        let mut is_warning = is_stored(stored, variable);
+        let container =
+            containers().find(|(_, container)| list(container, &["env"]).contains(variable));
+        let (effect, hint) = match (container, rule.objection(service, variable)) {
+            (_, Some(reason)) => (
+                format!("would break the node: {reason}"),
+                format!("remove {variable_name} from `env`"),
             ),
-            is_stored: was_stored(variable),
+            (None, _) => (
+                format!(
+                    "would replace a variable that plugin `{plugin}` sets, by itself or from another setting"
+                ),
+                format!(
+                    "remove the variable from `env`; {find_option}\nhint: to replace the variable at your own risk, add this to `spec.patches`: {}",
+                    patch(service, &format!("kind: {kind}"), "NAME")
+                ),
+            ),
+            (Some((_, container)), _) => {
+                if let Some(path) = rule.missing_path(variable, &container) {
+                    // The user's own image may have the path.
+                    is_warning = true;
+                    (
+                        format!(
+                            "names {path}, which nothing mounts; the node cannot start unless its image has this path"
+                        ),
+                        format!(
+                            "remove {variable_name} from `env`, or mount the path with a patch"
+                        ),
+                    )
+                } else {
+                    let flag =
+                        flag_of_variable(service, list(&container, &["args"]), variable_name)?;
+                    (
+                        format!(
+                            "would replace the argument {flag} that plugin `{plugin}` depends on"
+                        ),
+                        format!("remove the variable from `env`; {find_option}"),
+                    )
+                }
+            }
+        };
+        Some(Problem {
+            setting: variable_name.to_owned(),
+            message: format!("{variable_name} in `env` of {name} {effect}"),
+            hint: rule.option.map_or(hint, |option| {
+                format!("remove {variable_name} from `env`, and use the option `{option}`")
+            }),
+            is_warning,
         })
     };
-    variables.iter().filter_map(conflict).collect()
+    variables.iter().filter_map(problem).collect()
 }

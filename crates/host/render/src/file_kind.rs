@@ -102,6 +102,19 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     FileKind::Unknown
 }
 
+/// Returns the reader of a file that lists another party's nodes. Its format has the key `[]=PREFIX`, and the first entry of
+/// the file starts with that prefix.
+#[doc(hidden)]
+pub fn list_reader<'a>(raw: &RawFile, catalog: &'a Catalog) -> Option<Reader<'a>> {
+    readers(catalog).find(|(_, format)| {
+        let mut prefixes = format.keys.iter().filter_map(|key| key.strip_prefix("[]="));
+        prefixes.any(|prefix| {
+            let first = || plugin_yaml::word_list(&raw.text).into_iter().next();
+            raw.text.contains(prefix) && first().is_some_and(|entry| entry.starts_with(prefix))
+        })
+    })
+}
+
 /// Whether the tree has the value that `/a/b` or `/a/b=text` describes. `*` is any item of a list, and `~1` is a slash.
 fn has_pointer(tree: &Node, word: &str) -> bool {
     let Some(word) = word.strip_prefix('/') else {

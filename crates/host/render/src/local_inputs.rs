@@ -15,7 +15,9 @@ use plugin_yaml::json_pointer::escape;
 use serde_json::{Value, json};
 
 use crate::chain_update::ChainUpdateError;
-use crate::options::{aliases, is_file, is_folder, is_key_folder, is_secret, properties};
+use crate::options::{
+    LIST_FILE, aliases, is_file, is_folder, is_key_folder, is_secret, properties,
+};
 use crate::{Resolved, ResolvedService, settings, undeclared};
 
 /// The start of the permission to receive one file, folder or variable. A plugin cannot request it.
@@ -32,7 +34,8 @@ pub fn path_keys(plugin: &Plugin) -> BTreeMap<String, bool> {
             if is_secret(property) {
                 keys.extend(["File", "Env"].map(|suffix| (format!("{name}{suffix}"), true)));
             }
-            if is_folder(property) || (is_file(property) && !is_secret(property)) {
+            let is_read = is_file(property) || property.get(LIST_FILE).is_some();
+            if is_folder(property) || (is_read && !is_secret(property)) {
                 keys.insert(name.to_owned(), is_key_folder(property));
             }
         }

@@ -6,6 +6,7 @@
 
 mod bulk;
 mod file;
+mod list_file;
 pub mod private_fields;
 mod typed;
 mod violations;
@@ -25,6 +26,8 @@ use chain_runtime::nearest;
 
 pub use chain_operate::service::{Options, Secret};
 pub(crate) use file::{read_base64, read_text};
+#[doc(hidden)]
+pub use list_file::KEYWORD as LIST_FILE;
 pub use typed::from_text;
 pub use violations::describe_violation;
 
@@ -329,6 +332,9 @@ fn parse_option(
                 .as_str()
                 .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a string")))?;
             return Ok(ParsedOption::Secret(name.to_owned(), text.to_owned()));
+        }
+        if property.get(LIST_FILE).is_some() {
+            return list_file::entries(name, value, property, loaded).map(ParsedOption::Public);
         }
         if is_file(property) {
             let path = value

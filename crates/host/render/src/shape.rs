@@ -223,7 +223,7 @@ fn settings(
                 .map(|service| {
                     let own =
                         node.and_then(|index| resolved.overrides.get(&(index, service.key())));
-                    let resources = own.unwrap_or(service).resources.clone();
+                    let resources = crate::container_settings::mark_presets(own.unwrap_or(service));
                     let settings = RoleSettings {
                         resources,
                         security: Value::Null,

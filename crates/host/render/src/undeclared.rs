@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_model::object::{get, list, text};
 use chain_model::state::labels::{IMAGES, KEEP};
 use chain_process::suggestion::suggest;
-use chain_runtime::contract::{Diagnostic, Place, Severity};
+use chain_runtime::contract::{Diagnostic, Place, Severity, Source};
 use chain_runtime::{Plugin, is_file_name};
 use serde_json::Value;
 
@@ -124,6 +124,36 @@ pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Dia
         }
     }
     notes
+}
+
+/// Returns a warning for each disk volume of a template plugin that no container mounts. Such a volume gets no PVC.
+#[doc(hidden)]
+pub fn unused_volumes(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Diagnostic)> {
+    let is_mounted = |name: &String| {
+        let mut bindings = outcome
+            .parts
+            .iter()
+            .flat_map(|part| &part.rendered.bindings);
+        bindings
+            .any(|binding| matches!(&binding.source, Source::Volume((volume, _)) if volume == name))
+    };
+    let plugins = resolved.all().map(|service| &service.plugin);
+    let notes = plugins.filter(|plugin| plugin.is_template()).flat_map(|plugin| {
+        let volumes = plugin.declared().volumes.iter();
+        let disks = volumes.filter(|volume| !["memory", "scratch"].contains(&volume.medium.as_str()));
+        let unused = disks.map(|volume| &volume.name).filter(|name| !is_mounted(name));
+        unused.map(|name| {
+            let note = Diagnostic {
+                severity: Severity::Warning,
+                code: "unused-volume".to_owned(),
+                path: String::new(),
+                message: format!("no container mounts the volume `{name}`, so it gets no PVC and stores no data"),
+                hint: Some(format!("add `{{path: PATH, volume: {name}}}` to the `mounts` of a container, or remove the volume")),
+            };
+            (plugin.name().to_owned(), note)
+        })
+    });
+    notes.collect()
 }
 
 /// Returns what the third-party plugin of a single node renders without a permission. Its output is later merged under the name

@@ -131,6 +131,23 @@ impl Endpoint {
         endpoint.checked()
     }
 
+    /// Whether the host leads every pod to itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_local(&self) -> bool {
+        match self
+            .host
+            .parse::<IpAddr>()
+            .map(|address| address.to_canonical())
+        {
+            Ok(address) => address.is_loopback() || address.is_unspecified(),
+            Err(_) => {
+                let name = self.host.trim_end_matches('.').to_ascii_lowercase();
+                name == "localhost.localdomain" || name.rsplit('.').next() == Some("localhost")
+            }
+        }
+    }
+
     fn checked(self) -> Result<Self, EnodeError> {
         if self.host.parse::<IpAddr>().is_ok() || is_host_name(&self.host) {
             Ok(self)
@@ -199,6 +216,20 @@ impl Enode {
             id,
             endpoint: Some(endpoint),
         }
+    }
+
+    /// Reads a URL or a node ID that a user has assembled. Tools print the key with `0x`, or with the `04` of an uncompressed
+    /// point. Clients reject both prefixes.
+    #[doc(hidden)]
+    pub fn parse_lenient(text: &str) -> Result<Self, EnodeError> {
+        let rest = text.strip_prefix("enode://").unwrap_or(text);
+        let key = rest
+            .strip_prefix("0x")
+            .or(rest.strip_prefix("0X"))
+            .unwrap_or(rest);
+        let has_tag = key.find('@').unwrap_or(key.len()) == 130;
+        let key = key.strip_prefix("04").filter(|_| has_tag).unwrap_or(key);
+        format!("enode://{key}").parse()
     }
 }
 
@@ -303,6 +334,18 @@ mod tests {
             let enode: Enode = text.parse().unwrap();
             assert_eq!(enode, Enode { id, endpoint: None });
             assert_eq!(enode.to_string(), format!("enode://{id}"));
+        }
+    }
+
+    #[test]
+    fn only_the_lenient_parser_removes_the_prefixes_of_a_key() {
+        let plain = format!("enode://{}@a:1", id());
+        for prefix in ["0x", "0X", "04", "0x04"] {
+            let url = plain.replace("//", &format!("//{prefix}"));
+            assert!(url.parse::<Enode>().is_err(), "{url}");
+            assert_eq!(Enode::parse_lenient(&url).unwrap().to_string(), plain);
+            let key = Enode::parse_lenient(&format!("{prefix}{}", id()));
+            assert_eq!(key.unwrap().id, id());
         }
     }
 

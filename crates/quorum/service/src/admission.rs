@@ -71,7 +71,7 @@ pub fn check(
     let bootnodes = options.get("bootnodes").and_then(Value::as_array);
     let bootnodes = bootnodes.into_iter().flatten().filter_map(Value::as_str);
     let listed: BTreeSet<String> = bootnodes
-        .filter_map(|url| Some(url.parse::<Enode>().ok()?.id.address().to_string()))
+        .filter_map(|url| Some(Enode::parse_lenient(url).ok()?.id.address().to_string()))
         .collect();
     let probe = ChainProbe::new(topology, host)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {

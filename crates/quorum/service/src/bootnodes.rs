@@ -13,10 +13,21 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::facts::known;
+use crate::genesis_settings::Imported;
 use crate::{CLIENT, Nodes, P2P};
 
 /// The pattern of an entry of the option `bootnodes`.
-pub const PATTERN: &str = "^enode://[0-9a-fA-F]{128}@[^ ,?]+([?][a-z]+=[0-9]+(&[a-z]+=[0-9]+)?)?$";
+pub const PATTERN: &str =
+    "^enode://(0[xX])?(04)?[0-9a-fA-F]{128}@[^ ,?]+([?][a-z]+=[0-9]+(&[a-z]+=[0-9]+)?)?$";
+
+/// [`PATTERN`] in words.
+#[doc(hidden)]
+pub const ENTRY: &str =
+    "an enode URL: expected enode://PUBLIC_KEY@HOST:PORT, with a key of 128 hex digits";
+
+/// The key in the `extra` of a node that another party runs without this tool.
+#[doc(hidden)]
+pub const FROM_NODE_LIST: &str = "fromNodeList";
 
 /// The name of the UDP port for discovery. It has the number of the port [`P2P`].
 pub const DISCOVERY_PORT: &str = "discovery";
@@ -53,7 +64,23 @@ impl Peering {
 pub fn joins_network(nodes: &Nodes, host: &dyn Host) -> bool {
     nodes
         .all()
-        .any(|node| Peering::of(host, node).joins_network)
+        .any(|node| node_joins_network(nodes, host, node))
+}
+
+/// Whether a node has an imported genesis file, and a bootnode or another operator's node list.
+pub(crate) fn node_joins_network(nodes: &Nodes, host: &dyn Host, node: &Subject) -> bool {
+    let imports_genesis = || {
+        let imported: Imported = known(host, &node.id, CLIENT).unwrap_or_default();
+        imported.genesis_settings.is_some()
+    };
+    Peering::of(host, node).joins_network
+        || (!node.foreign && nodes.all().any(is_from_node_list) && imports_genesis())
+}
+
+/// Whether another party runs the node without this tool.
+pub(crate) fn is_from_node_list(node: &Subject) -> bool {
+    let extra = || serde_json::from_str::<Value>(&node.extra).unwrap_or_default();
+    node.foreign && extra().get(FROM_NODE_LIST).is_some()
 }
 
 /// Whether other operators run nodes of the network: parties of the chain, or the members of a network that it joins.
@@ -72,6 +99,8 @@ pub struct Bootnodes {
     path: &'static str,
     /// A message for each entry that is left out.
     invalid: Vec<String>,
+    /// A warning for each address that the nodes cannot use.
+    unusable: Diagnostics,
 }
 
 impl Bootnodes {
@@ -100,24 +129,30 @@ impl Bootnodes {
         let record = url.strip_prefix("enr:");
         if record.is_some_and(|text| text.bytes().all(is_base64)) {
             self.records.push(url.to_owned());
-        } else if !url.is_empty() {
-            let mut enode: Enode = url.parse().map_err(|fault| match fault {
+        } else if url.starts_with("enode://") {
+            // Besu also reads the entries of a genesis file by itself, so these must be exact.
+            let parsed = match self.path {
+                "/genesis" => url.parse(),
+                _ => Enode::parse_lenient(url),
+            };
+            let mut enode = parsed.map_err(|fault| match fault {
                 EnodeError::Malformed(_) => FORMAT,
                 EnodeError::Id(_) => "its node ID is not a secp256k1 public key",
                 EnodeError::Host(_) => "its host is not an IP address or a host name",
                 EnodeError::Port { .. } => "its port is not a number up to 65535",
             })?;
             enode.endpoint.as_mut().ok_or(FORMAT)?.raft_port = None;
-            if self.enodes.iter().all(|other| other.id != enode.id) {
-                self.enodes.push(enode);
-            }
+            let warning = add_distinct(&mut self.enodes, enode, self.path);
+            self.unusable.extend(warning);
+        } else if !url.is_empty() {
+            return Err(FORMAT);
         }
         Ok(())
     }
 
     /// Refuses invalid entries.
     pub fn check(&self) -> Result<(), Diagnostics> {
-        let hint = "ask the operator of the bootnode for the `enode` that admin_nodeInfo returns";
+        let hint = "ask the operator of the bootnode for the `enode` that admin_nodeInfo returns, with the node's external address";
         self.invalid.first().map_or(Ok(()), |message| {
             Err(vec![
                 error("bootnodes", self.path, message.clone()).hint(hint),
@@ -125,10 +160,13 @@ impl Bootnodes {
         })
     }
 
-    /// A warning for each entry that is left out.
+    /// A warning for each entry that is left out or cannot be dialed.
     pub fn warnings(&self) -> impl Iterator<Item = Diagnostic> {
         let ignored = |message| warning("bootnodes", self.path, format!("{message}; ignoring it"));
-        self.invalid.iter().map(ignored)
+        self.invalid
+            .iter()
+            .map(ignored)
+            .chain(self.unusable.clone())
     }
 
     /// The bootnodes that have a discovery port.
@@ -159,6 +197,32 @@ impl Bootnodes {
             joins_network: external_peers && imports_genesis,
         }
     }
+}
+
+/// Adds a node to a list, unless the list has its key. Returns a warning if the nodes of the chain cannot use its address.
+#[doc(hidden)]
+pub fn add_distinct(list: &mut Vec<Enode>, enode: Enode, path: &str) -> Option<Diagnostic> {
+    let (id, endpoint) = (enode.id, enode.endpoint.clone()?);
+    let name = format!("enode://{:.8}…", id.to_string());
+    let (message, hint) = if let Some(first) = list.iter().find(|other| other.id == id) {
+        let first = first.endpoint.as_ref();
+        let first =
+            first.filter(|first| (&first.host, first.port) != (&endpoint.host, endpoint.port))?;
+        (
+            format!("{name} is listed twice; the nodes dial {first}, and ignore {endpoint}"),
+            "a client keeps one address for each key; list the preferred address first, or use a DNS name",
+        )
+    } else {
+        list.push(enode);
+        if !endpoint.is_local() {
+            return None;
+        }
+        (
+            format!("{name} has the address {endpoint}, which leads each pod to itself"),
+            "ask the node's operator for its external address, and put that into the URL",
+        )
+    };
+    Some(warning("bootnodes", path, message).hint(hint))
 }
 
 /// The host name of a node, or `None` if its URL has an IP address.
@@ -247,6 +311,42 @@ mod tests {
             assert!(message.len() < 100, "{message}");
             assert_eq!((all.warnings().count(), all.discoverable().count()), (1, 1));
         }
+    }
+
+    #[test]
+    fn an_address_that_the_nodes_cannot_use_is_named() {
+        let warnings = |urls: &[String]| -> Vec<String> {
+            let all = Bootnodes::parse(urls, "/bootnodes");
+            all.check().unwrap();
+            all.warnings().map(|warning| warning.message).collect()
+        };
+        for host in [
+            "127.0.0.1",
+            "127.1.2.3",
+            "0.0.0.0",
+            "[::1]",
+            "[::]",
+            "[::ffff:127.0.0.1]",
+            "LocalHost",
+        ] {
+            let found = warnings(&[url(0, &format!("{host}:30303"))]);
+            assert!(found[0].contains(host), "{found:?}");
+        }
+        let first = url(0, "192.0.2.1:30303");
+        assert!(warnings(&[first.clone(), format!("{first}?discport=0")]).is_empty());
+        let found = warnings(&[first, url(0, "192.0.2.1:30304")]);
+        assert!(found[0].ends_with("dial 192.0.2.1:30303, and ignore 192.0.2.1:30304"));
+    }
+
+    #[test]
+    fn a_key_may_start_with_0x_except_in_a_genesis_file() {
+        let plain = url(0, "192.0.2.1:30303");
+        let urls = [plain.replace("//", "//0x")];
+        assert_eq!(
+            texts(Bootnodes::parse(&urls, "/bootnodes").discoverable()),
+            [plain]
+        );
+        assert!(Bootnodes::parse(&urls, "/genesis").check().is_err());
     }
 
     #[test]

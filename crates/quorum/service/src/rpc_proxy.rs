@@ -115,7 +115,7 @@ pub fn add_sidecar(
         return builder;
     };
     // A node that joins a network is not in sync before it has a peer, even if it is the chain's only node.
-    let joins = crate::bootnodes::Peering::of(at.host, node).joins_network;
+    let joins = crate::bootnodes::node_joins_network(nodes, at.host, node);
     let peers = min_peers(nodes, node).max(joins.into());
     let mut environment = vec![
         json!({"name": "PORT", "value": port().number.to_string()}),

@@ -27,7 +27,7 @@ use crate::nodes::party_of;
 use crate::operation::report;
 use crate::probe::{ChainProbe, MAX_WATCH_MS, NodeState};
 use crate::rpc::Client;
-use crate::voting::{StoredChain, methods, voting_address};
+use crate::voting::{StoredChain, methods, parse_validator};
 use crate::{CHAIN, rpc, timeout, transitions};
 
 /// Milliseconds between two rounds.
@@ -106,16 +106,7 @@ impl Vote {
             let hint = "add a member with `kubectl chain apply`, or remove one with `kubectl chain run raft-remove member=NODE`";
             return Err(refuse_with("consensus", "", message, hint));
         };
-        let address = |node: &str| voting_address(host, node, identity);
-        let named = nodes.all().find(|node| node.name == args.validator);
-        let target = match named.and_then(|node| address(&node.id)) {
-            Some(address) => address,
-            None => Address::checked(&args.validator).map_err(|fault| {
-                let known: Vec<&str> = nodes.all().map(|node| node.name.as_str()).collect();
-                let hint = format!("use an address or one of these nodes: {}", known.join(", "));
-                refuse_with("validator", "/validator", fault.to_string(), hint)
-            })?,
-        };
+        let target = parse_validator(&args.validator, nodes, host, identity)?;
         Ok(Self {
             methods,
             join,

@@ -7,6 +7,7 @@ use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Act, Diagnostics, Host};
 use quorum_formats::address::Address;
+use quorum_formats::enode::Enode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -14,7 +15,7 @@ use crate::facts::{ClientFacts, ClientVotes, Identity, VoteMethods, known};
 use crate::fault::refuse_with;
 use crate::operation::step;
 use crate::quorum::hook;
-use crate::{CHAIN, CLIENT, timeout};
+use crate::{CHAIN, CLIENT, Nodes, timeout};
 use chain_plugin_sdk::descriptor::Changes;
 
 impl VoteMethods {
@@ -79,7 +80,7 @@ pub fn operations() -> Vec<Operation> {
             "type": "object", "additionalProperties": false, "required": ["validator"],
             "properties": {
                 "validator": {
-                    "type": "string", "description": "node name, or the address of another party's validator",
+                    "type": "string", "description": "node name, or the address or enode URL of another party's validator",
                 },
                 "timeout": timeout::schema(),
                 "patience": timeout::alias_schema(),
@@ -112,6 +113,34 @@ pub fn voting_address(host: &dyn Host, node: &str, identity: Identity) -> Option
         _ => facts.node_address,
     };
     text.parse().ok()
+}
+
+/// Returns the address that the argument `validator` means: a node name, an address, an enode URL or a node's public key.
+pub(crate) fn parse_validator(
+    text: &str,
+    nodes: &Nodes,
+    host: &dyn Host,
+    identity: Identity,
+) -> Result<Address, Diagnostics> {
+    let refuse = |message: String| {
+        let known: Vec<&str> = nodes.all().map(|node| node.name.as_str()).collect();
+        let hint = format!("use an address or one of these nodes: {}", known.join(", "));
+        refuse_with("validator", "/validator", message, hint)
+    };
+    let named = nodes.all().find(|node| node.name == text);
+    if let Some(address) = named.and_then(|node| voting_address(host, &node.id, identity)) {
+        return Ok(address);
+    }
+    // Only the key matters, so the rest of a URL may be incomplete.
+    let key = text.trim().split('@').next().unwrap_or_default();
+    match Enode::parse_lenient(key) {
+        Ok(_) if identity == Identity::Account => Err(refuse(
+            "this consensus identifies a validator by its account, which an enode URL does not contain".to_owned(),
+        )),
+        Ok(enode) => Ok(enode.id.address()),
+        Err(error) if key.starts_with("enode:") => Err(refuse(error.to_string())),
+        Err(_) => Address::checked(text).map_err(|error| refuse(error.to_string())),
+    }
 }
 
 /// The stored state of the chain.
@@ -160,6 +189,26 @@ mod tests {
     use chain_plugin_sdk::TestHost;
 
     use super::*;
+
+    #[test]
+    fn a_validator_may_be_named_by_its_node_key() {
+        let (nodes, host) = (Nodes::new(crate::fixture::topology(1, 0)), TestHost::new());
+        let parse = |text: &str, identity| parse_validator(text, &nodes, &host, identity);
+        let id = crate::fixture::key(5).id();
+        let url = format!("enode://{id}@192.0.2.1:30303?discport=0");
+        for text in [
+            &url,
+            &format!("enode://0x{id}@a"),
+            &format!("0x{id}"),
+            &id.address().to_string(),
+        ] {
+            assert_eq!(parse(text, Identity::Node).unwrap(), id.address(), "{text}");
+        }
+        let error = |text: &str, identity| parse(text, identity).unwrap_err().remove(0).message;
+        assert!(error(&url, Identity::Account).contains("by its account"));
+        assert!(error("enode://12@a:1", Identity::Node).contains("not a node ID"));
+        assert!(error("nod0", Identity::Node).contains("invalid address"));
+    }
 
     #[test]
     fn a_client_names_its_methods_and_goquorum_need_not() {

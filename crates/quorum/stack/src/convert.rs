@@ -65,7 +65,7 @@ impl Client {
         let tool = format(GENESIS_TOOL, &genesis_tool::FILES, &[], true);
         let static_nodes = Format {
             write: true,
-            ..format(static_nodes::STATIC_NODES, &[], &[], false)
+            ..format(static_nodes::STATIC_NODES, &[], &["[]=enode://"], true)
         };
         if self == Self::GoQuorum {
             return vec![tool, static_nodes];
@@ -112,6 +112,10 @@ impl Client {
             .flatten()
             .collect();
         let mut notes = Notes::default();
+        if format == static_nodes::STATIC_NODES {
+            let bundle = static_nodes::read(&files, self, &mut notes)?;
+            return Ok((bundle.to_string(), notes.0));
+        }
         let spec = match format {
             GENESIS_TOOL => genesis_tool::read(&files, &listing, self, &mut notes)?,
             BESU_CONFIG => besu_config::read(single(&files)?, &listing, &mut notes)?,

@@ -53,6 +53,14 @@ const HOURS: &str = r"^[1-9][0-9]*(\.[0-9]+)?h$";
 
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schemars(extend("x-chain-variables" = {
+    "FABRIC_CA_SERVER_TLS_ENABLED": {"option": "tls", "reason": "probes and clients follow the option `tls`"},
+    "FABRIC_CA_SERVER_PORT": {"values": ["7054"], "reason": "probes and the Service use port 7054"},
+    "FABRIC_CA_SERVER_ADDRESS": {"values": ["0.0.0.0", "::"], "reason": "probes and the Service use the address of the pod"},
+    "FABRIC_CA_SERVER_TLS_CLIENTAUTH_TYPE": {
+        "values": ["NoClientCert", "RequestClientCert", "VerifyClientCertIfGiven"], "reason": "probes have no client certificate",
+    },
+}))]
 #[allow(clippy::doc_markdown, reason = "the comments are help text")]
 struct Options {
     /// CA name that clients use; defaults to the server's name, such as ca.org1

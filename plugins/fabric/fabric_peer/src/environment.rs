@@ -37,6 +37,16 @@ pub struct Environment<'a> {
     pub owns_all_orderers: bool,
 }
 
+/// The variables that `env` may replace.
+pub const PRESETS: [&str; 6] = [
+    "PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD",
+    "PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL",
+    "PEER_KEEPALIVE_CLIENT_TIMEOUT",
+    "PEER_KEEPALIVE_DELIVERYCLIENT_INTERVAL",
+    "PEER_KEEPALIVE_DELIVERYCLIENT_TIMEOUT",
+    "PEER_KEEPALIVE_MININTERVAL",
+];
+
 /// Whether this chain configures all orderers of its channels. By default, an orderer disconnects a peer that sends more than
 /// one keepalive per minute.
 pub fn owns_all_orderers(network: &Network) -> bool {

@@ -83,7 +83,11 @@ impl Plugin for Peer {
             phases: Vec::new(),
         });
         Descriptor {
-            options: image::by_release(schema::of::<Options>(), REPOSITORY),
+            options: container::with_variable_rules(
+                image::by_release(schema::of::<Options>(), REPOSITORY),
+                "CORE",
+                &environment::PRESETS,
+            ),
             on: [(Phase::Render, kinds(&[kind::PEER]))].into(),
             needs: vec![
                 after(role::MSP, kind::ORG, false),

@@ -101,7 +101,7 @@ pub struct Options {
     #[schemars(extend("default" = null))]
     pub permissioned: bool,
     /// enode URLs of nodes outside the chain; with `genesis`, the chain joins their network
-    #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)))]
+    #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)), extend("x-chain-list-file" = quorum_service::bootnodes::ENTRY))]
     pub bootnodes: Vec<String>,
     /// use the bootnodes of the genesis file if `bootnodes` is empty; off for chains that were created without it
     #[default = true]

@@ -27,7 +27,7 @@ pub fn check(options: &Options, consensus: &str) -> Result<Diagnostics, Diagnost
             "remove `bootnodes`; to add another party, see docs/guides/evm.md",
         ));
     }
-    let mut notes = Diagnostics::new();
+    let mut notes: Diagnostics = all.warnings().collect();
     if peering.discovery && options.permissioned {
         let message = "the nodes reject discovered peers, because `permissioned` admits only the bootnodes and the chain's nodes";
         let hint = "list every validator in `bootnodes` with `?discport=0`, or add `--client-permissioned=false`";

@@ -71,7 +71,7 @@ pub struct Options {
     #[default = true]
     pub permissioned: bool,
     /// enode URLs of nodes outside the chain; with `genesis`, the chain joins their network
-    #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)))]
+    #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)), extend("x-chain-list-file" = quorum_service::bootnodes::ENTRY))]
     pub bootnodes: Vec<String>,
     /// serve WebSocket on port 8546
     #[default = true]

@@ -65,7 +65,7 @@ pub struct Converter;
 
 impl Convert for Converter {
     fn read(format: &str, mut files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
-        if format == GENESIS_TOOL {
+        if [GENESIS_TOOL, static_nodes::STATIC_NODES].contains(&format) {
             return Client::GoQuorum.convert(format, files);
         }
         known(format)?;

@@ -45,6 +45,7 @@ const KEYS: &[&str] = &[
     "x-chain-read",
     "x-chain-ignore",
     chain_render::options::KEY_FILES,
+    chain_render::options::LIST_FILE,
     chain_render::options::private_fields::KEYWORD,
 ];
 

@@ -279,10 +279,13 @@ async fn rehearse(
                 let notes =
                     chain_render::undeclared::warnings(&resolved, &outcome, &BTreeMap::new());
                 effects = permissions::check_effects(subject, notes, check);
-                for (plugin, note) in chain_render::undeclared::unused_images(&resolved, &outcome) {
-                    if plugin == subject.descriptor().name {
-                        check.warn("/images", note.message, note.hint.as_deref());
-                    }
+                let images = chain_render::undeclared::unused_images(&resolved, &outcome);
+                let volumes = chain_render::undeclared::unused_volumes(&resolved, &outcome);
+                for (path, notes) in [("/images", images), ("/volumes", volumes)] {
+                    let own = notes
+                        .into_iter()
+                        .filter(|(plugin, _)| *plugin == subject.descriptor().name);
+                    own.for_each(|(_, note)| check.warn(path, note.message, note.hint.as_deref()));
                 }
                 seen = objects::check_parts(subject, &outcome, check);
                 leaks = leaks::check(subject, &resolved, &outcome, &run_inputs.seed, check);

@@ -4,9 +4,10 @@
 //! in the field `resources`, which also describes the main container. Use [`split`] to read that field.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use schemars::Schema;
-use serde::de::{DeserializeSeed, Error, IntoDeserializer as _, MapAccess};
+use serde::de::{DeserializeSeed, Error, IntoDeserializer as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
@@ -15,17 +16,70 @@ use crate::object::{list, set, text};
 const KEY: &str = "env";
 /// The key of the variables in `resources`. A file cannot have it, because `resources` has only the keys of Kubernetes.
 const IN_RESOURCES: &str = "\0env";
+/// The fields of a [`Variable`].
+const FIELDS: &[&str] = &["name", "value", "valueFrom"];
 
-/// Kubernetes' `EnvVar`, without its tolerance for unknown fields.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+/// Kubernetes' `EnvVar`.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
 struct Variable {
     name: String,
     // The API server drops an empty value, so every later comparison would find a change.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     value: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     value_from: Option<Source>,
+}
+
+/// Variables as Kubernetes or Docker Compose lists them: `{name: NAME, value: VALUE}`, `{NAME: VALUE}` or `NAME=VALUE`.
+#[derive(Default)]
+struct Variables(Vec<Variable>);
+
+impl<'de> Deserialize<'de> for Variables {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_any(Self::default())
+    }
+}
+
+impl<'de> Visitor<'de> for Variables {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list or a map of variables")
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Self, E> {
+        let (name, value) = text.split_once('=').unwrap_or((text, ""));
+        Ok(Self(vec![Variable::new(name.to_owned(), value.to_owned())]))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<Self, A::Error> {
+        while let Some(Self(variables)) = list.next_element()? {
+            self.0.extend(variables);
+        }
+        Ok(self)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        let mut single: Option<Variable> = None;
+        while let Some(key) = map.next_key::<String>()? {
+            match key.as_str() {
+                "name" => single.get_or_insert_default().name = map.next_value()?,
+                "value" => single.get_or_insert_default().value = map.next_value()?,
+                "valueFrom" => single.get_or_insert_default().value_from = map.next_value()?,
+                _ if single.is_some() => return Err(Error::unknown_field(&key, FIELDS)),
+                _ => {
+                    let value: Option<String> = map.next_value()?;
+                    self.0.push(Variable::new(key, value.unwrap_or_default()));
+                }
+            }
+        }
+        if let Some(other) = self.0.first().filter(|_| single.is_some()) {
+            return Err(Error::unknown_field(&other.name, FIELDS));
+        }
+        self.0.extend(single);
+        Ok(self)
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -51,6 +105,14 @@ struct KeyReference {
 }
 
 impl Variable {
+    fn new(name: String, value: String) -> Self {
+        Self {
+            name,
+            value,
+            value_from: None,
+        }
+    }
+
     fn mistake(&self) -> Option<&'static str> {
         let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_-.".contains(letter);
         let sources = json!(self.value_from).as_object().map(serde_json::Map::len);
@@ -144,7 +206,7 @@ pub(super) fn serialize<S: Serializer>(
 /// Adds the key to the schema of a service or an add-on.
 pub(super) fn extend_schema(schema: &mut Schema) {
     let variable = json!({
-        "type": "object", "required": ["name"], "additionalProperties": false,
+        "type": ["object", "string"], "required": ["name"], "additionalProperties": false,
         "properties": {
             "name": {"type": "string", "description": "name of the variable", "examples": ["TZ"]},
             "value": {"type": ["string", "number", "boolean"], "description": "value of the variable", "examples": ["UTC"]},
@@ -158,7 +220,7 @@ pub(super) fn extend_schema(schema: &mut Schema) {
         let field = json!({
             "description": "additional environment variables of the main container",
             "examples": [[{"name": "TZ", "value": "UTC"}]],
-            "type": "array", "items": variable,
+            "type": ["array", "object"], "items": variable,
         });
         set(keys, &[], KEY, field);
     }
@@ -236,7 +298,8 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for WithoutEnv<A> {
             if key.is_some() {
                 return Ok(key);
             }
-            self.variables = self.map.next_value::<Option<_>>()?.unwrap_or_default();
+            let variables: Option<Variables> = self.map.next_value()?;
+            self.variables = variables.unwrap_or_default().0;
         }
         Ok(None)
     }

@@ -67,9 +67,20 @@ pub(super) fn belongs_under_spec(fault: &DeserializeError) -> Option<String> {
     (fault.pointer.is_empty() && known).then(|| format!("`{field}` belongs under `spec`"))
 }
 
-/// The hint for a field of a pod or container that was written under a service.
+/// The hint for a field of a pod or container that was written under a service, or a field of a Service under `expose`.
 pub(super) fn needs_patch(fault: &DeserializeError) -> Option<String> {
     let field = fault.message.split('`').nth(1)?;
+    let of_service = match field {
+        "externalTrafficPolicy" => Some(("'*-outside'", "Local")),
+        "loadBalancerClass" => Some(("'*-outside'", "CLASS")),
+        "loadBalancerIP" => Some(("SERVICE", "ADDRESS")),
+        _ => None,
+    };
+    if let Some((name, value)) = of_service {
+        return Some(format!(
+            "a patch sets `{field}`; add this to `spec.patches`: {{target: {{kind: Service, name: {name}}}, patch: {{spec: {{{field}: {value}}}}}}}"
+        ));
+    }
     let template = match field {
         "envFrom" => {
             "spec: {containers: [{name: CONTAINER, envFrom: [{secretRef: {name: NAME}}]}]}"

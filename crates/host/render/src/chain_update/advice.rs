@@ -1,14 +1,14 @@
 //! What a plugin's schema says about changing an option of an existing chain.
 
-use chain_model::object::{get, text};
+use chain_model::object::{get, list, text};
 use chain_model::state::Revision;
 use chain_process::suggestion::Suggestion;
 use chain_runtime::contract::{Diagnostic, Severity};
 use serde_json::Value;
 
 use super::recorded_entry;
-use crate::options::properties;
-use crate::resolve::Resolved;
+use crate::options::{LIST_FILE, properties};
+use crate::resolve::{Resolved, ResolvedService};
 
 /// Returns the option's `x-chain-change-hint`. The words after `run: ` become a command.
 pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Option<String> {
@@ -31,7 +31,8 @@ pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Op
     })
 }
 
-/// Warns about each changed option that has `x-chain-applies-to`. Returns each warning with the name of its plugin.
+/// Warns about each changed option that has `x-chain-applies-to`, and about the entries that a list has lost. Returns each
+/// warning with the name of its plugin.
 pub(super) fn limited_effects(
     resolved: &Resolved,
     last: Option<&Revision>,
@@ -68,32 +69,65 @@ pub(super) fn limited_effects(
                     hint: new.and_then(|value| hint(&resolved.chain, name, schema, value)),
                 })
             });
+        let changed = changed.chain(lost_entries(service, recorded));
         warnings.extend(changed.map(|warning| (service.plugin.name().to_owned(), warning)));
     }
     warnings
 }
 
-/// Warns about each entry of `expose.nodes` that names no node.
-pub(super) fn unknown_exposed_nodes(
+fn warning(code: &str, message: String, hint: String) -> Diagnostic {
+    Diagnostic {
+        severity: Severity::Warning,
+        code: code.to_owned(),
+        path: String::new(),
+        message,
+        hint: Some(hint),
+    }
+}
+
+/// Names the entries that a new value of a list option removes. Users often expect a flag to add to the list.
+fn lost_entries(service: &ResolvedService, recorded: &Value) -> Vec<Diagnostic> {
+    let lists = properties(&service.plugin.descriptor.options);
+    let lists = lists.filter(|(_, schema)| schema.get(LIST_FILE).is_some());
+    let warnings = lists.filter_map(|(name, _)| {
+        let new = list(service.options.public.get(name).unwrap_or_default(), &[]);
+        let old = list(recorded, &["options", name]).iter();
+        let lost = old.filter(|entry| !new.contains(entry));
+        let lost: Vec<&str> = lost.filter_map(Value::as_str).collect();
+        let message = format!(
+            "this change removes {} from option `{name}`",
+            lost.join(", ")
+        );
+        let hint = "a new value replaces the whole list; to keep an entry, list it again";
+        (!lost.is_empty()).then(|| warning("removed-entries", message, hint.to_owned()))
+    });
+    warnings.collect()
+}
+
+/// Warns about each entry of `expose.nodes` that names no node, or that opens its node to all addresses.
+pub(super) fn exposed_nodes(
     resolved: &Resolved,
     subjects: &[chain_runtime::contract::Subject],
 ) -> Vec<(String, Diagnostic)> {
     let pods = subjects.iter().filter(|subject| subject.workload.is_some());
     let names: Vec<&str> = pods.map(|subject| subject.name.as_str()).collect();
-    let unknown = resolved.spec.shared.expose.nodes.keys();
-    let unknown = unknown.filter(|name| !names.contains(&name.as_str()));
-    let notes = unknown.map(|name| {
-        let message =
-            format!("`expose.nodes.{name}` has no effect, because the chain has no such node");
-        let hint = format!("the nodes are {}", chain_model::reasons::list(&names));
-        let note = Diagnostic {
-            severity: chain_runtime::contract::Severity::Warning,
-            code: "unused".to_owned(),
-            path: String::new(),
-            message,
-            hint: Some(hint),
+    let is_balanced = resolved.spec.expose.kind.as_deref() == Some("LoadBalancer");
+    let entries = resolved.spec.shared.expose.nodes.iter();
+    let notes = entries.filter_map(|(name, entry)| {
+        let note = if !names.contains(&name.as_str()) {
+            let message =
+                format!("`expose.nodes.{name}` has no effect, because the chain has no such node");
+            let hint = format!("the nodes are {}", chain_model::reasons::list(&names));
+            warning("unused", message, hint)
+        } else if is_balanced && entry.source_ranges.as_ref()?.is_empty() {
+            let message =
+                format!("`expose.nodes.{name}.sourceRanges` is empty, which opens {name} to all addresses");
+            let hint = "list the ranges, or remove the key to use `expose.sourceRanges`; to allow all addresses, list 0.0.0.0/0";
+            warning("source-ranges", message, hint.to_owned())
+        } else {
+            return None;
         };
-        (resolved.stack.plugin.name().to_owned(), note)
+        Some((resolved.stack.plugin.name().to_owned(), note))
     });
     notes.collect()
 }

@@ -156,7 +156,7 @@ impl<S: Store> Run<'_, S> {
             ..
         } = *self;
         head.release.clone_from(&resolved.release);
-        let sender = Update::new(settings.party, &public.parties, &head.chain)?;
+        let sender = Update::new(settings.party, public, &head.chain)?;
         let stack = resolved.stack.plugin.name();
         notes.extend((sender.warnings.into_iter()).map(|note| (stack.to_owned(), note)));
         let leaving = quorum::leaving(public, settings.party);
@@ -328,6 +328,7 @@ impl<S: Store> Run<'_, S> {
         }
         let mut notes = crate::undeclared::warnings(resolved, outcome, settings.granted);
         notes.extend(crate::undeclared::unused_images(resolved, outcome));
+        notes.extend(crate::undeclared::unused_volumes(resolved, outcome));
         outcome.notes.append(&mut notes);
         let with_pods = crate::container_settings::services_with_pods(outcome);
 
@@ -358,10 +359,10 @@ impl<S: Store> Run<'_, S> {
         if !shape.is_partial {
             let spec = self.stored_spec();
             notes.extend(crate::container_settings::check(
-                resolved, spec, &with_pods, &objects,
+                resolved, spec, &with_pods, subjects, &objects,
             )?);
         }
-        notes.extend(advice::unknown_exposed_nodes(resolved, subjects));
+        notes.extend(advice::exposed_nodes(resolved, subjects));
         notes.extend(
             crate::platform::unused_routes(resolved, &objects).filter(|_| !shape.is_partial),
         );

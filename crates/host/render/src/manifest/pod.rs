@@ -273,7 +273,9 @@ fn apply_role_settings(
         let Some(role) = settings.roles.get(&(role.clone(), instance.clone())) else {
             continue;
         };
-        let (resources, variables) = env::split(&role.resources);
+        let mut given = role.resources.clone();
+        let presets = crate::container_settings::take_presets(&mut given);
+        let (resources, variables) = env::split(&given);
         for resources in [resources, own.unwrap_or_default()] {
             if !resources.is_null() {
                 override_with(container, &json!({"resources": resources}));
@@ -281,10 +283,13 @@ fn apply_role_settings(
             }
         }
         for variable in variables {
-            // The plugin's own variable wins, and `container_settings` reports that.
-            let mut existing = list(container, &["env"]).iter();
-            if existing.all(|other| other.get("name") != variable.get("name")) {
-                push(container, &[], "env", variable.clone());
+            let existing = container.get_mut("env").and_then(Value::as_array_mut);
+            let mut existing = existing.into_iter().flatten();
+            match existing.find(|other| other.get("name") == variable.get("name")) {
+                None => push(container, &[], "env", variable.clone()),
+                Some(own) if list(&presets, &[]).contains(variable) => own.clone_from(variable),
+                // The plugin's own variable wins, and `container_settings` reports that.
+                Some(_) => {}
             }
         }
         if !role.security.is_null() {

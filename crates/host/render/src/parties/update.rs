@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_model::spec::names::invalid_label;
+use chain_model::state::PublicData;
 use chain_model::state::bundle::{Bundle, ForeignSubject, Party};
 use chain_process::suggestion::suggest;
 use chain_runtime::PluginError;
@@ -47,12 +48,16 @@ impl Update {
     /// Fails if the bundle is older than the last one of its sender, or if a new party has an invalid name.
     pub fn new(
         change: Option<&PartyChange>,
-        parties: &BTreeMap<String, Party>,
+        public: &PublicData,
         chain: &str,
     ) -> Result<Self, ChainUpdateError> {
-        let mut update = Self::default();
+        let (mut update, parties) = (Self::default(), &public.parties);
         match change {
-            Some(PartyChange::Joins(bundle)) => update.join(bundle.clone(), parties, chain)?,
+            Some(PartyChange::Joins(bundle)) => {
+                let mut bundle = bundle.clone();
+                update.skip_known_nodes(&mut bundle, public)?;
+                update.join(bundle, parties, chain)?;
+            }
             Some(PartyChange::Leaves(name)) => {
                 update.lines = describe(name, parties.get(name), &Party::default());
                 update.change = change.cloned();
@@ -60,6 +65,53 @@ impl Update {
             None => {}
         }
         Ok(update)
+    }
+
+    /// Removes the nodes that belong to this party or to a third party. The file of another tool often lists the whole network.
+    fn skip_known_nodes(
+        &mut self,
+        bundle: &mut Bundle,
+        public: &PublicData,
+    ) -> Result<(), ChainUpdateError> {
+        if !bundle.spec.uid.is_empty() {
+            return Ok(());
+        }
+        let party = &bundle.metadata.party;
+        let theirs = public
+            .parties
+            .get(party)
+            .into_iter()
+            .flat_map(|known| &known.subjects);
+        let theirs: BTreeSet<&str> = theirs.filter_map(|node| node_id(&node.facts)).collect();
+        let known = public
+            .facts
+            .iter()
+            .filter_map(|(id, facts)| Some((node_id(facts)?, id.as_str())));
+        let known: BTreeMap<&str, &str> = known.filter(|(key, _)| !theirs.contains(key)).collect();
+        let mut skipped = Vec::new();
+        bundle.spec.subjects.retain(|node| {
+            let id = node_id(&node.facts).and_then(|key| known.get(key));
+            skipped.extend(id.copied());
+            id.is_none()
+        });
+        if skipped.is_empty() {
+            return Ok(());
+        }
+        let skipped = chain_model::reasons::list(&skipped);
+        let hint = "to update the nodes of a party, pass its name with --party";
+        if bundle.spec.subjects.is_empty() {
+            let message =
+                format!("the file lists only nodes that this chain already has: {skipped}");
+            return Err(ChainUpdateError::Fixed {
+                message,
+                hint: hint.to_owned(),
+            });
+        }
+        self.warn(
+            format!("ignoring the listed nodes that this chain already has: {skipped}"),
+            Some(hint),
+        );
+        Ok(())
     }
 
     fn join(
@@ -100,7 +152,7 @@ impl Update {
             }
             // A later check reports that the bundle belongs to another chain.
             Some(known) if known.fingerprint.as_ref().zip(sent.fingerprint.as_ref()).is_some_and(|(one, other)| one != other) => {}
-            Some(known) if !known.uid.is_empty() && !is_sender(known) => {
+            Some(known) if !is_sender(known) && (!known.uid.is_empty() || is_stranger(known, sent)) => {
                 let hint = format!(
                     "if this is another party, choose a name with --party; if `{name}` has deleted its chain and joined again, first run: {}",
                     remove(name)
@@ -159,6 +211,24 @@ fn shares_node(one: &Party, other: &Party) -> bool {
         !identity(node).is_empty()
             && others.any(|it| it.endpoints == node.endpoints && identity(it) == identity(node))
     })
+}
+
+/// Returns the fact `nodeId`, which identifies a node in its network.
+fn node_id(facts: &BTreeMap<String, Value>) -> Option<&str> {
+    facts
+        .values()
+        .find_map(|facts| facts.get("nodeId")?.as_str())
+}
+
+/// Whether the file of another tool has no key and no address in common with a party.
+fn is_stranger(known: &Party, sent: &Party) -> bool {
+    let is_known = |node: &ForeignSubject| {
+        let mut others = known.subjects.iter();
+        others.any(|other| {
+            other.endpoints == node.endpoints || node_id(&other.facts) == node_id(&node.facts)
+        })
+    };
+    sent.uid.is_empty() && !sent.subjects.iter().any(is_known)
 }
 
 /// Returns one line for each node that differs.

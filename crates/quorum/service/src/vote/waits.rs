@@ -42,9 +42,15 @@ impl Vote {
         let are_known = voters.iter().all(|member| party_of(&member.id).is_some());
         let who = parties(voters.iter().map(|member| member.id.as_str())).filter(|_| are_known);
         let (verb, target) = (if self.join { "add" } else { "remove" }, self.target);
-        if who.is_none() && self.probe.joins_network {
+        let mut nodes = voters
+            .iter()
+            .filter_map(|member| self.probe.nodes.subject(&member.id).ok());
+        if (who.is_none() && self.probe.joins_network)
+            || nodes.any(crate::bootnodes::is_from_node_list)
+        {
             let call = format!("call {}(\"{target}\", {})", self.methods.propose, self.join);
-            return Wait::new("the operators of the other validators", call, "");
+            let who = who.unwrap_or_else(|| "the operators of the other validators".to_owned());
+            return Wait::new(who, call, "");
         }
         // Another party may know the node by another name, or with an older key.
         let command = format!(

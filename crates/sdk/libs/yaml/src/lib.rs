@@ -19,6 +19,7 @@ mod json;
 mod mend;
 mod near;
 mod typed;
+mod word_list;
 
 use std::rc::Rc;
 
@@ -28,6 +29,8 @@ pub use fault::{Fault, YamlError};
 pub use mend::{look_alike, mend};
 pub use near::near;
 pub use typed::{CountOrList, DeserializeError};
+#[doc(hidden)]
+pub use word_list::word_list;
 
 /// Bytes that a file may have.
 pub const MAX_BYTES: usize = 64 * 1024 * 1024;

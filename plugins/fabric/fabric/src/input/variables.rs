@@ -1,4 +1,4 @@
-//! The `env` of a chaincode: a map of values, or a list as in a Kubernetes container.
+//! The `env` of a chaincode: a map of values, or a list as in a Kubernetes container or in Docker Compose.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -86,6 +86,11 @@ impl<'de> Visitor<'de> for Variables {
             value_from,
         }) = list.next_element()?
         {
+            // The YAML reader takes an entry `NAME=VALUE` for a name.
+            let (name, value) = match name.split_once('=').filter(|_| value.is_none()) {
+                Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
+                None => (name, value),
+            };
             if self.plain.contains_key(&name)
                 || self.secret.contains_key(&name)
                 || (value.is_some() && value_from.is_some())

@@ -1,0 +1,84 @@
+//! What a plugin declares about the environment variables of its main container.
+
+use std::path::Path;
+
+use chain_model::object::{get, list, set, text};
+use chain_model::spec::env;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::resolve::ResolvedService;
+
+/// The keyword at the top level of `options` that maps the name of a variable to its rule.
+const KEYWORD: &str = "x-chain-variables";
+
+/// The key in a role's `resources` that lists the variables which replace those of the plugin.
+const REPLACING: &str = "\0replacing";
+
+/// How the user may set a variable.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Rule {
+    /// Whether the user's value replaces the plugin's value.
+    preset: bool,
+    /// The option that has the effect of the variable.
+    pub option: Option<String>,
+    /// Why only `values` and the value of `option` work.
+    reason: Option<String>,
+    /// The values that always work.
+    values: Vec<String>,
+    /// Whether any other value is a path that the pod must mount.
+    path: bool,
+}
+
+impl Rule {
+    pub fn of(service: &ResolvedService, variable: &Value) -> Self {
+        let name = text(variable, &["name"]);
+        let declared = get(&service.plugin.descriptor.options, &[KEYWORD, name]);
+        let rule = declared.and_then(|rule| Self::deserialize(rule).ok());
+        rule.unwrap_or_default()
+    }
+
+    /// Returns why the node cannot run with this variable. A value from `valueFrom` is unknown, so it counts as harmful.
+    pub fn objection(&self, service: &ResolvedService, variable: &Value) -> Option<&str> {
+        let value = text(variable, &["value"]);
+        let option = self.option.as_ref();
+        let of_option = option.and_then(|name| service.options.public.get(name));
+        let of_option = of_option.map(|own| own.as_str().map_or(own.to_string(), str::to_owned));
+        let mut harmless = self.values.iter().chain(&of_option);
+        let is_harmless = harmless.any(|own| own.eq_ignore_ascii_case(value));
+        self.reason.as_deref().filter(|_| !is_harmless)
+    }
+
+    /// Returns the path in a variable, if neither the image nor a mount of the container provides it.
+    pub fn missing_path<'a>(&self, variable: &'a Value, container: &Value) -> Option<&'a str> {
+        let value = text(variable, &["value"]);
+        let path = Path::new(value);
+        let mut mounts = list(container, &["volumeMounts"]).iter();
+        let is_provided = self.values.iter().any(|own| path == Path::new(own))
+            || mounts.any(|mount| {
+                let mounted = Path::new(text(mount, &["mountPath"]));
+                path.starts_with(mounted) || mounted.parent() == Some(path)
+            });
+        (self.path && !value.is_empty() && !is_provided).then_some(value)
+    }
+}
+
+/// Returns the `resources` of a service for the manifest layer, whose input types cannot get a field for the presets.
+pub(crate) fn mark_presets(service: &ResolvedService) -> Value {
+    let mut resources = service.resources.clone();
+    let variables = env::split(&service.resources).1.iter();
+    let presets = variables.filter(|variable| Rule::of(service, variable).preset);
+    let presets: Vec<Value> = presets.cloned().collect();
+    if !presets.is_empty() {
+        set(&mut resources, &[], REPLACING, presets.into());
+    }
+    resources
+}
+
+/// Removes the mark of [`mark_presets`], and returns the variables that replace those of the plugin.
+pub(crate) fn take_presets(resources: &mut Value) -> Value {
+    let fields = resources.as_object_mut();
+    let presets = fields.and_then(|fields| fields.remove(REPLACING));
+    presets.unwrap_or_default()
+}
