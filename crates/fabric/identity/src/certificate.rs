@@ -1,7 +1,7 @@
-//! X.509 certificates as read: what Fabric, its nodes and our checks look at.
+//! Parses X.509 certificates, and exposes the fields that Fabric and this project check.
 //!
-//! Read is every certificate of version 3 (and 1), whoever made it. A key of another kind than ours
-//! is kept as bytes; asking for it or for a signature by it gives an error value.
+//! The parser accepts any X.509 v1 or v3 certificate. A key that is not ECDSA P-256 is kept as bytes. Requesting such a key, or
+//! verifying a signature with it, returns an error.
 
 use core::net::IpAddr;
 
@@ -23,24 +23,24 @@ mod host;
 use extension::Extensions;
 pub use extension::{BasicConstraints, Extension, KeyUsage};
 
-/// Label of a certificate's PEM block.
+/// The PEM label of a certificate.
 const LABEL: &str = "CERTIFICATE";
 
-/// A text or bytes that are no certificate.
+/// An error from parsing a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum CertificateError {
-    /// The text is no PEM, or has no certificate in it.
+    /// The text is not valid PEM, or contains no certificate.
     #[error("certificate: {0}")]
     Pem(#[from] pem::PemError),
-    /// More than one block where one was expected.
+    /// The text contains this many certificates, but one was expected.
     #[error("certificate: expected one PEM block, found {0}")]
     Several(usize),
-    /// Bytes that are no certificate.
+    /// The DER is not a valid certificate.
     #[error("certificate: {field}: {fault}")]
     Malformed {
-        /// The part that is wrong.
+        /// The name of the invalid field.
         field: &'static str,
-        /// What is wrong with it.
+        /// The problem with the field.
         fault: &'static str,
     },
 }
@@ -83,31 +83,31 @@ pub(crate) struct TbsCertificate<'a> {
     pub extensions: Option<Vec<Raw<'a>>>,
 }
 
-/// Why a certificate is not signed by another one.
+/// An error from verifying that a CA issued a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum IssuerError {
-    /// The issuer is called otherwise.
+    /// The certificate's issuer name differs from the CA's subject.
     #[error("certificate was issued by `{issuer}`, not by `{candidate}`")]
     Name {
-        /// The issuer by the certificate.
+        /// The issuer name in the certificate.
         issuer: String,
-        /// The subject of the candidate.
+        /// The subject of the candidate CA.
         candidate: String,
     },
-    /// The issuer may not sign certificates.
+    /// The issuer is not allowed to sign certificates.
     #[error(
         "`{0}` is not a CA: expected the CA basic constraint, and keyCertSign if key usage is set"
     )]
     NoAuthority(String),
-    /// A signature that cannot be checked here: another algorithm, or another kind of key.
+    /// This crate does not support the signature algorithm or the key type.
     #[error("cannot verify a signature with algorithm {0}: expected ECDSA P-256")]
     Unsupported(String),
-    /// The signature is wrong.
+    /// The signature is invalid.
     #[error("certificate is not signed by its issuer: {0}")]
     Signature(#[from] SignatureError),
 }
 
-/// A certificate.
+/// A parsed X.509 certificate.
 #[derive(Debug, Clone)]
 pub struct Certificate {
     der: Vec<u8>,
@@ -132,10 +132,7 @@ impl PartialEq for Certificate {
 impl Eq for Certificate {}
 
 impl Certificate {
-    /// Reads the only certificate of a PEM text.
-    ///
-    /// # Errors
-    /// When the text has no certificate, several, or a malformed one.
+    /// Parses PEM text that contains exactly one certificate.
     pub fn parse_pem(text: &str) -> Result<Self, CertificateError> {
         let mut all = Self::parse_pem_all(text)?;
         match (all.len(), all.pop()) {
@@ -144,10 +141,8 @@ impl Certificate {
         }
     }
 
-    /// Reads all certificates of a PEM text, at least one. Blocks with other labels are skipped.
-    ///
-    /// # Errors
-    /// When the text has no certificate, or a malformed one.
+    /// Parses all certificates in PEM text, and skips blocks with other labels. Fails if there is no certificate, or if any is
+    /// malformed.
     pub fn parse_pem_all(text: &str) -> Result<Vec<Self>, CertificateError> {
         let certificates = pem::decode_all(text)?
             .iter()
@@ -160,10 +155,7 @@ impl Certificate {
         Ok(certificates)
     }
 
-    /// Reads DER.
-    ///
-    /// # Errors
-    /// When the bytes are no certificate; says which field is wrong.
+    /// Parses a DER certificate. If it is malformed, the error names the invalid field.
     pub fn parse_der(bytes: &[u8]) -> Result<Self, CertificateError> {
         let signed = Signed::from_der(bytes).map_err(in_field("certificate"))?;
         let signature = <&[u8]>::try_from(signed.signature).map_err(in_field("signature"))?;
@@ -191,20 +183,19 @@ impl Certificate {
         })
     }
 
-    /// The whole certificate in DER.
+    /// Returns the certificate as DER.
     #[must_use]
     pub fn der(&self) -> &[u8] {
         &self.der
     }
 
-    /// The whole certificate in PEM, with a newline at the end.
+    /// Returns the certificate as PEM, with a trailing newline.
     #[must_use]
     pub fn to_pem(&self) -> String {
         pem::encode(LABEL, &self.der).to_string()
     }
 
-    /// Whether the signed parts of both are equal. The signatures may differ, since ECDSA has many valid ones for the same
-    /// content.
+    /// Returns whether two certificates are equal apart from their signatures. ECDSA has many valid signatures for the same content.
     #[must_use]
     pub fn is_same_but_signature(&self, other: &Self) -> bool {
         self.signed == other.signed
@@ -214,57 +205,54 @@ impl Certificate {
         &self.algorithm
     }
 
-    /// Whether it is signed by ECDSA, over whatever hash.
+    /// Returns whether the signature algorithm is ECDSA, with any hash.
     #[must_use]
     pub fn is_ecdsa_signed(&self) -> bool {
         self.algorithm.starts_with(oid::ECDSA_SIGNATURES)
     }
 
-    /// The content of the serial number: big-endian, two's complement.
+    /// Returns the serial number as big-endian two's complement bytes.
     #[must_use]
     pub fn serial(&self) -> &[u8] {
         &self.serial
     }
 
-    /// Who the certificate is about.
+    /// Returns the subject name.
     #[must_use]
     pub const fn subject(&self) -> &Name {
         &self.subject
     }
 
-    /// Who signed it.
+    /// Returns the issuer name.
     #[must_use]
     pub const fn issuer(&self) -> &Name {
         &self.issuer
     }
 
-    /// From when to when it holds.
+    /// Returns the validity period.
     #[must_use]
     pub const fn validity(&self) -> Validity {
         self.validity
     }
 
-    /// The key that it certifies.
-    ///
-    /// # Errors
-    /// [`KeyError::Unsupported`] for a key that is not on P-256.
+    /// Returns the subject's public key. Fails with [`KeyError::Unsupported`] if it is not a P-256 key.
     pub fn public_key(&self) -> Result<&PublicKey, KeyError> {
         self.public_key.as_ref().map_err(Clone::clone)
     }
 
-    /// `SubjectPublicKeyInfo` in DER: the key, of whatever kind.
+    /// Returns the DER-encoded `SubjectPublicKeyInfo`. This works for any key type.
     #[must_use]
     pub fn subject_public_key_info(&self) -> &[u8] {
         &self.key_info
     }
 
-    /// All extensions, in order.
+    /// Returns all extensions in their original order.
     #[must_use]
     pub fn extensions(&self) -> &[Extension] {
         &self.extensions.all
     }
 
-    /// One extension, by the content of its identifier.
+    /// Returns the extension whose object identifier is `kind`. See [`oid`].
     #[must_use]
     pub fn extension(&self, kind: &[u8]) -> Option<&Extension> {
         self.extensions
@@ -273,20 +261,19 @@ impl Certificate {
             .find(|extension| extension.kind == kind)
     }
 
-    /// What the key may do; `None` means everything.
+    /// Returns the key usage. `None` means that usage is unrestricted.
     #[must_use]
     pub const fn key_usage(&self) -> Option<KeyUsage> {
         self.extensions.key_usage
     }
 
-    /// Purposes by the content of their identifiers; `None` means all.
+    /// Returns the object identifiers in the extended key usage. `None` means that every purpose is allowed.
     #[must_use]
     pub fn extended_key_usage(&self) -> Option<&[Vec<u8>]> {
         self.extensions.purposes.as_deref()
     }
 
-    /// Whether the certificate may serve a purpose, see [`oid::SERVER_AUTH`] and
-    /// [`oid::CLIENT_AUTH`].
+    /// Returns whether the extended key usage allows `purpose`, such as [`oid::SERVER_AUTH`] or [`oid::CLIENT_AUTH`].
     #[must_use]
     pub fn allows(&self, purpose: &[u8]) -> bool {
         self.extended_key_usage().is_none_or(|purposes| {
@@ -296,66 +283,65 @@ impl Certificate {
         })
     }
 
-    /// The basic constraints, when there are any.
+    /// Returns the basic constraints extension, if present.
     #[must_use]
     pub const fn basic_constraints(&self) -> Option<BasicConstraints> {
         self.extensions.basic_constraints
     }
 
-    /// Whether it is an authority's: basic constraint `CA`.
+    /// Returns whether the basic constraints mark this as a CA certificate.
     #[must_use]
     pub fn is_ca(&self) -> bool {
         self.basic_constraints().is_some_and(|basic| basic.ca)
     }
 
-    /// Key identifier of the subject. Of any length: others use SHA-1.
+    /// Returns the subject key identifier. Its length varies, because some tools derive it with SHA-1.
     #[must_use]
     pub fn subject_key_id(&self) -> Option<&[u8]> {
         self.extensions.subject_key_id.as_deref()
     }
 
-    /// Key identifier of the issuer.
+    /// Returns the authority key identifier, which identifies the issuer's key.
     #[must_use]
     pub fn authority_key_id(&self) -> Option<&[u8]> {
         self.extensions.authority_key_id.as_deref()
     }
 
-    /// Alternative names that are hosts, in order.
+    /// Returns the DNS names among the subject alternative names, in order.
     #[must_use]
     pub fn dns_names(&self) -> &[String] {
         &self.extensions.dns_names
     }
 
-    /// Alternative names that are addresses, in order.
+    /// Returns the IP addresses among the subject alternative names, in order.
     #[must_use]
     pub fn ip_addresses(&self) -> &[IpAddr] {
         &self.extensions.ip_addresses
     }
 
-    /// Whether a client of Go that dials `host` takes the certificate: a name or an address, without
-    /// port; an address may stand in square brackets. The common name does not count.
+    /// Returns whether a Go TLS client accepts the certificate for `host`. The common name is ignored.
+    ///
+    /// `host` is a DNS name or an IP address, without a port. An IP address may be in square brackets.
     #[must_use]
     pub fn covers(&self, host: &str) -> bool {
         host::covers(self.dns_names(), self.ip_addresses(), host)
     }
 
-    /// Whether the certificate is of this key.
+    /// Returns whether `key` is the certificate's public key.
     #[must_use]
     pub fn is_of(&self, key: &PublicKey) -> bool {
         self.public_key.as_ref() == Ok(key)
     }
 
-    /// Whether subject and issuer are the same; says nothing about the signature.
+    /// Returns whether the subject equals the issuer. Does not verify the signature.
     #[must_use]
     pub fn is_self_issued(&self) -> bool {
         self.subject.der() == self.issuer.der()
     }
 
-    /// Checks that `authority` signed this certificate and may do so. Validity is not looked at.
+    /// Verifies that `authority` is a CA and that it signed this certificate. Does not check the validity period.
     ///
-    /// # Errors
-    /// When names differ, the other one is no authority, its signature is wrong, or of a kind that
-    /// cannot be checked here.
+    /// Also fails if the issuer name does not match, or if the signature algorithm is unsupported.
     pub fn verify_issued_by(&self, authority: &Self) -> Result<(), IssuerError> {
         if self.issuer.der() != authority.subject.der() {
             return Err(IssuerError::Name {
@@ -411,12 +397,12 @@ mod tests {
             hex::encode(peer.serial()),
             "13ad0250def98f18aa546bf6bc0ecba5"
         );
-        // The highest bit is set, so that a zero stands in front.
+        // The highest bit is set, so DER adds a leading zero byte.
         assert_eq!(
             hex::encode(tls.serial()),
             "00c85af4346ac3792e24e18270b4a199f2"
         );
-        // 2026-11-20 17:21:00 and 2036-11-17 17:21:00.
+        // Valid from 2026-11-20 17:21:00 to 2036-11-17 17:21:00.
         for certificate in [&ca, &peer, &admin, &tls_ca, &tls] {
             assert_eq!(certificate.validity().not_before, 1_795_195_260);
             assert_eq!(certificate.validity().not_after, 2_110_555_260);
@@ -428,7 +414,7 @@ mod tests {
             assert_eq!(leaf.authority_key_id(), Some(&id[..]));
             assert_eq!(leaf.subject_key_id(), None);
             assert_eq!(leaf.verify_issued_by(authority), Ok(()));
-            // One of these signatures has the higher s.
+            // One of the CA certificates has a high-S signature.
             assert_eq!(authority.verify_issued_by(authority), Ok(()));
         }
         assert_eq!(tls.dns_names(), ["peer0.org1", "peer0", "localhost"]);

@@ -1,8 +1,7 @@
-//! Checks that Fabric makes late, or never says anything about.
+//! Detects certificate problems that Fabric reports late or not at all.
 //!
-//! What a membership provider demands of its authorities, to which authority a certificate goes
-//! back, and which role it has. Hosts, keys and expiry are asked of a certificate itself
-//! ([`Certificate::covers`], [`Certificate::is_of`], [`Certificate::validity`]).
+//! This module checks an MSP's requirements for its CAs, builds certificate chains, and determines the role of a certificate. To check
+//! hosts, keys and expiry, use [`Certificate::covers`], [`Certificate::is_of`] and [`Certificate::validity`].
 
 use core::fmt;
 
@@ -11,29 +10,29 @@ use thiserror::Error;
 use crate::certificate::{Certificate, IssuerError};
 use crate::oid;
 
-/// Authorities between a certificate and its root at most; real chains have one or two.
+/// The maximum number of CAs above a certificate. Real chains have one or two.
 const MAX_DEPTH: usize = 8;
-/// Signatures that are checked for one chain at most.
+/// The maximum number of signatures to verify while building one chain.
 const MAX_CHECKS: usize = 100;
 
-/// What a certificate is for, by its organisational unit.
+/// The role of an identity, as given by the organizational unit (OU) in its certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// A user.
+    /// A client application or user.
     Client,
-    /// A peer.
+    /// A peer node.
     Peer,
-    /// An administrator of its organisation.
+    /// An administrator of the organization.
     Admin,
-    /// An orderer.
+    /// An ordering node.
     Orderer,
 }
 
 impl Role {
-    /// All of them, in the order of `config.yaml`.
+    /// All roles, in the order in which `config.yaml` lists them.
     pub const ALL: [Self; 4] = [Self::Client, Self::Peer, Self::Admin, Self::Orderer];
 
-    /// The organisational unit.
+    /// Returns the OU that marks this role.
     #[must_use]
     pub const fn unit(self) -> &'static str {
         match self {
@@ -51,31 +50,27 @@ impl fmt::Display for Role {
     }
 }
 
-/// Why a certificate has no role.
+/// An error from determining the role of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RoleError {
-    /// No unit is one of the four.
+    /// The certificate has no role OU.
     #[error(
         "certificate of `{0}` has no role OU: expected exactly one of client, peer, admin or orderer"
     )]
     None(String),
-    /// Several are.
+    /// The certificate has more than one role OU.
     #[error(
         "certificate of `{subject}` has {count} role OUs: expected exactly one of client, peer, admin or orderer"
     )]
     Several {
-        /// Whose certificate.
+        /// The subject of the certificate.
         subject: String,
-        /// How many units are one of the four.
+        /// The number of role OUs.
         count: usize,
     },
 }
 
-/// The role of a certificate where a membership provider classifies by units (`NodeOUs`): exactly
-/// one unit is one of the four.
-///
-/// # Errors
-/// When none or several are.
+/// Returns the role of a certificate in an MSP that has `NodeOUs` enabled. Fails unless the certificate has exactly one role OU.
 pub fn role(certificate: &Certificate) -> Result<Role, RoleError> {
     let roles: Vec<Role> = certificate
         .subject()
@@ -93,22 +88,19 @@ pub fn role(certificate: &Certificate) -> Result<Role, RoleError> {
     }
 }
 
-/// What a membership provider does not take as an authority.
+/// The reason why an MSP rejects a CA certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AuthorityError {
-    /// Not marked as one.
+    /// The certificate lacks the `CA` basic constraint.
     #[error("certificate of `{0}` is not a CA certificate: expected the CA basic constraint")]
     NotMarked(String),
-    /// No key identifier.
+    /// The certificate has no subject key identifier.
     #[error("CA `{0}` has no subject key identifier")]
     NoKeyId(String),
 }
 
-/// Checks what a membership provider demands of each of its root and intermediate authorities, those
-/// for TLS included.
-///
-/// # Errors
-/// When the certificate is not marked as an authority's or has no subject key identifier.
+/// Checks that a certificate has the `CA` basic constraint and a subject key identifier. An MSP requires both from every root and
+/// intermediate CA, including TLS CAs.
 pub fn authority(certificate: &Certificate) -> Result<(), AuthorityError> {
     let subject = || certificate.subject().to_string();
     if !certificate.is_ca() {
@@ -120,40 +112,37 @@ pub fn authority(certificate: &Certificate) -> Result<(), AuthorityError> {
     Ok(())
 }
 
-/// Why a certificate goes back to no root.
+/// The reason why a certificate does not chain to a root CA.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ChainError {
-    /// Nobody among the given authorities has the name of the issuer.
+    /// None of the given CAs has the issuer's name.
     #[error("certificate of `{subject}` was issued by `{issuer}`, which is not a trusted CA")]
     Unknown {
-        /// Whose certificate.
+        /// The subject of the certificate.
         subject: String,
-        /// Who issued it.
+        /// The issuer name in the certificate.
         issuer: String,
     },
-    /// Somebody has the name, but did not sign.
+    /// A CA has the issuer's name, but verification against that CA failed.
     #[error("certificate of `{subject}`: {source}")]
     Issuer {
-        /// Whose certificate.
+        /// The subject of the certificate.
         subject: String,
-        /// What is wrong.
+        /// The verification error.
         source: IssuerError,
     },
-    /// An authority stands higher than it may.
+    /// The chain violates the path length constraint of this CA.
     #[error("CA `{0}` has more intermediate CAs than its path length constraint allows")]
     Depth(String),
-    /// More authorities than any real chain has.
+    /// The chain is implausibly long.
     #[error("certificate chain of `{0}` is too long")]
     Length(String),
 }
 
-/// A chain from a certificate to a root: the certificate first, the root last.
+/// Builds the chain from `certificate` to a root CA, with the root last. If there is no chain, returns the first error found.
 ///
-/// Validity is not looked at, as membership providers do it; TLS does, so ask each certificate of
-/// the chain. A root is a root by being given as one.
-///
-/// # Errors
-/// The first reason found when there is no chain.
+/// Every certificate in `roots` is trusted. Like an MSP, this function ignores validity periods. TLS enforces them, so for TLS the
+/// caller must check each certificate in the chain.
 pub fn chain<'a>(
     certificate: &'a Certificate,
     roots: &'a [Certificate],
@@ -183,7 +172,7 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    /// Lengthens the path up to a root.
+    /// Extends `path` until it reaches a root CA. Returns whether that succeeded.
     fn extend_to_root(&mut self, path: &mut Vec<&'a Certificate>) -> bool {
         let Some(&lowest) = path.last() else {
             return false;
@@ -210,7 +199,7 @@ impl<'a> Search<'a> {
                 });
                 continue;
             }
-            // The certificate itself does not count.
+            // The leaf certificate does not count toward the path length.
             let below = path.iter().skip(1).filter(|one| !one.is_self_issued());
             let allowed = candidate
                 .basic_constraints()
@@ -238,8 +227,7 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Whether every certificate of a chain may be a client and a server of TLS, as those of consenters
-/// must.
+/// Returns whether every certificate in a chain allows both TLS client and TLS server authentication. Consenters need both.
 #[must_use]
 pub fn is_client_and_server(chain: &[&Certificate]) -> bool {
     chain

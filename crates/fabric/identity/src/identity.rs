@@ -1,35 +1,35 @@
-//! Who signs: a certificate under the name of its membership provider, and the key.
+//! A signing identity, which consists of an MSP ID, a certificate and a private key.
 
 use thiserror::Error;
 
 use crate::certificate::{Certificate, CertificateError};
 use crate::key::PrivateKey;
 
-/// Why something is no identity.
+/// An error from creating an [`Identity`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum IdentityError {
-    /// Membership providers have names.
+    /// The MSP ID is empty.
     #[error("identity has no MSP ID")]
     NoMspId,
-    /// The certificate cannot be read.
+    /// The certificate cannot be parsed.
     #[error("identity of `{msp_id}`: {source}")]
     Certificate {
-        /// The membership provider.
+        /// The MSP ID of the identity.
         msp_id: String,
-        /// What is wrong.
+        /// The parse error.
         source: CertificateError,
     },
-    /// Key and certificate do not belong together.
+    /// The private key does not match the certificate.
     #[error("identity of `{msp_id}`: private key does not match the certificate of `{subject}`")]
     ForeignKey {
-        /// The membership provider.
+        /// The MSP ID of the identity.
         msp_id: String,
-        /// Whose certificate.
+        /// The subject of the certificate.
         subject: String,
     },
 }
 
-/// A signer of proposals, transactions and configurations. Its key is never shown.
+/// An identity that signs proposals, transactions and config updates. Its `Debug` output redacts the private key.
 #[derive(Debug, Clone)]
 pub struct Identity {
     msp_id: String,
@@ -39,10 +39,9 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// An identity of the provider `msp_id`. The PEM text goes into [`Self::creator`] as it is.
+    /// Creates an identity in the MSP `msp_id`. [`Self::creator`] embeds the PEM text unchanged.
     ///
-    /// # Errors
-    /// When the name is empty, the text is not one certificate, or the key is not the certificate's.
+    /// Fails if `msp_id` is empty, the text is not exactly one certificate, or the key does not match the certificate.
     pub fn new(
         msp_id: &str,
         certificate_pem: &str,
@@ -71,31 +70,31 @@ impl Identity {
         })
     }
 
-    /// Name of the membership provider.
+    /// Returns the MSP ID.
     #[must_use]
     pub fn msp_id(&self) -> &str {
         &self.msp_id
     }
 
-    /// The certificate.
+    /// Returns the signing certificate.
     #[must_use]
     pub const fn certificate(&self) -> &Certificate {
         &self.certificate
     }
 
-    /// The key.
+    /// Returns the private key.
     #[must_use]
     pub const fn key(&self) -> &PrivateKey {
         &self.key
     }
 
-    /// `msp.SerializedIdentity`, as headers of messages name their creator.
+    /// Returns the encoded `msp.SerializedIdentity` for the `creator` field of a message header.
     #[must_use]
     pub fn creator(&self) -> &[u8] {
         &self.creator
     }
 
-    /// Signs a message, see [`PrivateKey::sign`].
+    /// Signs a message. See [`PrivateKey::sign`].
     #[must_use]
     pub fn sign(&self, message: &[u8]) -> Vec<u8> {
         self.key.sign(message)
@@ -112,8 +111,8 @@ impl fabric_proto::Signer for Identity {
     }
 }
 
-/// `msp.SerializedIdentity { mspid = 1, id_bytes = 2 }` in protobuf; also the principal of a policy
-/// that names one identity, for which no key is needed.
+/// Encodes the protobuf message `msp.SerializedIdentity { mspid = 1, id_bytes = 2 }`. This needs no private key, so it also serves to
+/// build a policy principal that names a single identity.
 #[must_use]
 pub fn serialized(msp_id: &str, certificate_pem: &str) -> Vec<u8> {
     let mut out = Vec::new();
@@ -121,7 +120,7 @@ pub fn serialized(msp_id: &str, certificate_pem: &str) -> Vec<u8> {
         if bytes.is_empty() {
             continue;
         }
-        // Length-delimited.
+        // Wire type 2 is a length-delimited field.
         out.push(field << 3 | 2);
         let mut length = bytes.len();
         while length >= 0x80 {

@@ -1,17 +1,16 @@
-//! Making certificates: the three profiles of `cryptogen`, and renewal.
+//! Issues certificates with the three profiles of `cryptogen`, and renews certificates.
 //!
-//! | | authority | identity | TLS |
+//! | Field | CA | Identity | TLS |
 //! |---|---|---|---|
-//! | subject | place, `O`, `OU`, `CN` | place, `OU`s, `CN` | place, `OU`, `CN` |
-//! | key usage, critical | sign, encipher keys, sign certificates and lists | sign | sign, encipher keys |
+//! | subject | location, `O`, `OU`, `CN` | location, `OU`s, `CN` | location, `OU`, `CN` |
+//! | key usage (critical) | sign, encipher keys, sign certificates and CRLs | sign | sign, encipher keys |
 //! | extended key usage | client, server | - | server, client |
-//! | basic constraints, critical | `CA` | none | none |
-//! | key identifiers | own | issuer's | issuer's |
-//! | alternative names | - | - | hosts, then addresses |
+//! | basic constraints (critical) | `CA` | not `CA` | not `CA` |
+//! | key identifier | subject | authority | authority |
+//! | alternative names | - | - | DNS names, then IP addresses |
 //!
-//! Extensions stand in the order of this table. Unlike `cryptogen`, whose authorities sign
-//! themselves with either `s`, every signature has the lower one. Nothing here looks at the length
-//! of names: neither does Fabric.
+//! Extensions are written in the order of this table. Every signature is low-S, whereas `cryptogen` may self-sign a CA with a high-S
+//! signature. Like Fabric, this module does not limit the length of names.
 
 use core::net::IpAddr;
 
@@ -31,110 +30,103 @@ use crate::name::{NameParts, Place};
 use crate::oid;
 use crate::validity::Validity;
 
-/// Bytes of a serial number: it is not negative and has no needless zeros, so that the certificate
-/// may hold one byte more or fewer.
+/// The number of random bytes in a serial number. DER encodes it as a minimal non-negative integer, so it may be a byte longer or
+/// shorter in the certificate.
 pub const SERIAL_BYTES: usize = 16;
 
-/// A serial number, from entropy.
+/// A random serial number.
 pub type Serial = [u8; SERIAL_BYTES];
 
-/// Why no certificate could be made.
+/// An error from issuing a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum IssueError {
-    /// A name without text.
+    /// The common name is empty.
     #[error("certificate has no common name")]
     NoCommonName,
-    /// An alternative name that does not fit: only ASCII does.
+    /// A subject alternative name is empty, or contains a character other than visible ASCII.
     #[error(
         "certificate of `{common_name}`: subject alternative name `{name}` is not a valid host name or IP address"
     )]
     AlternativeName {
-        /// Whose certificate.
+        /// The common name of the certificate.
         common_name: String,
-        /// The odd name.
+        /// The invalid alternative name.
         name: String,
     },
-    /// A time before the year 0 or after 9999, or an end before the beginning.
+    /// The validity period ends before it starts, or is outside the years 0 to 9999.
     #[error("invalid certificate validity period: {not_before} to {not_after} (Unix time)")]
     Validity {
-        /// Wanted first second.
+        /// The requested start, in Unix time.
         not_before: i64,
-        /// Wanted last second.
+        /// The requested end, in Unix time.
         not_after: i64,
     },
-    /// Only zeros.
+    /// The serial number is zero.
     #[error("certificate serial number is 0, expected 16 random bytes")]
     Serial,
-    /// The key that shall sign is not that of the authority's certificate.
+    /// The signing key does not match the CA certificate.
     #[error("private key does not match the certificate of CA `{0}`")]
     ForeignKey(String),
-    /// The issuer's certificate has no basic constraint `CA`.
+    /// The issuer's certificate lacks the `CA` basic constraint.
     #[error("`{0}` is not a CA: expected the CA basic constraint")]
     NoAuthority(String),
-    /// The issuer's certificate has no key identifier, without which no membership provider takes it.
+    /// The issuer's certificate has no subject key identifier, which every MSP requires.
     #[error("CA `{0}` has no subject key identifier")]
     NoKeyId(String),
     /// The DER encoder failed.
     #[error("cannot encode the certificate or revocation list: {0}")]
     Encoding(#[from] der::Error),
-    /// What was made cannot be read back; does not happen with what an old certificate holds.
+    /// The new certificate cannot be parsed. Fields copied from an existing certificate never cause this.
     #[error(transparent)]
     Unreadable(#[from] CertificateError),
 }
 
-/// Draws a serial number: 16 bytes that are not all zero.
-///
-/// # Errors
-/// When the source gives another number of bytes than asked for, or only zeros.
+/// Generates a random, nonzero 16-byte serial number. Fails if the entropy source returns the wrong number of bytes, or only zeros.
 pub fn draw_serial(entropy: &mut EntropySource<'_>) -> Result<Serial, EntropyError> {
     draw(entropy, |serial: &Serial| {
         (*serial != [0; SERIAL_BYTES]).then_some(*serial)
     })
 }
 
-/// An authority that signs itself: one for identities and another for TLS in each organisation.
+/// The subject of a self-signed CA. Each organization has one CA for identities and one for TLS.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CaProfile {
-    /// Where the organisation is.
+    /// The organization's location.
     pub place: Place,
-    /// `O`: the organisation's domain.
+    /// The `O` attribute, which is the organization's domain.
     pub organization: String,
-    /// `OU`, which identities below it repeat; seldom used.
+    /// The `OU` attribute, which the CA's identities repeat. Rarely used.
     pub organizational_unit: Option<String>,
-    /// `CN`: `ca.<domain>` or `tlsca.<domain>`.
+    /// The `CN` attribute: `ca.<domain>` or `tlsca.<domain>`.
     pub common_name: String,
 }
 
-/// A peer, orderer or user that signs messages.
+/// The subject of the signing certificate of a peer, orderer or user.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct IdentityProfile {
-    /// Where the organisation is.
+    /// The organization's location.
     pub place: Place,
-    /// `OU`s: that of the authority if it has one, and the role (`client`, `peer`, `admin`,
-    /// `orderer`) where the membership provider classifies by units.
+    /// The `OU` attributes: the CA's OU if it has one, and the role (`client`, `peer`, `admin` or `orderer`) if the MSP uses `NodeOUs`.
     pub organizational_units: Vec<String>,
-    /// `CN`: `peer0.<domain>`, `Admin@<domain>`.
+    /// The `CN` attribute, such as `peer0.<domain>` or `Admin@<domain>`.
     pub common_name: String,
 }
 
-/// An end of TLS connections.
+/// The names in a TLS client or server certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TlsProfile {
-    /// Where the organisation is.
+    /// The organization's location.
     pub place: Place,
-    /// `OU` of the authority if it has one.
+    /// The CA's `OU`, if it has one.
     pub organizational_unit: Option<String>,
-    /// `CN`: nobody checks it against a host.
+    /// The `CN` attribute. Host name verification ignores it.
     pub common_name: String,
-    /// Every host and address by which the node is dialled; what is no address is a host. Empty for
-    /// users.
+    /// Every DNS name and IP address that clients use to reach the node. Empty for users. An entry that does not parse as an IP address
+    /// is treated as a DNS name.
     pub alternative_names: Vec<String>,
 }
 
-/// Makes the certificate of an authority, signed by itself.
-///
-/// # Errors
-/// When a name, the validity or the serial number cannot be.
+/// Creates a self-signed CA certificate. Fails if a name, the validity period or the serial number is invalid.
 pub fn authority(
     profile: &CaProfile,
     key: &PrivateKey,
@@ -170,10 +162,8 @@ pub fn authority(
     )
 }
 
-/// Returns a root CA with the name and extensions of `old`, and another key.
-///
-/// # Errors
-/// The validity or the serial number is invalid.
+/// Creates a root CA certificate with the name and extensions of `old`, but a new key. Fails if the validity period or the serial
+/// number is invalid.
 pub fn rekeyed_authority(
     old: &Certificate,
     key: &PrivateKey,
@@ -192,13 +182,13 @@ pub fn rekeyed_authority(
 const PLACEHOLDER_ISSUER: &[u8] =
     b"\x30\x16\x31\x14\x30\x12\x06\x03\x55\x04\x03\x13\x0bplaceholder";
 
-/// Whether [`Issuer::placeholder`] issued a certificate.
+/// Returns whether [`Issuer::placeholder`] issued the certificate.
 #[must_use]
 pub fn is_placeholder(certificate: &Certificate) -> bool {
     certificate.issuer().der() == PLACEHOLDER_ISSUER
 }
 
-/// An authority that issues certificates.
+/// A CA that issues certificates.
 #[derive(Debug, Clone)]
 pub struct Issuer<'a> {
     name: &'a [u8],
@@ -207,8 +197,8 @@ pub struct Issuer<'a> {
 }
 
 impl<'a> Issuer<'a> {
-    /// An issuer that nobody trusts. Its certificate records the names and the public key of an identity until an external CA
-    /// has signed them.
+    /// Creates an untrusted issuer. A certificate from this issuer records the names and public key of an identity until an external CA
+    /// signs them.
     #[must_use]
     pub const fn placeholder(key: &'a PrivateKey) -> Self {
         Self {
@@ -218,11 +208,9 @@ impl<'a> Issuer<'a> {
         }
     }
 
-    /// The authority of a certificate and its key.
+    /// Creates an issuer from a CA certificate and its private key.
     ///
-    /// # Errors
-    /// When they do not belong together, or the certificate is no authority's or has no key
-    /// identifier.
+    /// Fails if the key does not match, or if the certificate is not a CA certificate or has no subject key identifier.
     pub fn new(certificate: &'a Certificate, key: &'a PrivateKey) -> Result<Self, IssueError> {
         let called = || certificate.subject().to_string();
         if !certificate.is_of(key.public()) {
@@ -241,10 +229,7 @@ impl<'a> Issuer<'a> {
         })
     }
 
-    /// Makes the certificate of who signs messages. Only the public half of its key is needed.
-    ///
-    /// # Errors
-    /// When a name, the validity or the serial number cannot be.
+    /// Issues a signing certificate for a public key. Fails if a name, the validity period or the serial number is invalid.
     pub fn identity(
         &self,
         profile: &IdentityProfile,
@@ -266,11 +251,9 @@ impl<'a> Issuer<'a> {
         self.issue(&subject, key, validity, serial, &extensions)
     }
 
-    /// Makes the certificate of an end of TLS connections. Only the public half of its key is
-    /// needed. The key of an orderer must stay the same over renewals: by it the others know it.
+    /// Issues a TLS certificate for a public key. Fails if a name, the validity period or the serial number is invalid.
     ///
-    /// # Errors
-    /// When a name, the validity or the serial number cannot be.
+    /// An orderer must keep its key across renewals, because the other orderers identify it by that key.
     pub fn tls(
         &self,
         profile: &TlsProfile,
@@ -297,11 +280,10 @@ impl<'a> Issuer<'a> {
         self.issue(&subject, key, validity, serial, &extensions)
     }
 
-    /// Renews a certificate: same name, key (of whatever kind) and extensions, the issuer's key
-    /// identifier aside, with a new validity and serial number. The private key is not needed.
+    /// Reissues a certificate with a new validity period and serial number, and fails if either is invalid.
     ///
-    /// # Errors
-    /// When validity or serial number cannot be.
+    /// The subject, the public key (of any type) and the extensions stay the same, except for the authority key identifier. The
+    /// subject's private key is not needed.
     pub fn renew(
         &self,
         old: &Certificate,
@@ -313,8 +295,7 @@ impl<'a> Issuer<'a> {
 
     /// Issues a certificate with the names and extensions of `old` for another key. Chaincode identifies a client by these names.
     ///
-    /// # Errors
-    /// The validity or the serial number is invalid.
+    /// Fails if the validity period or the serial number is invalid.
     pub fn rekey(
         &self,
         old: &Certificate,
@@ -325,10 +306,8 @@ impl<'a> Issuer<'a> {
         self.renew_with(old, None, Some(key), validity, serial)
     }
 
-    /// Renews a TLS certificate as [`Self::renew`] does, for other hosts and addresses.
-    ///
-    /// # Errors
-    /// When a name, validity or serial number cannot be.
+    /// Renews a TLS certificate like [`Self::renew`], but replaces its subject alternative names with `names`. Also fails if a name is
+    /// invalid.
     pub fn renew_for(
         &self,
         old: &Certificate,
@@ -405,7 +384,7 @@ impl<'a> Issuer<'a> {
     }
 }
 
-/// What is signed.
+/// The certificate fields that the signature covers.
 struct Body<'a> {
     issuer: &'a [u8],
     subject: &'a [u8],

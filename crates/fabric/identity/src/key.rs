@@ -1,8 +1,8 @@
-//! Key pairs on P-256 and the files that carry them.
+//! P-256 key pairs and their file formats.
 //!
-//! The file is PKCS#8 as Go writes it: version 0, `ecPublicKey` with `prime256v1`, inside an
-//! `ECPrivateKey` with the public half and without parameters; 138 bytes of DER, 241 of PEM. Read is
-//! SEC1 (`EC PRIVATE KEY`) too. The key identifier (SKI) is SHA-256 of the uncompressed point.
+//! Keys are written as PKCS#8, exactly as Go does: version 0, `ecPublicKey` with `prime256v1`, and an `ECPrivateKey` that has the
+//! public key but no parameters. The result is 138 bytes of DER, or 241 bytes of PEM. The parser also accepts SEC1 (`EC PRIVATE KEY`).
+//! The subject key identifier (SKI) is the SHA-256 hash of the uncompressed point.
 
 use core::fmt;
 
@@ -21,36 +21,36 @@ use crate::asn1::{self, Ignored};
 use crate::entropy::{EntropyError, EntropySource, draw};
 use crate::{oid, pem};
 
-/// Label of a PKCS#8 file.
+/// The PEM label of a PKCS#8 key.
 const PKCS8: &str = "PRIVATE KEY";
-/// Label of a SEC1 file.
+/// The PEM label of a SEC1 key.
 const SEC1: &str = "EC PRIVATE KEY";
 
-/// Why there is no key. Never shows the key.
+/// An error from generating or parsing a key. It never contains key material.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyError {
     /// The entropy source failed.
     #[error(transparent)]
     Entropy(#[from] EntropyError),
-    /// The text is no PEM.
+    /// The text is not valid PEM, or contains no private key.
     #[error("private key: {0}")]
     Pem(#[from] pem::PemError),
-    /// A key that only a password opens.
+    /// The key is encrypted with a password.
     #[error("private key is encrypted, expected an unencrypted key")]
     Encrypted,
-    /// DER that is no private key.
+    /// The DER is not a valid key.
     #[error("invalid private key: expected PKCS#8 or SEC1 DER")]
     Malformed,
-    /// A key of another kind, by its object identifier.
+    /// The algorithm or curve with this object identifier is not supported.
     #[error("unsupported key algorithm or curve {0}: expected ECDSA P-256")]
     Unsupported(String),
-    /// The scalar is zero, the order of the curve, or larger.
+    /// The scalar is zero, or is not less than the order of the curve.
     #[error("private key is not a valid P-256 scalar")]
     Scalar,
-    /// The file holds the public half of another key.
+    /// The public key in the file does not match the private key.
     #[error("private key file contains a public key that does not match")]
     PublicHalf,
-    /// Not the 65 bytes of a point of the curve.
+    /// The public key is not a 65-byte uncompressed point on the curve.
     #[error("public key is not an uncompressed P-256 point")]
     Point,
 }
@@ -71,7 +71,7 @@ struct PrivateKeyInfo<'a> {
     attributes_and_public_key: Ignored,
 }
 
-/// The public half of a key: a point of P-256.
+/// A public key, which is a point on the P-256 curve.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct PublicKey {
     point: [u8; 65],
@@ -79,29 +79,26 @@ pub struct PublicKey {
 }
 
 impl PublicKey {
-    /// The key of an uncompressed point: `04`, x and y, 65 bytes.
-    ///
-    /// # Errors
-    /// When the bytes are something else or not on the curve.
+    /// Parses a 65-byte uncompressed point: `04`, then x and y. Fails if the point is not on the curve.
     pub fn from_point(point: &[u8]) -> Result<Self, KeyError> {
         let point = <[u8; 65]>::try_from(point).map_err(|_| KeyError::Point)?;
         let parsed = p256::PublicKey::from_sec1_bytes(&point).map_err(|_| KeyError::Point)?;
         Ok(Self { point, parsed })
     }
 
-    /// The uncompressed point: `04`, x and y.
+    /// Returns the uncompressed point: `04`, then x and y.
     #[must_use]
     pub const fn point(&self) -> &[u8; 65] {
         &self.point
     }
 
-    /// Fabric's identifier of the key: SHA-256 of the uncompressed point.
+    /// Returns Fabric's key identifier, which is the SHA-256 hash of the uncompressed point.
     #[must_use]
     pub fn ski(&self) -> [u8; 32] {
         Sha256::digest(self.point).into()
     }
 
-    /// `SubjectPublicKeyInfo`, the form in certificates: 91 bytes of DER.
+    /// Encodes the key as the `SubjectPublicKeyInfo` of a certificate (91 bytes of DER).
     #[must_use]
     pub fn subject_public_key_info(&self) -> Vec<u8> {
         let info = SubjectPublicKeyInfoRef {
@@ -111,10 +108,7 @@ impl PublicKey {
         asn1::encoded(info.to_der())
     }
 
-    /// Reads `SubjectPublicKeyInfo`.
-    ///
-    /// # Errors
-    /// [`KeyError::Unsupported`] for another kind of key, else when the bytes are malformed.
+    /// Parses a DER-encoded `SubjectPublicKeyInfo`. Fails with [`KeyError::Unsupported`] if the key is not a P-256 key.
     pub fn from_subject_public_key_info(info: &[u8]) -> Result<Self, KeyError> {
         let info = SubjectPublicKeyInfoRef::from_der(info)?;
         expect_p256(&info.algorithm)?;
@@ -132,7 +126,7 @@ impl fmt::Debug for PublicKey {
     }
 }
 
-/// A key pair. The secret is wiped on drop and never shown.
+/// A key pair. The secret is zeroed on drop, and redacted in `Debug` output.
 #[derive(Clone)]
 pub struct PrivateKey {
     secret: SecretKey,
@@ -140,10 +134,9 @@ pub struct PrivateKey {
 }
 
 impl PrivateKey {
-    /// Makes a key from entropy: 32 bytes a draw, until they are a valid scalar.
+    /// Generates a key by drawing 32 bytes at a time until they form a valid scalar.
     ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for, or no valid scalar at all.
+    /// Fails if the entropy source returns the wrong number of bytes, or never returns a valid scalar.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, KeyError> {
         let secret = draw(entropy, |scalar: &[u8; 32]| {
             SecretKey::from_slice(scalar).ok()
@@ -151,10 +144,7 @@ impl PrivateKey {
         Self::of_secret(secret)
     }
 
-    /// The key of a known scalar (32 bytes, big-endian).
-    ///
-    /// # Errors
-    /// When the scalar is zero, the curve's order, or larger.
+    /// Creates a key from a big-endian scalar. Fails if the scalar is zero, or is not less than the order of the curve.
     pub fn from_scalar(scalar: &[u8; 32]) -> Result<Self, KeyError> {
         let secret = SecretKey::from_slice(scalar).map_err(|_| KeyError::Scalar)?;
         Self::of_secret(secret)
@@ -166,10 +156,9 @@ impl PrivateKey {
         Ok(Self { secret, public })
     }
 
-    /// Reads a key file: the first block `PRIVATE KEY` (PKCS#8) or `EC PRIVATE KEY` (SEC1).
+    /// Parses the first `PRIVATE KEY` (PKCS#8) or `EC PRIVATE KEY` (SEC1) block in PEM text.
     ///
-    /// # Errors
-    /// When there is no such block, it is encrypted, of another kind of key, or malformed.
+    /// Fails if the key is missing, encrypted, malformed, or not a P-256 key.
     pub fn parse_pem(text: &str) -> Result<Self, KeyError> {
         for block in pem::decode_all(text)? {
             match block.label.as_str() {
@@ -184,10 +173,7 @@ impl PrivateKey {
         Err(pem::PemError::Missing(PKCS8).into())
     }
 
-    /// Reads the DER of PKCS#8, version 0 or 1.
-    ///
-    /// # Errors
-    /// As [`Self::parse_pem`].
+    /// Parses a P-256 key from PKCS#8 DER, version 0 or 1.
     pub fn parse_pkcs8(bytes: &[u8]) -> Result<Self, KeyError> {
         let info = PrivateKeyInfo::from_der(bytes)?;
         if info.version > 1 {
@@ -197,10 +183,7 @@ impl PrivateKey {
         Self::parse_sec1(info.private_key.as_bytes())
     }
 
-    /// Reads the DER of SEC1 `ECPrivateKey`, with or without curve and public half.
-    ///
-    /// # Errors
-    /// As [`Self::parse_pem`].
+    /// Parses a P-256 key from a DER-encoded SEC1 `ECPrivateKey`. The curve and public key fields are optional.
     pub fn parse_sec1(bytes: &[u8]) -> Result<Self, KeyError> {
         let EcPrivateKey {
             private_key: digits,
@@ -210,7 +193,7 @@ impl PrivateKey {
         if let Some(EcParameters::NamedCurve(curve)) = parameters {
             expect_oid(curve, SECP_256_R_1)?;
         }
-        // Some tools leave out zeros in front.
+        // Some tools omit leading zeros.
         let mut scalar = Zeroizing::new([0; 32]);
         let start = 32_usize
             .checked_sub(digits.len())
@@ -226,7 +209,7 @@ impl PrivateKey {
         Ok(key)
     }
 
-    /// The DER of PKCS#8 as Go writes it, 138 bytes.
+    /// Encodes the key as 138 bytes of PKCS#8 DER, exactly as Go does.
     #[must_use]
     pub fn to_pkcs8(&self) -> Zeroizing<Vec<u8>> {
         let scalar = Zeroizing::new(self.secret.to_bytes());
@@ -246,13 +229,13 @@ impl PrivateKey {
         Zeroizing::new(asn1::encoded(info.to_der()))
     }
 
-    /// The key file, 241 bytes, to be kept with mode 0600.
+    /// Encodes the key as 241 bytes of PKCS#8 PEM. Store the file with mode 0600.
     #[must_use]
     pub fn to_pem(&self) -> Zeroizing<String> {
         pem::encode(PKCS8, &self.to_pkcs8())
     }
 
-    /// The public half.
+    /// Returns the public key.
     #[must_use]
     pub const fn public(&self) -> &PublicKey {
         &self.public
@@ -264,7 +247,7 @@ impl PrivateKey {
 }
 
 impl fmt::Debug for PrivateKey {
-    /// The public half only.
+    /// Formats only the public key.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PrivateKey")
             .field("public", &self.public)
@@ -273,18 +256,18 @@ impl fmt::Debug for PrivateKey {
     }
 }
 
-/// How key files in a `keystore` are called. Nodes read every file there, so that it is a matter of
-/// habit only: the name that people look for.
+/// The naming convention for a key file in `keystore`. Nodes read every file in that directory, so the name only helps people find the
+/// key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyFileName {
-    /// `<64 hex digits of the key identifier>_sk`, as tools of 1.4 call them.
+    /// `<key identifier as 64 hex digits>_sk`, which the Fabric 1.4 tools use.
     Ski,
-    /// `priv_sk`, as tools of 2.x and 3.x call them.
+    /// `priv_sk`, which the Fabric 2.x and 3.x tools use.
     PrivSk,
 }
 
 impl KeyFileName {
-    /// The name of the file of a key.
+    /// Returns the file name for `key`.
     #[must_use]
     pub fn of(self, key: &PublicKey) -> String {
         match self {
@@ -342,7 +325,7 @@ mod tests {
         let der = key.to_pkcs8();
         assert_eq!(der.len(), 138);
         assert_eq!(key.to_pem().len(), 241);
-        // Lengths, version, algorithm and curve, then the ECPrivateKey up to its scalar.
+        // The lengths, version, algorithm and curve, then the `ECPrivateKey` up to its scalar.
         assert_eq!(
             hex::encode(&der[..36]),
             "308187020100301306072a8648ce3d020106082a8648ce3d030107046d306b0201010420"

@@ -1,12 +1,13 @@
-//! Keys, certificates and membership providers of Hyperledger Fabric, as pure functions.
+//! Keys, certificates and membership service providers (MSPs) for Hyperledger Fabric.
 //!
-//! Nothing here reads a clock, a file or a random generator: entropy and times are handed in by the
-//! caller, and the same input always gives the same bytes.
+//! All functions are pure. They use no clock, file or random number generator. The caller supplies entropy and times, and the same
+//! input always produces the same bytes.
 //!
-//! Keys are of P-256, as the tool `cryptogen` makes them; certificates follow its three profiles
-//! byte for byte. Signatures have the nonce of RFC 6979 and the lower of the two possible values of
-//! `s`, without which peers and orderers refuse a message. What foreign organisations bring may
-//! have other keys: it is read, and only what needs the key itself answers with an error.
+//! Keys are P-256, as in `cryptogen`, and certificates match its three profiles byte for byte. Signatures use the deterministic nonce
+//! of RFC 6979. They are low-S, because peers and orderers reject messages with high-S signatures.
+//!
+//! Certificates from other organizations may have other key types. They can be parsed, and only the operations that need the key return
+//! an error.
 
 pub use plugin_entropy as entropy;
 

@@ -1,9 +1,9 @@
-//! The files of membership providers: `config.yaml` and the trees that `cryptogen` lays out.
+//! Generates the files of an MSP, including `config.yaml`, in the directory layout of `cryptogen`.
 //!
-//! Paths are relative to the folder of the organisation, node or user. Only files are listed:
-//! `cryptogen` also makes empty folders (`admincerts` with `NodeOUs`), which no volume of Kubernetes
-//! can hold and no node misses. Keys of Secrets cannot hold the `@` of a user's name: mount such
-//! files with `items`.
+//! Paths are relative to the directory of the organization, node or user. `cryptogen` also creates empty directories, such as
+//! `admincerts` with `NodeOUs`. This module omits them, because Kubernetes volumes cannot contain them and nodes do not need them.
+//!
+//! A Secret key cannot contain the `@` of a user name, so mount such files with `items`.
 
 mod tree;
 mod units;
@@ -18,42 +18,42 @@ use crate::key::{KeyFileName, PrivateKey};
 pub use tree::TreeFile;
 pub use units::{NodeOus, config_yaml};
 
-/// Why no tree can be laid out.
+/// An error from generating an MSP directory.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MspError {
-    /// A name that cannot be that of a file.
+    /// The name is not a valid file name.
     #[error(
         "invalid file name `{0}`: expected letters, digits and `._-@`, not starting with a dot"
     )]
     Name(String),
-    /// Two files in the same place.
+    /// Two files have the same path.
     #[error("two files are named `{0}`")]
     Duplicate(String),
-    /// No root authority.
+    /// The MSP has no root CA.
     #[error("MSP has no root CA")]
     NoRoot,
-    /// No administrators, and no units that would tell who is one.
+    /// The MSP has no admin certificates, and `NodeOUs` is disabled.
     #[error("MSP has neither an admin certificate nor NodeOUs")]
     NoAdministrator,
-    /// An authority that no node takes.
+    /// Nodes would reject a CA certificate.
     #[error(transparent)]
     Authority(#[from] AuthorityError),
-    /// A key that is not its certificate's.
+    /// A private key does not match its certificate.
     #[error("private key does not match the certificate of `{0}`")]
     ForeignKey(String),
 }
 
-/// A certificate and the name of its file, without `-cert.pem`.
+/// A certificate and its file name, without the `-cert.pem` suffix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamedCertificate {
-    /// `ca.<domain>`, `Admin@<domain>`: by habit the common name.
+    /// The file name. By convention it is the common name, such as `ca.<domain>` or `Admin@<domain>`.
     pub name: String,
-    /// The certificate.
+    /// The certificate to store in the file.
     pub certificate: Certificate,
 }
 
 impl NamedCertificate {
-    /// A certificate under a name.
+    /// Pairs a certificate with a file name.
     pub fn new(name: impl Into<String>, certificate: Certificate) -> Self {
         Self {
             name: name.into(),
@@ -66,12 +66,12 @@ impl NamedCertificate {
     }
 }
 
-/// A certificate and its key.
+/// A certificate and its private key.
 #[derive(Debug, Clone, Copy)]
 pub struct CertifiedKey<'a> {
-    /// The certificate.
+    /// The certificate for `key`.
     pub certificate: &'a Certificate,
-    /// Its key.
+    /// The private key.
     pub key: &'a PrivateKey,
 }
 
@@ -86,27 +86,26 @@ impl CertifiedKey<'_> {
     }
 }
 
-/// The signing side of an organisation, as every one of its members verifies it.
+/// The public part of an organization's MSP, which every member uses to verify identities.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Msp {
-    /// Authorities of identities, at least one.
+    /// The root CAs for identities. At least one is required.
     pub roots: Vec<NamedCertificate>,
-    /// Authorities below them.
+    /// The intermediate CAs for identities.
     pub intermediates: Vec<NamedCertificate>,
-    /// Authorities of TLS.
+    /// The root CAs for TLS.
     pub tls_roots: Vec<NamedCertificate>,
-    /// Authorities below them.
+    /// The intermediate CAs for TLS.
     pub tls_intermediates: Vec<NamedCertificate>,
-    /// Administrators by certificate. `cryptogen` lists none with node units; but below channel
-    /// capability `V1_4_3` units make nobody an administrator, so that they are needed there.
+    /// The admin certificates. `cryptogen` lists none if `NodeOUs` is enabled. Channels with a capability below `V1_4_3` still need
+    /// them, because those channels ignore the admin OU.
     pub admins: Vec<NamedCertificate>,
-    /// Whether units tell who is what.
+    /// Whether OUs determine the role of an identity.
     pub node_ous: NodeOus,
 }
 
 impl Msp {
-    /// The provider of an organisation as `cryptogen` makes it: one authority for identities and one
-    /// for TLS, called after the domain.
+    /// Creates an MSP as `cryptogen` does, with one CA for identities and one for TLS. Both are named after the domain.
     #[must_use]
     pub fn of_domain(domain: &str, ca: Certificate, tls_ca: Certificate, ous: NodeOus) -> Self {
         Self {
@@ -119,7 +118,7 @@ impl Msp {
         }
     }
 
-    /// `config.yaml`; `None` where units tell nothing.
+    /// Returns the content of `config.yaml`, or `None` if `NodeOUs` is disabled.
     #[must_use]
     pub fn config_yaml(&self) -> Option<String> {
         match self.node_ous {
@@ -137,9 +136,7 @@ impl Msp {
 
     /// Returns the files of a peer or orderer: `msp/` with its identity, and `tls/` with its TLS certificate and key.
     ///
-    /// # Errors
-    /// When CAs or administrators are missing, a CA certificate is invalid, a name is not a valid file name, or a key does not
-    /// match its certificate.
+    /// Fails if CAs or administrators are missing, a CA certificate or file name is invalid, or a key does not match its certificate.
     pub fn node(
         &self,
         name: &str,
@@ -193,13 +190,13 @@ impl Msp {
     }
 }
 
-/// How the authority of an organisation's identities is called: `ca.<domain>`.
+/// Returns the name of an organization's identity CA: `ca.<domain>`.
 #[must_use]
 pub fn ca_name(domain: &str) -> String {
     format!("ca.{domain}")
 }
 
-/// How the authority of an organisation's TLS certificates is called: `tlsca.<domain>`.
+/// Returns the name of an organization's TLS CA: `tlsca.<domain>`.
 #[must_use]
 pub fn tls_ca_name(domain: &str) -> String {
     format!("tlsca.{domain}")

@@ -1,9 +1,8 @@
-//! Distinguished names: of a subject and of an issuer.
+//! Distinguished names of subjects and issuers.
 //!
-//! Written as Go's `pkix.Name` does: country, province, locality, street, postal code,
-//! organisation, unit, common name, in this order. Several units are one *set* of the sequence, in
-//! the order of their bytes. A text is a `PrintableString` when all its characters allow that, else
-//! a `UTF8String`: `Admin@org1` is the latter because of its `@`.
+//! Names are encoded like Go's `pkix.Name`, in this order: country, province, locality, street, postal code, organization,
+//! organizational unit, common name. Multiple units form a single SET, sorted by their encoding. A value is a `PrintableString` if its
+//! characters allow it, and a `UTF8String` otherwise. For example, the `@` makes `Admin@org1` a `UTF8String`.
 
 use core::fmt;
 
@@ -16,19 +15,18 @@ use x509_cert::name::RdnSequence;
 use crate::asn1::{Oid, Raw, Unchecked};
 use crate::oid;
 
-/// Where an organisation is: the part of a name that all its certificates share. The default is
-/// that of `cryptogen`.
+/// The location of an organization, which appears in the subject of all its certificates. The default matches `cryptogen`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
-    /// `C`, two letters by the standard, which nobody checks.
+    /// The `C` attribute. The standard requires two letters, but this is not enforced.
     pub country: Option<String>,
-    /// `ST`.
+    /// The `ST` attribute.
     pub province: Option<String>,
-    /// `L`.
+    /// The `L` attribute.
     pub locality: Option<String>,
-    /// `STREET`.
+    /// The `STREET` attribute.
     pub street_address: Option<String>,
-    /// `postalCode`.
+    /// The `postalCode` attribute.
     pub postal_code: Option<String>,
 }
 
@@ -44,7 +42,7 @@ impl Default for Place {
     }
 }
 
-/// What a name is written from.
+/// The attributes to encode in a name.
 pub(crate) struct NameParts<'a> {
     pub place: &'a Place,
     pub organization: Option<&'a str>,
@@ -129,7 +127,6 @@ struct AttributeFields<'a> {
     value: Raw<'a>,
 }
 
-/// One attribute of a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Attribute {
     /// The content of the object identifier, see [`oid`].
@@ -138,7 +135,7 @@ struct Attribute {
     text: String,
 }
 
-/// A name as read.
+/// A parsed distinguished name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Name {
     der: Vec<u8>,
@@ -165,19 +162,19 @@ impl Name {
         })
     }
 
-    /// The DER, by whose bytes issuers are compared.
+    /// Returns the original DER. Issuer names are compared by these bytes.
     #[must_use]
     pub fn der(&self) -> &[u8] {
         &self.der
     }
 
-    /// `CN`; the last one when there are several, as Go reads it.
+    /// Returns the common name. If there are several, returns the last, as Go does.
     #[must_use]
     pub fn common_name(&self) -> Option<&str> {
         self.texts(oid::COMMON_NAME).last()
     }
 
-    /// All `OU`, in order: roles and affiliations.
+    /// Returns all `OU` values in order. Fabric uses them for roles and affiliations.
     pub fn organizational_units(&self) -> impl Iterator<Item = &str> {
         self.texts(oid::ORGANIZATIONAL_UNIT)
     }
@@ -191,7 +188,7 @@ impl Name {
 }
 
 impl fmt::Display for Name {
-    /// For people: `C=US, O=org1, CN=ca.org1`.
+    /// Formats the name like `C=US, O=org1, CN=ca.org1`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, attribute) in self.attributes.iter().enumerate() {
             if index > 0 {
@@ -240,12 +237,12 @@ mod tests {
             units: vec!["Sales", "peer"],
             common_name: "peer0.org1",
         });
-        // Of the set, the shorter one comes first.
+        // Within a set, the shorter value comes first.
         assert_eq!(
             name.to_string(),
             "C=US, ST=California, L=San Francisco, STREET=Main Street 1, POSTALCODE=1234, O=org1, OU=peer, OU=Sales, CN=peer0.org1"
         );
-        // Nine attributes, eight sets.
+        // The two OUs share a set, so nine attributes form eight sets.
         let count = RdnSequence::from_der(name.der()).unwrap().len();
         assert_eq!((count, name.attributes.len()), (8, 9));
     }

@@ -1,55 +1,55 @@
-//! Object identifiers, as the content of their DER element.
+//! Object identifiers, each as its DER content without the tag and length.
 
 use der::oid::db::{rfc4519, rfc5280, rfc5912};
 
-/// `CN`.
+/// The `CN` attribute.
 pub const COMMON_NAME: &[u8] = rfc4519::CN.as_bytes();
-/// `serialNumber` of a name.
+/// The `serialNumber` attribute of a name.
 pub const SERIAL_NUMBER: &[u8] = rfc4519::SERIAL_NUMBER.as_bytes();
-/// `C`.
+/// The `C` attribute.
 pub const COUNTRY: &[u8] = rfc4519::C.as_bytes();
-/// `L`.
+/// The `L` attribute.
 pub const LOCALITY: &[u8] = rfc4519::L.as_bytes();
-/// `ST`.
+/// The `ST` attribute.
 pub const PROVINCE: &[u8] = rfc4519::ST.as_bytes();
-/// `STREET`.
+/// The `STREET` attribute.
 pub const STREET_ADDRESS: &[u8] = rfc4519::STREET.as_bytes();
-/// `O`.
+/// The `O` attribute.
 pub const ORGANIZATION: &[u8] = rfc4519::O.as_bytes();
-/// `OU`.
+/// The `OU` attribute.
 pub const ORGANIZATIONAL_UNIT: &[u8] = rfc4519::OU.as_bytes();
-/// `postalCode`.
+/// The `postalCode` attribute.
 pub const POSTAL_CODE: &[u8] = rfc4519::POSTAL_CODE.as_bytes();
 
-/// Extension: the key identifier of the subject.
+/// The extension that identifies the subject's key.
 pub const SUBJECT_KEY_IDENTIFIER: &[u8] = rfc5280::ID_CE_SUBJECT_KEY_IDENTIFIER.as_bytes();
-/// Extension: what the key may do.
+/// The extension that restricts how the key may be used.
 pub const KEY_USAGE: &[u8] = rfc5280::ID_CE_KEY_USAGE.as_bytes();
-/// Extension: hosts and addresses.
+/// The extension that lists the subject's DNS names and IP addresses.
 pub const SUBJECT_ALT_NAME: &[u8] = rfc5280::ID_CE_SUBJECT_ALT_NAME.as_bytes();
-/// Extension: whether the certificate is an authority's.
+/// The extension that marks a CA certificate.
 pub const BASIC_CONSTRAINTS: &[u8] = rfc5280::ID_CE_BASIC_CONSTRAINTS.as_bytes();
-/// Extension: the names that a CA may certify.
+/// The extension that restricts the names that a CA may certify.
 pub const NAME_CONSTRAINTS: &[u8] = rfc5280::ID_CE_NAME_CONSTRAINTS.as_bytes();
-/// Extension: the key identifier of the issuer.
+/// The extension that identifies the issuer's key.
 pub const AUTHORITY_KEY_IDENTIFIER: &[u8] = rfc5280::ID_CE_AUTHORITY_KEY_IDENTIFIER.as_bytes();
-/// Extension: purposes beyond the key usage.
+/// The extension that lists the allowed purposes, such as TLS server authentication.
 pub const EXTENDED_KEY_USAGE: &[u8] = rfc5280::ID_CE_EXT_KEY_USAGE.as_bytes();
 
-/// Purpose: server of TLS.
+/// The extended key usage for TLS servers.
 pub const SERVER_AUTH: &[u8] = rfc5280::ID_KP_SERVER_AUTH.as_bytes();
-/// Purpose: client of TLS.
+/// The extended key usage for TLS clients.
 pub const CLIENT_AUTH: &[u8] = rfc5280::ID_KP_CLIENT_AUTH.as_bytes();
-/// Purpose: any.
+/// The extended key usage that allows any purpose.
 pub const ANY_PURPOSE: &[u8] = rfc5280::ANY_EXTENDED_KEY_USAGE.as_bytes();
 
 /// The prefix of all ECDSA signature algorithms, 1.2.840.10045.4.
 pub const ECDSA_SIGNATURES: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04];
-/// ECDSA over SHA-256, the only one that is made here.
+/// ECDSA with SHA-256, the only algorithm that this crate signs with.
 pub const ECDSA_WITH_SHA256: &[u8] = rfc5912::ECDSA_WITH_SHA_256.as_bytes();
-/// ECDSA over SHA-384.
+/// ECDSA with SHA-384.
 pub const ECDSA_WITH_SHA384: &[u8] = rfc5912::ECDSA_WITH_SHA_384.as_bytes();
-/// ECDSA over SHA-512.
+/// ECDSA with SHA-512.
 pub const ECDSA_WITH_SHA512: &[u8] = rfc5912::ECDSA_WITH_SHA_512.as_bytes();
 
 /// Formats an identifier in dotted notation, or as `#` and hex digits if it is malformed.
@@ -69,7 +69,7 @@ pub(crate) fn dotted(content: &[u8]) -> String {
             continue;
         }
         if arcs.is_empty() {
-            // The first two numbers share an arc.
+            // The first encoded number combines the first two arcs.
             let first = (arc / 40).min(2);
             arcs.push(first);
             arc -= 40 * first;

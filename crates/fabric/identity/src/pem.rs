@@ -1,4 +1,4 @@
-//! PEM text.
+//! Encodes and decodes PEM text.
 //!
 //! `pem-rfc7468` writes it, with 64-character lines as Fabric's tools do. The reader is hand-written, because that crate rejects
 //! files that Go accepts: several blocks, text after a block, lines of any length, and headers such as `Proc-Type`.
@@ -16,25 +16,25 @@ const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
 
-/// Text that holds no PEM, or a broken block. The text may be a secret and is not shown.
+/// An error from decoding PEM. It omits the text, which may be secret.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum PemError {
-    /// No block with a wanted label.
+    /// No block has the expected label.
     #[error("no PEM block `{0}` found")]
     Missing(&'static str),
-    /// A block that does not end.
+    /// A block has no matching END line.
     #[error("PEM block `{0}` has no END line")]
     Open(String),
-    /// A block whose digits are no base64.
+    /// The content of a block is not valid base64.
     #[error("PEM block `{0}` is not valid base64")]
     Digits(String),
 }
 
-/// One block of a PEM text.
+/// A decoded PEM block.
 pub struct Block {
-    /// What stands after `BEGIN`, for example `CERTIFICATE`.
+    /// The label after `BEGIN`, such as `CERTIFICATE`.
     pub label: String,
-    /// Whether headers say that the content is encrypted.
+    /// Whether a header marks the content as encrypted.
     pub encrypted: bool,
     /// The decoded content, which may be a secret.
     pub der: Zeroizing<Vec<u8>>,
@@ -65,10 +65,7 @@ pub fn split_certificates(bundle: &str) -> impl Iterator<Item = &str> {
         .filter(|text| !text.trim().is_empty())
 }
 
-/// All blocks of a text, in order.
-///
-/// # Errors
-/// When a block has no end or no base64 in it.
+/// Decodes all blocks in order. Fails if a block has no END line or is not valid base64.
 pub fn decode_all(text: &str) -> Result<Vec<Block>, PemError> {
     let mut blocks = Vec::new();
     let mut lines = text.lines();
@@ -80,7 +77,7 @@ pub fn decode_all(text: &str) -> Result<Vec<Block>, PemError> {
         else {
             continue;
         };
-        // Never grows, so that no copy stays behind.
+        // Allocate the full capacity now, because a reallocation would leave a copy of the secret in memory.
         let mut digits = Zeroizing::new(String::with_capacity(text.len()));
         let mut encrypted = false;
         loop {
@@ -104,7 +101,7 @@ pub fn decode_all(text: &str) -> Result<Vec<Block>, PemError> {
         let length = Base64::decode(digits.as_str(), bytes.as_mut_slice())
             .map_err(|_| PemError::Digits(label.to_owned()))?
             .len();
-        // What is cut off is wiped with the rest.
+        // `Zeroizing` also clears the spare capacity that truncation leaves.
         bytes.truncate(length);
         blocks.push(Block {
             label: label.to_owned(),

@@ -1,4 +1,4 @@
-//! Requests for a certificate (PKCS #10), as a Fabric CA server wants one from whoever enrols.
+//! Certificate signing requests (PKCS #10), which a Fabric CA server requires for enrollment.
 
 use der::asn1::{Any, SetOfVec};
 use der::oid::db::rfc5912::ID_EXTENSION_REQ;
@@ -14,22 +14,22 @@ use crate::name::{Name, NameParts, Place};
 use crate::signature::SignatureError;
 use crate::{oid, pem};
 
-/// Label of the PEM block.
+/// The PEM label of a signing request.
 const LABEL: &str = "CERTIFICATE REQUEST";
 
-/// Why bytes are no request.
+/// An error from parsing a signing request.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RequestError {
-    /// The text is no PEM, or has no request in it.
+    /// The text is not valid PEM, or contains no request.
     #[error("certificate signing request: {0}")]
     Pem(#[from] pem::PemError),
-    /// DER that is none.
+    /// The DER is not a valid request.
     #[error("malformed certificate signing request")]
     Malformed,
-    /// A key of another kind than ours.
+    /// The public key is not a valid P-256 key.
     #[error("certificate signing request: {0}")]
     Key(#[from] KeyError),
-    /// It is not signed by the key that it names.
+    /// The signature does not verify with the request's public key.
     #[error("certificate signing request: {0}")]
     Signature(#[from] SignatureError),
 }
@@ -50,17 +50,17 @@ struct RequestInfo<'a> {
     attributes: Option<Vec<Raw<'a>>>,
 }
 
-/// A request: who asks, and for which key.
+/// The subject and public key of a certificate signing request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SigningRequest {
-    /// Who asks. A CA server decides itself about all but the common name.
+    /// The requested subject. A CA server keeps only the common name, and sets the other attributes itself.
     pub subject: Name,
-    /// The key that shall be certified.
+    /// The public key to certify.
     pub key: PublicKey,
 }
 
 impl SigningRequest {
-    /// A request in PEM for the key's public half, signed by the key.
+    /// Creates a PEM request for the public key of `key`, and signs it with `key`.
     #[must_use]
     pub fn write(common_name: &str, key: &PrivateKey) -> String {
         pem::encode(LABEL, &asn1::encoded(Self::encode(common_name, key))).to_string()
@@ -68,8 +68,7 @@ impl SigningRequest {
 
     /// Returns a PEM request for the successor of a certificate, with the same subject and key usage, and valid for `hosts`.
     ///
-    /// # Errors
-    /// A host is neither a DNS name nor an IP address.
+    /// Fails if a host is neither a DNS name nor an IP address.
     pub fn for_successor(
         certificate: &Certificate,
         hosts: &[String],
@@ -127,10 +126,7 @@ impl SigningRequest {
         asn1::sign(&info.to_der()?, key)
     }
 
-    /// Reads a request and checks its signature.
-    ///
-    /// # Errors
-    /// When the text is no request, of another kind of key, or not signed by its key.
+    /// Parses a PEM request and verifies its signature. Only P-256 keys are supported.
     pub fn parse_pem(text: &str) -> Result<Self, RequestError> {
         let block = pem::decode_all(text)?
             .into_iter()

@@ -1,7 +1,7 @@
-//! Lists of revoked certificates (CRL), as a membership provider has them under `revocationList`.
+//! Certificate revocation lists (CRLs), which an MSP stores under `revocationList`.
 //!
-//! Fabric looks for the list whose authority key identifier is the issuer's, checks its signature, and compares serial
-//! numbers. It reads no dates: a certificate is revoked from the moment at which the list stands in the configuration.
+//! Fabric finds the CRL whose authority key identifier matches a certificate's issuer, verifies its signature, and compares serial
+//! numbers. Fabric ignores the dates, so a certificate is revoked as soon as the CRL is in the channel config.
 
 use std::collections::BTreeMap;
 
@@ -16,19 +16,19 @@ use crate::issue::IssueError;
 use crate::key::PrivateKey;
 use crate::{oid, pem};
 
-/// Label of the PEM block.
+/// The PEM label of a CRL.
 const LABEL: &str = "X509 CRL";
 
-/// Why bytes are no list.
+/// An error from parsing a CRL.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RevocationError {
-    /// The text is no PEM, or has no list in it.
+    /// The text is not valid PEM, or contains no CRL.
     #[error("revocation list: {0}")]
     Pem(#[from] pem::PemError),
-    /// DER that is none, or that of something else.
+    /// The DER is not a valid CRL.
     #[error("malformed revocation list")]
     Malformed,
-    /// A list without the identifier of its authority's key, by which Fabric finds it.
+    /// The CRL has no authority key identifier, which Fabric needs to match it to a CA.
     #[error("revocation list has no authority key identifier")]
     NoKeyId,
 }
@@ -60,7 +60,7 @@ struct RevokedCertificate {
     extensions: Ignored,
 }
 
-/// The certificates that an authority has revoked: serial numbers, each with its second since 1970.
+/// The serial numbers that a CA has revoked, each with its revocation time in Unix time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RevocationList {
     key_id: Vec<u8>,
@@ -68,10 +68,7 @@ pub struct RevocationList {
 }
 
 impl RevocationList {
-    /// The empty list of an authority.
-    ///
-    /// # Errors
-    /// When the authority has no key identifier.
+    /// Creates an empty list for a CA. Fails if the CA has no subject key identifier.
     pub fn new(authority: &Certificate) -> Result<Self, IssueError> {
         let key_id = authority
             .subject_key_id()
@@ -82,10 +79,8 @@ impl RevocationList {
         })
     }
 
-    /// Reads a list, whoever made it. The signature is not checked.
-    ///
-    /// # Errors
-    /// When the text is no list, or one that does not name its authority's key.
+    /// Parses a PEM CRL from any issuer, without verifying the signature. Fails if the CRL is malformed or has no authority key
+    /// identifier.
     pub fn parse_pem(text: &str) -> Result<Self, RevocationError> {
         let block = pem::decode_all(text)?
             .into_iter()
@@ -101,34 +96,34 @@ impl RevocationList {
         Ok(Self { key_id, revoked })
     }
 
-    /// The identifier of the authority's key.
+    /// Returns the key identifier of the CA.
     #[must_use]
     pub fn key_id(&self) -> &[u8] {
         &self.key_id
     }
 
-    /// Whether the list is of this authority.
+    /// Returns whether the list belongs to the CA `authority`.
     #[must_use]
     pub fn is_of(&self, authority: &Certificate) -> bool {
         authority.subject_key_id() == Some(self.key_id.as_slice())
     }
 
-    /// Whether a certificate, which this list's authority has issued, is revoked.
+    /// Returns whether this list revokes the certificate.
     #[must_use]
     pub fn revokes(&self, certificate: &Certificate) -> bool {
-        // The authority's identifier may be absent in the certificate: then the list's caller knows the issuer.
+        // If the certificate has no authority key identifier, assume that the caller has checked the issuer.
         let of_issuer = certificate
             .authority_key_id()
             .is_none_or(|id| id == self.key_id);
         of_issuer && self.revoked.contains_key(certificate.serial())
     }
 
-    /// Adds a serial number, as [`Certificate::serial`] gives it. One that is there keeps its time.
+    /// Adds a serial number in the format of [`Certificate::serial`]. An existing entry keeps its original time.
     pub fn revoke(&mut self, serial: &[u8], at: i64) {
         self.revoked.entry(serial.to_vec()).or_insert(at);
     }
 
-    /// Adds all that another list of the same authority has.
+    /// Adds all entries of `other`, if it belongs to the same CA.
     pub fn merge(&mut self, other: &Self) {
         if other.key_id == self.key_id {
             for (serial, at) in &other.revoked {
@@ -137,27 +132,26 @@ impl RevocationList {
         }
     }
 
-    /// The serial numbers of the revoked certificates.
+    /// Returns the serial numbers of the revoked certificates.
     pub fn serials(&self) -> impl Iterator<Item = &[u8]> {
         self.revoked.keys().map(Vec::as_slice)
     }
 
-    /// How many certificates are revoked.
+    /// Returns the number of revoked certificates.
     #[must_use]
     pub fn len(&self) -> usize {
         self.revoked.len()
     }
 
-    /// Whether none is revoked.
+    /// Returns whether the list has no entries.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.revoked.is_empty()
     }
 
-    /// The list in PEM, signed by its authority. The same list at the same time always gives the same text.
+    /// Signs the list and returns it as PEM. The same list and time always produce the same text.
     ///
-    /// # Errors
-    /// When the key is not the authority's, or a time cannot be written.
+    /// Fails if the key or the list does not belong to `authority`, or if a time is out of range.
     pub fn sign(
         &self,
         authority: &Certificate,
@@ -167,7 +161,7 @@ impl RevocationList {
         if !authority.is_of(key.public()) || !self.is_of(authority) {
             return Err(IssueError::ForeignKey(authority.subject().to_string()));
         }
-        // There is no fixed day for the next list; this one holds as long as its authority.
+        // No update is scheduled, so the list stays valid until the CA expires.
         let until = authority.validity().not_after.max(now);
         let time = |seconds: i64| {
             Time::from_unix(seconds).ok_or(IssueError::Validity {
@@ -231,7 +225,7 @@ mod tests {
         (made, key)
     }
 
-    /// A certificate with a serial number that begins with a bit that is set.
+    /// Issues a certificate whose serial number is the byte `serial`, repeated 16 times.
     fn identity((ca, key): &(Certificate, PrivateKey), serial: u8) -> Certificate {
         let profile = IdentityProfile {
             common_name: "alice".to_owned(),
@@ -258,7 +252,7 @@ mod tests {
         let read = RevocationList::parse_pem(&text).unwrap();
         assert_eq!(read, list);
         assert!(read.is_of(&ca.0) && read.revokes(&alice) && !read.revokes(&bob));
-        // The same number of another authority is somebody else.
+        // The same serial number from another CA identifies a different certificate.
         let other = authority(2);
         assert!(!read.is_of(&other.0) && !read.revokes(&identity(&other, 0x91)));
         assert!(list.sign(&ca.0, &other.1, NOW).is_err());
@@ -288,7 +282,7 @@ mod tests {
         assert!(RevocationList::parse_pem("text").is_err());
         assert!(RevocationList::parse_pem(&ca.0.to_pem()).is_err());
         let text = RevocationList::new(&ca.0)
-            .and_then(|it| it.sign(&ca.0, &ca.1, NOW))
+            .and_then(|list| list.sign(&ca.0, &ca.1, NOW))
             .unwrap();
         let der = pem::decode_all(&text).unwrap().remove(0).der;
         for length in 0..der.len() {

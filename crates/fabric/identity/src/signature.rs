@@ -1,7 +1,7 @@
-//! ECDSA on P-256: deterministic nonce (RFC 6979), DER, the lower `s`.
+//! ECDSA signatures on P-256. They are deterministic (RFC 6979), DER-encoded and low-S.
 //!
-//! Of each signature there are two, with `s` and with `n - s`. Fabric refuses messages with the
-//! higher one ("Invalid S. Must be smaller than half the order"), but takes such certificates.
+//! Every signature has two valid forms, with `s` and with `n - s`. Fabric rejects the higher value in messages ("Invalid S. Must be
+//! smaller than half the order"), but accepts it in certificates.
 
 use ecdsa::hazmat::{sign_prehashed_rfc6979, verify_prehashed};
 use p256::NistP256;
@@ -12,23 +12,23 @@ use zeroize::Zeroizing;
 
 use crate::key::{PrivateKey, PublicKey};
 
-/// Why a signature is refused.
+/// An error from verifying a signature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum SignatureError {
-    /// Not the DER of two numbers of the curve.
+    /// The bytes are not a DER-encoded pair of P-256 scalars.
     #[error("signature is not a DER-encoded ECDSA signature")]
     Malformed,
-    /// The higher of the two possible values of `s`.
+    /// The signature uses the higher of the two possible values of `s`.
     #[error("signature has a high S value, which Fabric rejects in messages")]
     HighS,
-    /// Of another message or by another key.
+    /// The signature does not match the message and the key.
     #[error("signature verification failed")]
     Mismatch,
 }
 
 impl PrivateKey {
-    /// Signs SHA-256 of the message: DER of `r` and the lower `s`. The same message always gets the
-    /// same signature.
+    /// Signs the SHA-256 hash of the message, and returns a low-S signature in DER. The same message always produces the same
+    /// signature.
     pub fn sign(&self, message: &[u8]) -> Vec<u8> {
         let digest = Sha256::digest(message);
         let scalar = Zeroizing::new(self.secret().to_nonzero_scalar());
@@ -38,10 +38,7 @@ impl PrivateKey {
 }
 
 impl PublicKey {
-    /// Verifies the signature of a message as Fabric does: SHA-256, DER, the lower `s` only.
-    ///
-    /// # Errors
-    /// When the signature is malformed, has the higher `s`, or is not of this message and key.
+    /// Verifies a DER signature over the SHA-256 hash of a message. Like Fabric, this rejects high-S signatures.
     pub fn verify(&self, message: &[u8], signature: &[u8]) -> Result<(), SignatureError> {
         let parsed = parse(signature)?;
         if parsed.normalize_s() != parsed {
@@ -50,11 +47,7 @@ impl PublicKey {
         self.verify_parsed(&Sha256::digest(message), &parsed)
     }
 
-    /// Verifies the signature of a digest of 32 to 64 bytes, with either value of `s`: the rule of
-    /// certificates.
-    ///
-    /// # Errors
-    /// When the signature is malformed, or not of this digest and key.
+    /// Verifies a DER signature over a digest of 32 to 64 bytes. This accepts high-S signatures, which are valid in certificates.
     pub fn verify_digest(&self, digest: &[u8], signature: &[u8]) -> Result<(), SignatureError> {
         self.verify_parsed(digest, &parse(signature)?)
     }
@@ -69,8 +62,8 @@ fn parse(signature: &[u8]) -> Result<Signature, SignatureError> {
     Signature::from_der(signature).map_err(|_| SignatureError::Malformed)
 }
 
-/// Computes the tables of the curve, which the first signature and verification would do otherwise. Called once when a
-/// plugin's snapshot is made, so that no run has to compute them.
+/// Precomputes the curve tables, which are otherwise computed on first use. Call this when a plugin's snapshot is created, so that
+/// later runs skip the work.
 pub fn warm() {
     let Ok(key) = PrivateKey::from_scalar(&[1; 32]) else {
         return;
@@ -111,7 +104,8 @@ mod tests {
             .unwrap()
     }
 
-    /// RFC 6979 A.2.5, P-256 with SHA-256: "sample" has the higher `s` there, "test" the lower.
+    /// Uses the vectors for P-256 with SHA-256 from RFC 6979, A.2.5. The published signature is high-S for "sample" and low-S for
+    /// "test".
     #[test]
     fn published_nonces_and_the_lower_s() {
         let key = PrivateKey::from_scalar(

@@ -1,4 +1,4 @@
-//! From when to when a certificate holds, in seconds since 1970, and how that is written.
+//! The validity period of a certificate, and its DER encoding.
 
 use der::{Decode, Encode, Sequence};
 
@@ -7,34 +7,34 @@ use crate::asn1::Time;
 const MINUTE: i64 = 60;
 const DAY: i64 = 86_400;
 
-/// First and last second of a certificate, both included, since 1970-01-01 00:00 UTC.
+/// The validity period of a certificate, in Unix time. Both ends are inclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Validity {
-    /// The first second.
+    /// The first second in which the certificate is valid.
     pub not_before: i64,
-    /// The last second.
+    /// The last second in which the certificate is valid.
     pub not_after: i64,
 }
 
-/// A certificate at a time.
+/// The state of a certificate at a given time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ValidityState {
-    /// Its time has not come: clocks differ, or it was made for later.
+    /// The certificate is not valid yet, because of clock skew or a future start date.
     NotYet,
-    /// It holds.
+    /// The time is within the validity period.
     Valid,
-    /// Its time is over.
+    /// The validity period has ended.
     Expired,
 }
 
 impl Validity {
-    /// Days that `cryptogen` gives to every certificate: ten years without leap days.
+    /// The lifetime that `cryptogen` gives every certificate: ten years, not counting leap days.
     pub const CRYPTOGEN_DAYS: i64 = 3650;
 
-    /// A number of days from a second on. `None` where numbers end.
+    /// Returns a period of `days` days that starts at `not_before`, or `None` on overflow.
     #[must_use]
     pub fn days(not_before: i64, days: i64) -> Option<Self> {
-        // In what cannot overflow: i64::MAX seconds are 106,751,991,167,300 days.
+        // Keep the multiplication from overflowing. `i64::MAX` seconds are 106,751,991,167,300 days.
         if days.unsigned_abs() > 100_000_000_000_000 {
             return None;
         }
@@ -45,8 +45,9 @@ impl Validity {
         })
     }
 
-    /// What `cryptogen` gives at a time: from the nearest full minute (half a minute goes up) less
-    /// five minutes, for 3650 days of 24 hours. `None` where numbers end.
+    /// Returns the period that `cryptogen` would use at `now`, or `None` on overflow.
+    ///
+    /// The start is `now` rounded to the nearest minute (30 seconds round up), minus five minutes. The period lasts 3,650 days.
     #[must_use]
     pub fn cryptogen(now: i64) -> Option<Self> {
         let nearest = now.checked_add(MINUTE / 2)?;
@@ -56,7 +57,7 @@ impl Validity {
         Self::days(start, Self::CRYPTOGEN_DAYS)
     }
 
-    /// Whether the certificate holds at a time. Both ends belong to it.
+    /// Returns the state of the certificate at `now`. Both ends of the period are inclusive.
     #[must_use]
     pub const fn at(&self, now: i64) -> ValidityState {
         if now < self.not_before {
@@ -68,7 +69,7 @@ impl Validity {
         }
     }
 
-    /// Seconds that are left at a time; negative when it is over.
+    /// Returns the seconds from `now` until expiry. The result is negative after expiry.
     #[must_use]
     pub const fn left(&self, now: i64) -> i64 {
         self.not_after.saturating_sub(now)

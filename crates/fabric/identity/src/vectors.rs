@@ -1,4 +1,4 @@
-//! Certificates that `cryptogen` 2.5.16 made, one of each profile.
+//! Test certificates from `cryptogen` 2.5.16, covering each profile.
 
 use crate::Certificate;
 
@@ -8,7 +8,7 @@ macro_rules! texts {
     };
 }
 
-/// File name and content.
+/// The file name and PEM text of each certificate.
 pub const CERTIFICATES: [(&str, &str); 5] = texts![
     "ca.org1-cert.pem",
     "tlsca.org1-cert.pem",
@@ -17,7 +17,7 @@ pub const CERTIFICATES: [(&str, &str); 5] = texts![
     "peer0-tls-server.crt"
 ];
 
-/// One of them, read.
+/// Parses the test certificate with the given file name.
 pub fn certificate(name: &str) -> Certificate {
     let (_, text) = CERTIFICATES
         .iter()

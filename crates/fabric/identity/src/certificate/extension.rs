@@ -1,4 +1,4 @@
-//! The extensions of a certificate.
+//! X.509 certificate extensions.
 
 use core::net::IpAddr;
 use core::ops::BitOr;
@@ -12,14 +12,14 @@ use super::{CertificateError, in_field};
 use crate::asn1::{Oid, Raw};
 use crate::oid;
 
-/// An extension as it stands in a certificate.
+/// An undecoded certificate extension.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Extension {
-    /// The content of its object identifier, see [`oid`].
+    /// The object identifier of the extension. See [`oid`].
     pub kind: Vec<u8>,
-    /// Whether who does not know it must refuse the certificate.
+    /// Whether a verifier must reject the certificate if it does not recognize this extension.
     pub critical: bool,
-    /// Its value in DER.
+    /// The DER-encoded value.
     pub value: Vec<u8>,
     /// The whole extension in DER.
     pub der: Vec<u8>,
@@ -74,21 +74,21 @@ pub(crate) fn read_authority_key_id(value: &[u8]) -> der::Result<Option<Vec<u8>>
     Ok(key_id.map(<[u8]>::to_vec))
 }
 
-/// What a key may do: a set of the nine bits of RFC 5280 4.2.1.3.
+/// The permitted uses of a key, as a set of the nine bits in RFC 5280, 4.2.1.3.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeyUsage(u16);
 
 impl KeyUsage {
-    /// Bit 0: sign data.
+    /// Bit 0: the key may sign data.
     pub const DIGITAL_SIGNATURE: Self = Self(1);
-    /// Bit 2: encrypt keys.
+    /// Bit 2: the key may encrypt other keys.
     pub const KEY_ENCIPHERMENT: Self = Self(1 << 2);
-    /// Bit 5: sign certificates.
+    /// Bit 5: the key may sign certificates.
     pub const KEY_CERT_SIGN: Self = Self(1 << 5);
-    /// Bit 6: sign lists of revoked certificates.
+    /// Bit 6: the key may sign certificate revocation lists.
     pub const CRL_SIGN: Self = Self(1 << 6);
 
-    /// Whether all of the other set are in this one.
+    /// Returns whether this set includes every bit of `other`.
     #[must_use]
     pub const fn contains(self, other: Self) -> bool {
         self.0 & other.0 == other.0
@@ -112,12 +112,12 @@ impl BitOr for KeyUsage {
     }
 }
 
-/// Whether a certificate is an authority's.
+/// The basic constraints extension, which marks a CA certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BasicConstraints {
-    /// An authority's.
+    /// Whether the subject is a CA.
     pub ca: bool,
-    /// How many authorities may follow below it; `None` means any number.
+    /// The maximum number of intermediate CAs below this CA. `None` means no limit.
     pub path_length: Option<u32>,
 }
 
@@ -142,7 +142,7 @@ impl BasicConstraints {
     }
 }
 
-/// All extensions, and what the known ones say.
+/// All extensions of a certificate, and the decoded values of the known extensions.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Extensions {
     pub all: Vec<Extension>,

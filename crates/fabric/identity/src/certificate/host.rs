@@ -1,10 +1,11 @@
-//! Which hosts a certificate is for, by the rules of Go's `VerifyHostname`.
+//! Matches a host against a certificate, by the rules of Go's `VerifyHostname`.
 
 use core::net::IpAddr;
 
-/// Whether names or addresses cover a host. An address is compared with addresses only. Names are
-/// compared without regard to case; when both are proper host names, `*` may stand for the first
-/// label and a dot at the host's end does not count; others must be the same.
+/// Returns whether `host` matches one of a certificate's DNS names or IP addresses.
+///
+/// An IP address is only compared with `addresses`. Names are compared case-insensitively. If both sides are valid host names, `*`
+/// matches the first label, and a trailing dot on `host` is ignored. Otherwise the names must be equal.
 pub fn covers(names: &[String], addresses: &[IpAddr], host: &str) -> bool {
     let bare = host
         .strip_prefix('[')
@@ -30,11 +31,12 @@ fn matches(pattern: &str, host: &str) -> bool {
             .split_once('.')
             .is_some_and(|(_, after)| after.eq_ignore_ascii_case(rest));
     }
-    // A lone star stands for a name of one label.
+    // A bare `*` matches any single-label name.
     (pattern == "*" && !host.contains('.')) || pattern.eq_ignore_ascii_case(host)
 }
 
-/// Labels of letters, digits, `_` and, not first, `-`; in a pattern the first may be a star.
+/// Returns whether every label consists of letters, digits, `_` and `-`, and does not start with `-`. The first label of a pattern may
+/// be `*`.
 fn is_host_name(name: &str, is_pattern: bool) -> bool {
     name.split('.').enumerate().all(|(place, label)| {
         if is_pattern && place == 0 && label == "*" {

@@ -1,4 +1,4 @@
-//! The files of a tree: where they are, and who may read them.
+//! The files in an MSP directory, with their paths and permissions.
 
 use core::fmt;
 use std::collections::BTreeSet;
@@ -8,21 +8,21 @@ use zeroize::Zeroizing;
 use super::{MspError, NamedCertificate};
 use crate::key::PrivateKey;
 
-/// Mode of a file that everybody may read.
+/// The mode of a world-readable file.
 const PUBLIC: u32 = 0o644;
-/// Mode of a key.
+/// The mode of a private key file.
 const SECRET: u32 = 0o600;
 
-/// A file of a tree.
+/// A file in an MSP or TLS directory.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TreeFile {
-    /// Relative, with `/`.
+    /// The relative path, separated by `/`.
     pub path: String,
-    /// Content; wiped on drop, as it may be a secret.
+    /// The content. It is zeroed on drop, because it may be secret.
     pub bytes: Zeroizing<Vec<u8>>,
-    /// Permissions: `0644`, and `0600` for keys.
+    /// The file mode: `0600` for private keys, and `0644` otherwise.
     pub mode: u32,
-    /// Whether it belongs into a Secret.
+    /// Whether the file must be stored in a Secret.
     pub secret: bool,
 }
 
@@ -80,7 +80,7 @@ impl Tree {
     ) -> Result<(), MspError> {
         for one in all {
             let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"._-@".contains(&byte);
-            // `..data` and its like are what Kubernetes itself puts there.
+            // Reject a leading dot, because Kubernetes uses names such as `..data` in volumes.
             if one.name.is_empty() || one.name.starts_with('.') || !one.name.bytes().all(fits) {
                 return Err(MspError::Name(one.name.clone()));
             }

@@ -1,22 +1,24 @@
-//! Units of certificates that tell who is what: `config.yaml`.
+//! Generates an MSP's `config.yaml`, which maps organizational units (OUs) to roles.
 
 use core::fmt::Write as _;
 
 use crate::check::Role;
 
-/// Whether units of certificates tell who is what (`NodeOUs`).
+/// The `NodeOUs` setting, which lets the OU in a certificate determine its role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeOus {
-    /// They do not: no `config.yaml`, and administrators are listed in `admincerts`.
+    /// Disabled. The MSP has no `config.yaml`, and lists its administrators in `admincerts`.
     Off,
-    /// They do, and any authority of the provider may certify them.
+    /// Enabled for certificates from any of the MSP's CAs.
     AnyAuthority,
-    /// They do, and the first root authority certifies them: what `cryptogen` writes.
+    /// Enabled for certificates from the first root CA. `cryptogen` writes this form.
     FirstRoot,
 }
 
-/// `config.yaml` with all four node units, `certificate` (relative to the provider's folder) being
-/// the authority that certifies them, or any where there is none. The path is written as it is.
+/// Returns a `config.yaml` that enables all four node OUs.
+///
+/// `certificate` is the path of the CA that must issue the identities, relative to the MSP directory. The path is not escaped. `None`
+/// allows any CA.
 pub fn config_yaml(certificate: Option<&str>) -> String {
     let mut out = "NodeOUs:\n  Enable: true\n".to_owned();
     for (role, key) in Role::ALL.into_iter().zip([
@@ -25,7 +27,7 @@ pub fn config_yaml(certificate: Option<&str>) -> String {
         "AdminOUIdentifier",
         "OrdererOUIdentifier",
     ]) {
-        // Writing to a text does not fail.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(out, "  {key}:");
         if let Some(path) = certificate {
             let _ = writeln!(out, "    Certificate: {path}");

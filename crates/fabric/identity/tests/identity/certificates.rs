@@ -1,4 +1,4 @@
-//! The certificates that are made here, against those of `cryptogen` and by an independent reader.
+//! Compares issued certificates with `cryptogen` output, and verifies them with an independent parser.
 
 use fabric_identity::certificate::Certificate;
 use fabric_identity::issue::{
@@ -16,7 +16,7 @@ const PEER: &str = include_str!("../fixtures/certs25/peer0.org1-cert.pem");
 const ADMIN: &str = include_str!("../fixtures/certs25/Admin@org1-cert.pem");
 const TLS: &str = include_str!("../fixtures/certs25/peer0-tls-server.crt");
 
-/// 2026-11-20 17:26:00: five minutes later than the certificates begin.
+/// 2026-11-20 17:26:00, five minutes after the fixture certificates become valid.
 const NOW: i64 = 1_795_195_560;
 
 fn read(text: &str) -> Certificate {
@@ -31,7 +31,7 @@ fn validity() -> Validity {
     Validity::cryptogen(NOW).unwrap()
 }
 
-/// The serial number of a certificate, as the entropy that gave it.
+/// Returns the 16 random bytes of a certificate's serial number.
 fn serial(of: &Certificate) -> Serial {
     let digits = of.serial();
     digits[digits.len() - 16..].try_into().unwrap()
@@ -62,8 +62,8 @@ fn tls(names: &[&str]) -> TlsProfile {
     }
 }
 
-/// Puts what two keys have to differ in into the vector, and then the signed parts must be the same
-/// bytes. (`swap` holds pairs of the vector's bytes and ours.)
+/// Asserts that both certificates have the same signed bytes, apart from the bytes that depend on the keys. Each pair in `swap` holds
+/// such bytes from `vector`, and their counterpart in `ours`.
 fn assert_same_signed_bytes(ours: &Certificate, vector: &Certificate, swap: &[(&[u8], &[u8])]) {
     assert_eq!(ours.subject().der(), vector.subject().der());
     assert_eq!(ours.issuer().der(), vector.issuer().der());
@@ -115,7 +115,7 @@ fn authorities_are_those_of_cryptogen_but_for_the_key() {
     }
 }
 
-/// The same key as in the vector: only the key identifier of the authority differs.
+/// Reuses the fixture's public key, so only the authority key identifier differs.
 #[test]
 fn leaves_are_those_of_cryptogen() {
     let ca = authority("ca.org1", 1, &read(CA));
@@ -138,7 +138,7 @@ fn leaves_are_those_of_cryptogen() {
     }
 
     let vector = read(TLS);
-    // An address between the hosts still comes last.
+    // IP addresses are encoded after DNS names, regardless of the input order.
     let profile = tls(&["peer0.org1", "peer0", "127.0.0.1", "localhost"]);
     let ours = tls_issuer
         .tls(&profile, &point(&vector), validity(), &serial(&vector))
@@ -217,7 +217,7 @@ fn a_renewed_certificate_keeps_name_key_and_extensions() {
     let ca = authority("tlsca.org1", 1, &read(TLS_CA));
     let ca_key = key(1);
     let issuer = Issuer::new(&ca, &ca_key).unwrap();
-    // Its private key is nowhere.
+    // The private key of this fixture is not available.
     let old = read(TLS);
     let later = Validity::days(NOW + 1000, 30).unwrap();
     let new = issuer.renew(&old, later, &[9; 16]).unwrap();

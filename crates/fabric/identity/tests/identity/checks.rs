@@ -1,4 +1,4 @@
-//! Checks against chains of several levels and what foreign organisations bring.
+//! Tests the checks with multi-level chains, and with certificates from other tools.
 
 use fabric_identity::PrivateKey;
 use fabric_identity::certificate::{Certificate, IssuerError};
@@ -12,7 +12,7 @@ const TLS_CA: &str = include_str!("../fixtures/certs25/tlsca.org1-cert.pem");
 const PEER: &str = include_str!("../fixtures/certs25/peer0.org1-cert.pem");
 const ADMIN: &str = include_str!("../fixtures/certs25/Admin@org1-cert.pem");
 const TLS: &str = include_str!("../fixtures/certs25/peer0-tls-server.crt");
-/// Made with openssl; the keys are gone.
+/// These fixtures were generated with OpenSSL, and their private keys were discarded.
 const RSA_ROOT: &str = include_str!("../fixtures/foreign/rsa-root.pem");
 const RSA_LEAF: &str = include_str!("../fixtures/foreign/rsa-leaf.pem");
 const P384_ROOT: &str = include_str!("../fixtures/foreign/p384-root.pem");
@@ -78,15 +78,14 @@ fn chains_end_at_a_root() {
         check::chain(&peer, &roots[..1], &[]),
         Err(ChainError::Unknown { .. })
     ));
-    // An authority that is only below a root is none.
+    // An intermediate CA is not trusted as a root.
     assert!(check::chain(&peer, &[], &roots).is_err());
     let tls = read(TLS);
     let chain = check::chain(&tls, &roots, &[]).unwrap();
     assert!(check::is_client_and_server(&chain));
 }
 
-/// A namesake with another key: the name is right and the signature is not. When the right one is
-/// there too, it is found.
+/// A CA with the right name but another key fails the signature check. If the real CA is also in the list, the search finds it.
 #[test]
 fn namesakes_do_not_sign() {
     let ca = read(CA);
@@ -110,7 +109,7 @@ fn namesakes_do_not_sign() {
     assert_eq!(check::chain(&peer, &both, &[]).unwrap(), [&peer, &both[1]]);
 }
 
-/// A leaf is no authority, even when its signature would do.
+/// A leaf certificate cannot act as a CA, even if the signature is valid.
 #[test]
 fn a_leaf_signs_nothing() {
     let leaf = with_units(&["peer"]);
@@ -122,7 +121,7 @@ fn a_leaf_signs_nothing() {
         Issuer::new(&leaf, &key(2)),
         Err(IssueError::NoAuthority(_))
     ));
-    // The vector's authority with the mark taken away.
+    // Clear the `CA` flag in the fixture's CA certificate.
     let mut der = read(CA).der().to_vec();
     let marked = [0x30, 3, 1, 1, 0xff];
     let place = der.windows(5).position(|five| five == marked).unwrap();
@@ -134,8 +133,7 @@ fn a_leaf_signs_nothing() {
     ));
 }
 
-/// Root, authority below it, leaf. The one in the middle is made by renewing a root's certificate
-/// under another issuer, as cross-signing does.
+/// Builds a chain of a root CA, an intermediate CA and a leaf. The intermediate is a second root that the first root has cross-signed.
 #[test]
 fn authorities_in_between() {
     let validity = Validity::days(0, 1).unwrap();
@@ -204,7 +202,7 @@ fn foreign_keys_are_read_and_answer_with_errors() {
         );
         assert_eq!(check::authority(&root), Ok(()));
     }
-    // Our curve under a longer hash.
+    // A P-256 key with a SHA-384 signature.
     let root = read(SHA384_ROOT);
     assert_eq!(root.verify_issued_by(&root), Ok(()));
     assert_eq!(root.subject_key_id().map(<[u8]>::len), Some(20));
