@@ -1,9 +1,9 @@
-//! Blocks and envelopes: the layer that every message of a channel travels in.
+//! Blocks and envelopes, which carry every message in a channel.
 //!
-//! From `common/common.proto`. The layers below an [`Envelope`] are bytes, not messages, since what
-//! is signed is the exact bytes: decode them one by one.
+//! From `common/common.proto`. An [`Envelope`] holds its nested messages as bytes, because signatures cover the exact encoding. Decode
+//! one layer at a time.
 
-/// A moment, as `google.protobuf.Timestamp` encodes it.
+/// A point in time, encoded as `google.protobuf.Timestamp`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Timestamp {
     /// Seconds since 1970-01-01T00:00:00Z.
@@ -14,90 +14,90 @@ pub struct Timestamp {
     pub nanos: i32,
 }
 
-/// What [`ChannelHeader::type`] says of the payload.
+/// The type of a payload, stored in [`ChannelHeader::type`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum HeaderType {
-    /// Signed and otherwise opaque.
+    /// A signed, opaque message.
     Message = 0,
     /// A [`ConfigEnvelope`](crate::configuration::ConfigEnvelope).
     Config = 1,
     /// A [`ConfigUpdateEnvelope`](crate::configuration::ConfigUpdateEnvelope).
     ConfigUpdate = 2,
-    /// A transaction with endorsements.
+    /// An endorsed transaction.
     EndorserTransaction = 3,
-    /// Creation of a channel through a system channel; gone since 3.0.
+    /// A transaction that creates a channel through the system channel. Removed in Fabric 3.0.
     OrdererTransaction = 4,
     /// A request for blocks.
     DeliverSeekInfo = 5,
-    /// A chaincode package of release 1.
+    /// A Fabric 1.x chaincode package.
     ChaincodePackage = 6,
 }
 
-/// Codes that orderers and peers answer with.
+/// The status codes that orderers and peers return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Status {
-    /// Not set.
+    /// The status is not set.
     Unknown = 0,
-    /// Done.
+    /// The request succeeded.
     Success = 200,
-    /// The request is malformed or breaks a policy.
+    /// The request is malformed or violates a policy.
     BadRequest = 400,
-    /// The signer may not do this.
+    /// The signer is not authorized.
     Forbidden = 403,
-    /// The channel is unknown here (or not ready yet).
+    /// The node does not have the channel, or the channel is not ready yet.
     NotFound = 404,
-    /// The envelope is larger than a block may be.
+    /// The envelope exceeds the maximum block size.
     RequestEntityTooLarge = 413,
-    /// The node failed.
+    /// The node had an internal error.
     InternalServerError = 500,
-    /// The node does not know this request.
+    /// The node does not support the request.
     NotImplemented = 501,
-    /// No leader, or consensus is not running yet: try again.
+    /// The ordering service has no leader, or consensus has not started. Retry the request.
     ServiceUnavailable = 503,
 }
 
-/// Slots of [`BlockMetadata`]. A block must have at least [`METADATA_SLOTS`] of them.
+/// The index of each slot in [`BlockMetadata`]. A block must have at least [`METADATA_SLOTS`] slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum BlockMetadataIndex {
-    /// Signatures of the orderers over the block.
+    /// The orderers' signatures over the block.
     Signatures = 0,
-    /// Number of the last configuration block; kept empty since 2.0.
+    /// The number of the last config block. Empty since Fabric 2.0.
     LastConfig = 1,
     /// One validation code for each transaction.
     TransactionsFilter = 2,
-    /// Bookkeeping of the orderer; kept empty since 2.0.
+    /// The orderer's internal state. Empty since Fabric 2.0.
     Orderer = 3,
-    /// Chained hash of the state updates.
+    /// The cumulative hash of the state updates.
     CommitHash = 4,
 }
 
-/// Number of metadata slots of a block. With fewer, nodes of 2.x crash on the block, and again at each start.
+/// The number of metadata slots in a block. A block with fewer slots crashes Fabric 2.x nodes, and they crash again on every restart.
 pub const METADATA_SLOTS: usize = 5;
 
-/// A block of a channel.
+/// A block in a channel's ledger.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Block {
-    /// Number and hashes.
+    /// The block number and hashes.
     #[prost(message, optional, tag = "1")]
     pub header: Option<BlockHeader>,
-    /// The transactions.
+    /// The transactions in the block.
     #[prost(message, optional, tag = "2")]
     pub data: Option<BlockData>,
-    /// What was found out about the block later; not part of its hash.
+    /// Metadata that nodes add after the block is created. The block hash does not cover it.
     #[prost(message, optional, tag = "3")]
     pub metadata: Option<BlockMetadata>,
 }
 
-/// What a block's hash is taken over.
+/// The header of a block. The block hash is the hash of this header.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct BlockHeader {
-    /// Height of the block, 0 for the first.
+    /// The block number, starting at 0.
     #[prost(uint64, tag = "1")]
     pub number: u64,
-    /// Hash of the header before; empty in block 0.
+    /// The hash of the previous block's header. Empty in block 0.
     #[prost(bytes = "vec", tag = "2")]
     pub previous_hash: Vec<u8>,
     /// SHA-256 over the concatenation of [`BlockData::data`].
@@ -113,10 +113,10 @@ pub struct BlockData {
     pub data: Vec<Vec<u8>>,
 }
 
-/// Slots of metadata, see [`BlockMetadataIndex`].
+/// The metadata slots of a block, indexed by [`BlockMetadataIndex`].
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct BlockMetadata {
-    /// Encoded [`Metadata`], or empty.
+    /// The slots. Each is an encoded [`Metadata`], or empty.
     #[prost(bytes = "vec", repeated, tag = "1")]
     pub metadata: Vec<Vec<u8>>,
 }
@@ -127,23 +127,23 @@ pub struct Envelope {
     /// Encoded [`Payload`].
     #[prost(bytes = "vec", tag = "1")]
     pub payload: Vec<u8>,
-    /// Signature over `payload`; empty in block 0 and in unsigned files.
+    /// The signature over `payload`. Empty in block 0 and in unsigned files.
     #[prost(bytes = "vec", tag = "2")]
     pub signature: Vec<u8>,
 }
 
-/// Content of an [`Envelope`].
+/// The content of an [`Envelope`].
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Payload {
-    /// Says what `data` is, and from whom.
+    /// The header, which gives the type of `data` and its creator.
     #[prost(message, optional, tag = "1")]
     pub header: Option<Header>,
-    /// A message, of the type that the header names.
+    /// An encoded message of the type given in the header.
     #[prost(bytes = "vec", tag = "2")]
     pub data: Vec<u8>,
 }
 
-/// The two headers of a payload, encoded.
+/// The two encoded headers of a payload.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Header {
     /// Encoded [`ChannelHeader`].
@@ -154,53 +154,53 @@ pub struct Header {
     pub signature_header: Vec<u8>,
 }
 
-/// Says what a payload is and to which channel it belongs.
+/// The header that identifies a payload's type and channel.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChannelHeader {
-    /// A [`HeaderType`]; kept as a number, since unknown types exist in old blocks.
+    /// A [`HeaderType`]. It is stored as an integer, because old blocks contain unknown types.
     #[prost(int32, tag = "1")]
     pub r#type: i32,
-    /// Version of the protocol: 1 in block 0, 0 elsewhere.
+    /// The protocol version: 1 in block 0, and 0 elsewhere.
     #[prost(int32, tag = "2")]
     pub version: i32,
-    /// When the creator made the message.
+    /// The time when the message was created.
     #[prost(message, optional, tag = "3")]
     pub timestamp: Option<Timestamp>,
-    /// Name of the channel.
+    /// The name of the channel.
     #[prost(string, tag = "4")]
     pub channel_id: String,
-    /// Lower-case hex of SHA-256 over nonce and creator.
+    /// The transaction ID: the SHA-256 hash of the nonce and creator, in lowercase hex.
     #[prost(string, tag = "5")]
     pub tx_id: String,
-    /// Always 0.
+    /// The epoch, which is always 0.
     #[prost(uint64, tag = "6")]
     pub epoch: u64,
-    /// For transactions: which chaincode is called.
+    /// In a transaction, an encoded message that names the chaincode to call.
     #[prost(bytes = "vec", tag = "7")]
     pub extension: Vec<u8>,
-    /// SHA-256 of the client's TLS certificate, with mutual TLS.
+    /// The SHA-256 hash of the client's TLS certificate, if mutual TLS is used.
     #[prost(bytes = "vec", tag = "8")]
     pub tls_cert_hash: Vec<u8>,
 }
 
-/// Who made a message, and a number used once.
+/// The creator of a message, and a nonce.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct SignatureHeader {
     /// Encoded [`SerializedIdentity`](crate::msp::SerializedIdentity).
     #[prost(bytes = "vec", tag = "1")]
     pub creator: Vec<u8>,
-    /// Arbitrary bytes, by convention 24, never used twice.
+    /// Arbitrary bytes that must never be reused. The conventional length is 24.
     #[prost(bytes = "vec", tag = "2")]
     pub nonce: Vec<u8>,
 }
 
-/// Content of a slot of [`BlockMetadata`].
+/// The content of one slot in [`BlockMetadata`].
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Metadata {
-    /// A message that depends on the slot.
+    /// An encoded message whose type depends on the slot.
     #[prost(bytes = "vec", tag = "1")]
     pub value: Vec<u8>,
-    /// Signatures over value, signature header and block header.
+    /// Signatures over `value`, the signature header and the block header.
     #[prost(message, repeated, tag = "2")]
     pub signatures: Vec<MetadataSignature>,
 }
@@ -211,29 +211,29 @@ pub struct MetadataSignature {
     /// Encoded [`SignatureHeader`].
     #[prost(bytes = "vec", tag = "1")]
     pub signature_header: Vec<u8>,
-    /// The signature.
+    /// The signature bytes.
     #[prost(bytes = "vec", tag = "2")]
     pub signature: Vec<u8>,
-    /// Names the consenter by number instead, with BFT.
+    /// In BFT, identifies the consenter by its ID and replaces `signature_header`.
     #[prost(bytes = "vec", tag = "3")]
     pub identifier_header: Vec<u8>,
 }
 
-/// Points at the block that configures the channel.
+/// A reference to the channel's latest config block.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct LastConfig {
-    /// Number of that block.
+    /// The number of the config block.
     #[prost(uint64, tag = "1")]
     pub index: u64,
 }
 
-/// [`Metadata::value`] of the slot of signatures.
+/// The [`Metadata::value`] of the signatures slot.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct OrdererBlockMetadata {
-    /// The block that configures the channel.
+    /// The channel's latest config block.
     #[prost(message, optional, tag = "1")]
     pub last_config: Option<LastConfig>,
-    /// Bookkeeping of the consensus.
+    /// The internal state of the consensus protocol.
     #[prost(bytes = "vec", tag = "2")]
     pub consenter_metadata: Vec<u8>,
 }

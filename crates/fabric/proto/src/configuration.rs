@@ -1,7 +1,6 @@
-//! The configuration of a channel: the tree of groups, and changes to it.
+//! A channel's config tree, and updates to it.
 //!
-//! From `common/configtx.proto`. The values at the leaves are in the modules below, by the group
-//! that they belong to; [`etcdraft`] and [`smartbft`] hold the options of the consensus.
+//! From `common/configtx.proto`. Submodules define the values in the tree. [`etcdraft`] and [`smartbft`] hold the consensus options.
 
 use std::collections::BTreeMap;
 
@@ -23,40 +22,40 @@ pub use values::{
     Consortium, HashingAlgorithm, KafkaBrokers, OrdererAddresses, Orderers,
 };
 
-/// Payload of a configuration block.
+/// The payload of a config block.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ConfigEnvelope {
-    /// The whole configuration.
+    /// The complete channel config.
     #[prost(message, optional, tag = "1")]
     pub config: Option<Config>,
-    /// The change that led to it; absent in a genesis block.
+    /// The update that produced this config. Absent in a genesis block.
     #[prost(message, optional, tag = "2")]
     pub last_update: Option<Envelope>,
 }
 
-/// The whole configuration of a channel.
+/// The complete config of a channel.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Config {
-    /// Number of changes so far.
+    /// The number of updates applied so far.
     #[prost(uint64, tag = "1")]
     pub sequence: u64,
-    /// Root of the tree.
+    /// The root of the config tree.
     #[prost(message, optional, tag = "2")]
     pub channel_group: Option<ConfigGroup>,
 }
 
-/// A node of the tree of configuration.
+/// A group, which is an inner node of the config tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConfigGroup {
-    /// Number of changes to the membership of this group (which children it has).
+    /// The version, which increases when the group gains or loses a child.
     pub version: u64,
-    /// Groups below, by name.
+    /// The child groups, by name.
     pub groups: BTreeMap<String, ConfigGroup>,
-    /// Values, by name.
+    /// The group's values, by name.
     pub values: BTreeMap<String, ConfigValue>,
-    /// Policies, by name.
+    /// The group's policies, by name.
     pub policies: BTreeMap<String, ConfigPolicy>,
-    /// Policy that a change to this group's membership must satisfy.
+    /// The policy that must be satisfied to add or remove a child.
     pub mod_policy: String,
 }
 
@@ -68,19 +67,19 @@ impl_message_with_maps!(ConfigGroup {
     string mod_policy = 5,
 });
 
-/// A value of the tree.
+/// A value in the config tree.
 ///
-/// Two are equal whatever [`explicit`](Self::explicit) says: nobody who decodes them can tell.
+/// Equality ignores [`explicit`](Self::explicit), because that flag only affects the encoding.
 #[derive(Clone, Debug, Default)]
 pub struct ConfigValue {
-    /// Number of changes to it.
+    /// The version, which increases with each change to this value.
     pub version: u64,
-    /// A message that depends on the name.
+    /// An encoded message whose type depends on the value's name.
     pub value: Vec<u8>,
-    /// Policy that a change must satisfy.
+    /// The policy that must be satisfied to change this value.
     pub mod_policy: String,
-    /// Whether `value` is written even when it is empty. Go never does, other encoders may; what
-    /// was decoded keeps it, so that it encodes to the same bytes, over which hashes are made.
+    /// Whether to encode `value` even if it is empty. Go omits an empty value, but other encoders may not. Decoding sets this flag, so
+    /// that re-encoding produces the same bytes and the same hashes.
     pub explicit: bool,
 }
 
@@ -163,55 +162,55 @@ impl Message for ConfigValue {
     }
 }
 
-/// A policy of the tree.
+/// A policy in the config tree.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ConfigPolicy {
-    /// Number of changes to it.
+    /// The version, which increases with each change to this policy.
     #[prost(uint64, tag = "1")]
     pub version: u64,
-    /// The policy.
+    /// The policy definition.
     #[prost(message, optional, tag = "2")]
     pub policy: Option<Policy>,
-    /// Policy that a change must satisfy.
+    /// The policy that must be satisfied to change this policy.
     #[prost(string, tag = "3")]
     pub mod_policy: String,
 }
 
-/// A change with the signatures of those who agree to it.
+/// A config update with the signatures that approve it.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ConfigUpdateEnvelope {
     /// Encoded [`ConfigUpdate`].
     #[prost(bytes = "vec", tag = "1")]
     pub config_update: Vec<u8>,
-    /// Over signature header and `config_update`.
+    /// The signatures, each over its signature header and `config_update`.
     #[prost(message, repeated, tag = "2")]
     pub signatures: Vec<ConfigSignature>,
 }
 
-/// A change to a channel's configuration.
+/// An update to a channel's config.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ConfigUpdate {
-    /// Name of the channel.
+    /// The name of the channel.
     #[prost(string, tag = "1")]
     pub channel_id: String,
-    /// What the change relies on: names and versions.
+    /// The names and versions of the elements that the update depends on.
     #[prost(message, optional, tag = "2")]
     pub read_set: Option<ConfigGroup>,
-    /// What the tree shall be: changed elements with their next version.
+    /// The changed elements, each with its next version.
     #[prost(message, optional, tag = "3")]
     pub write_set: Option<ConfigGroup>,
-    /// Data for other purposes; empty in every update that Fabric makes.
+    /// Additional data. Fabric's own tools always leave it empty.
     #[prost(btree_map = "string, bytes", tag = "5")]
     pub isolated_data: BTreeMap<String, Vec<u8>>,
 }
 
-/// One organisation's consent to a change.
+/// One organization's signature on a config update.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ConfigSignature {
     /// Encoded [`SignatureHeader`](crate::common::SignatureHeader).
     #[prost(bytes = "vec", tag = "1")]
     pub signature_header: Vec<u8>,
-    /// Over `signature_header` followed by the encoded [`ConfigUpdate`].
+    /// The signature over `signature_header` followed by the encoded [`ConfigUpdate`].
     #[prost(bytes = "vec", tag = "2")]
     pub signature: Vec<u8>,
 }

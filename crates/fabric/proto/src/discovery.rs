@@ -16,7 +16,7 @@ pub struct Signed {
 /// Queries of one client.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Request {
-    /// The client.
+    /// The identity of the client.
     #[prost(message, optional, tag = "1")]
     pub authentication: Option<AuthInfo>,
     /// The queries.
@@ -57,10 +57,10 @@ pub struct ChaincodeQuery {
     pub interests: Vec<ChaincodeInterest>,
 }
 
-/// What a transaction calls.
+/// The chaincodes that a transaction calls.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ChaincodeInterest {
-    /// The chaincodes.
+    /// One entry for each chaincode.
     #[prost(message, repeated, tag = "1")]
     pub chaincodes: Vec<ChaincodeCall>,
 }
@@ -190,7 +190,7 @@ pub struct Properties {
 /// The announcement of a running peer.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AliveMessage {
-    /// The peer.
+    /// The peer that sent the announcement.
     #[prost(message, optional, tag = "1")]
     pub membership: Option<Member>,
 }

@@ -1,14 +1,14 @@
-//! Messages of Hyperledger Fabric's protocols, as prost structures written by hand.
+//! Hand-written prost types for the protobuf messages of Hyperledger Fabric.
 //!
-//! There is no build script and no compiler of interface files: the messages are few and have not
-//! changed their numbers since Fabric 1.0. Fields are encoded by ascending number, zero scalars are
-//! left out, maps are ordered, so the same message always gives the same bytes. The numbers come
-//! from Fabric's published interface files; a field number that was given up is never used again.
+//! This crate needs no build script or `protoc`, because there are few messages and their field numbers have not changed since Fabric
+//! 1.0. The numbers come from Fabric's published `.proto` files, and a retired number is never reused.
 //!
-//! Decoding needs no care from the caller: prost refuses nesting deeper than 100 levels and never
-//! reserves memory that the input does not hold.
+//! Encoding is deterministic: fields are written in ascending order, zero scalars are omitted, and maps are sorted.
+//!
+//! Decoding untrusted input is safe. prost rejects nesting deeper than 100 levels, and never reserves memory for data that the input
+//! does not contain.
 
-// A map with values without fields is what the format has.
+// Fabric's schema has maps whose values are empty messages.
 #![allow(clippy::zero_sized_map_values)]
 pub use prost;
 pub use prost::Message;

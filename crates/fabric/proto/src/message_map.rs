@@ -1,9 +1,7 @@
-//! Maps from a name to a message, with entries encoded the way Go does.
+//! Encodes maps from strings to messages the way Go does, always writing both the key and the value.
 //!
-//! prost leaves the value of an entry out when it equals the default. Decoders of Fabric 1.x make a
-//! null pointer of that (and die on it), while a bare `{}` is common here: a capability has no
-//! fields, and a read set names untouched elements by their version, which is 0. So both halves of
-//! an entry are always written.
+//! prost omits a map value that equals its default. Fabric 1.x decodes the missing value as a nil pointer, and crashes. Default values
+//! are common here: a capability has no fields, and a read set lists unchanged elements with only their version, which is often 0.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +12,12 @@ use prost::encoding::{
     message, string,
 };
 
-/// Number of bytes inside one entry.
+/// Returns the encoded length of one entry, without its tag and length prefix.
 fn entry_len<M: Message>(name: &String, value: &M) -> usize {
     string::encoded_len(1, name) + message::encoded_len(2, value)
 }
 
-/// Writes all entries of `map` under field `tag`, in the order of the names.
+/// Writes all entries of `map` as field `tag`, sorted by key.
 pub fn encode<M: Message>(tag: u32, map: &BTreeMap<String, M>, buf: &mut impl BufMut) {
     for (name, value) in map {
         encode_key(tag, WireType::LengthDelimited, buf);
@@ -29,7 +27,7 @@ pub fn encode<M: Message>(tag: u32, map: &BTreeMap<String, M>, buf: &mut impl Bu
     }
 }
 
-/// Number of bytes that [`encode`] writes.
+/// Returns the number of bytes that [`encode`] writes.
 pub fn encoded_len<M: Message>(tag: u32, map: &BTreeMap<String, M>) -> usize {
     map.iter()
         .map(|(name, value)| {
@@ -39,7 +37,7 @@ pub fn encoded_len<M: Message>(tag: u32, map: &BTreeMap<String, M>) -> usize {
         .sum()
 }
 
-/// Reads one entry into `map`; an entry without a value gives the default of `M`.
+/// Decodes one entry into `map`. A missing value becomes `M::default()`.
 pub fn merge<M: Message + Default>(
     wire_type: WireType,
     map: &mut BTreeMap<String, M>,
@@ -50,13 +48,13 @@ pub fn merge<M: Message + Default>(
     btree_map::merge(string::merge, message::merge, map, buf, ctx)
 }
 
-/// Whether a scalar has its default, and is left out.
+/// Returns whether a scalar has its default value, which the encoding omits.
 pub fn is_default<T: Default + PartialEq>(scalar: &T) -> bool {
     *scalar == T::default()
 }
 
-/// Implements [`prost::Message`] for a structure whose fields are maps of messages (`map`), 64-bit
-/// numbers (`uint64`) or texts (`string`), each given as `kind name = number`.
+/// Implements [`prost::Message`] for a struct. Declare each field as `kind name = number`, where `kind` is `map` (a map of messages),
+/// `uint64` or `string`.
 macro_rules! impl_message_with_maps {
     (@encode map, $field:expr, $tag:literal, $buf:ident) => {
         $crate::message_map::encode($tag, &$field, $buf)

@@ -1,81 +1,80 @@
-//! Identities, and what a channel knows of the organisation that issues them.
+//! Identities, and the MSP definition that a channel stores for each organization.
 //!
-//! From `msp/identities.proto` and `msp/msp_config.proto`. Certificates are whole PEM files, the
-//! last line break included.
+//! From `msp/identities.proto` and `msp/msp_config.proto`. Each certificate is a complete PEM file, including the final newline.
 
-/// An identity as it is written into headers: the `creator`.
+/// An identity, as stored in the `creator` field of a header.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct SerializedIdentity {
-    /// Identifier of the membership provider, for example `Org1MSP`.
+    /// The MSP ID, such as `Org1MSP`.
     #[prost(string, tag = "1")]
     pub mspid: String,
-    /// PEM text of the certificate.
+    /// The certificate, as PEM.
     #[prost(bytes = "vec", tag = "2")]
     pub id_bytes: Vec<u8>,
 }
 
-/// [`MspConfig::type`] of an X.509 provider.
+/// The [`MspConfig::type`] of an X.509 MSP.
 pub const MSP_TYPE_FABRIC: i32 = 0;
 
-/// [`MspConfig::type`] of an Idemix provider.
+/// The [`MspConfig::type`] of an Idemix MSP.
 pub const MSP_TYPE_IDEMIX: i32 = 1;
 
-/// Value `MSP` of an organisation's group.
+/// The `MSP` value of an organization's group.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct MspConfig {
     /// [`MSP_TYPE_FABRIC`] or [`MSP_TYPE_IDEMIX`].
     #[prost(int32, tag = "1")]
     pub r#type: i32,
-    /// Encoded [`FabricMspConfig`], for X.509.
+    /// For an X.509 MSP, the encoded [`FabricMspConfig`].
     #[prost(bytes = "vec", tag = "2")]
     pub config: Vec<u8>,
 }
 
-/// A membership provider over X.509 certificates.
+/// An MSP based on X.509 certificates.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct FabricMspConfig {
-    /// Identifier of the provider (the MSP ID).
+    /// The MSP ID.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Roots of the certificates of identities.
+    /// The root CA certificates for identities.
     #[prost(bytes = "vec", repeated, tag = "2")]
     pub root_certs: Vec<Vec<u8>>,
-    /// Intermediate authorities of identities.
+    /// The intermediate CA certificates for identities.
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub intermediate_certs: Vec<Vec<u8>>,
-    /// Certificates of administrators; may be empty with an administrators' unit.
+    /// The admin certificates. May be empty if an admin OU is configured.
     #[prost(bytes = "vec", repeated, tag = "4")]
     pub admins: Vec<Vec<u8>>,
-    /// Lists of revoked certificates.
+    /// The certificate revocation lists.
     #[prost(bytes = "vec", repeated, tag = "5")]
     pub revocation_list: Vec<Vec<u8>>,
-    /// Only in a node's own provider, never in a channel.
+    /// The node's signing identity. It is set only in a local MSP, never in a channel config.
     #[prost(message, optional, tag = "6")]
     pub signing_identity: Option<SigningIdentityInfo>,
-    /// Units that identities must be of.
+    /// The organizational units (OUs) that identities must belong to.
     #[prost(message, repeated, tag = "7")]
     pub organizational_unit_identifiers: Vec<FabricOuIdentifier>,
-    /// Hash functions; may be absent.
+    /// The hash functions, if specified.
     #[prost(message, optional, tag = "8")]
     pub crypto_config: Option<FabricCryptoConfig>,
-    /// Roots of TLS certificates.
+    /// The root CA certificates for TLS.
     #[prost(bytes = "vec", repeated, tag = "9")]
     pub tls_root_certs: Vec<Vec<u8>>,
-    /// Intermediate authorities of TLS certificates.
+    /// The intermediate CA certificates for TLS.
     #[prost(bytes = "vec", repeated, tag = "10")]
     pub tls_intermediate_certs: Vec<Vec<u8>>,
-    /// How units tell roles apart.
+    /// The mapping from OUs to roles.
     #[prost(message, optional, tag = "11")]
     pub fabric_node_ous: Option<FabricNodeOus>,
 }
 
-/// Hash functions of a membership provider.
+/// The hash functions of an MSP.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct FabricCryptoConfig {
-    /// `SHA2`.
+    /// The hash family for signatures, such as `SHA2`.
     #[prost(string, tag = "1")]
     pub signature_hash_family: String,
-    /// `SHA256`.
+    /// The hash function that derives an identity's ID, such as `SHA256`.
     #[prost(string, tag = "2")]
     pub identity_identifier_hash_function: String,
 }
@@ -83,54 +82,54 @@ pub struct FabricCryptoConfig {
 /// A node's own certificate and key.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct SigningIdentityInfo {
-    /// PEM certificate.
+    /// The certificate, as PEM.
     #[prost(bytes = "vec", tag = "1")]
     pub public_signer: Vec<u8>,
-    /// Where its key is.
+    /// The private key, or a reference to it.
     #[prost(message, optional, tag = "2")]
     pub private_signer: Option<KeyInfo>,
 }
 
-/// A key, or the name under which it is stored.
+/// A private key, or its name in a key store.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct KeyInfo {
-    /// Name of the key.
+    /// The name of the key.
     #[prost(string, tag = "1")]
     pub key_identifier: String,
-    /// The key itself; empty when it is stored.
+    /// The key bytes. Empty if the key is in a key store.
     #[prost(bytes = "vec", tag = "2")]
     pub key_material: Vec<u8>,
 }
 
-/// An organisational unit, optionally one of a certain authority.
+/// An organizational unit (OU), optionally restricted to one CA.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct FabricOuIdentifier {
-    /// PEM certificate of an authority of this provider; empty for any of them.
+    /// The PEM certificate of one of the MSP's CAs. Empty means any of its CAs.
     #[prost(bytes = "vec", tag = "1")]
     pub certificate: Vec<u8>,
-    /// Value of `OU`.
+    /// The value of the `OU` attribute.
     #[prost(string, tag = "2")]
     pub organizational_unit_identifier: String,
 }
 
-/// Which organisational unit makes an identity a client, a peer, an administrator or an orderer.
+/// The OUs that classify an identity as a client, peer, administrator or orderer.
 ///
-/// The last two are looked at from channel capability `V1_4_3` on.
+/// The admin and orderer OUs require channel capability `V1_4_3` or later.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct FabricNodeOus {
-    /// Whether units are looked at.
+    /// Whether OUs determine roles.
     #[prost(bool, tag = "1")]
     pub enable: bool,
-    /// Unit of clients.
+    /// The OU of clients.
     #[prost(message, optional, tag = "2")]
     pub client_ou_identifier: Option<FabricOuIdentifier>,
-    /// Unit of peers.
+    /// The OU of peers.
     #[prost(message, optional, tag = "3")]
     pub peer_ou_identifier: Option<FabricOuIdentifier>,
-    /// Unit of administrators.
+    /// The OU of administrators.
     #[prost(message, optional, tag = "4")]
     pub admin_ou_identifier: Option<FabricOuIdentifier>,
-    /// Unit of orderers.
+    /// The OU of orderers.
     #[prost(message, optional, tag = "5")]
     pub orderer_ou_identifier: Option<FabricOuIdentifier>,
 }

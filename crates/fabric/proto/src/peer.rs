@@ -1,9 +1,9 @@
-//! Messages between clients and peers: proposals, transactions, lifecycle, delivery of blocks.
+//! Messages between clients and peers: proposals, transactions, the chaincode lifecycle and block delivery.
 //!
 //! From `peer/*.proto`, `peer/lifecycle/lifecycle.proto`, `orderer/ab.proto` and `common/ledger.proto`.
-//! Fields that hold a nested message as `Vec<u8>` do so in the interface files as well: they are
-//! signed or hashed as the exact bytes that were received, so they must never be encoded again.
-//! Where a peer and an orderer have a message of one name, the orderer's is called after it here.
+//!
+//! As in the `.proto` files, some fields hold a nested message as `Vec<u8>`. Never re-encode them, because signatures and hashes cover
+//! the exact bytes. If a peer message and an orderer message share a name, the orderer's type has the prefix `Orderer`.
 
 mod answers;
 mod channels;

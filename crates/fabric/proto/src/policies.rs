@@ -4,11 +4,11 @@
 
 use crate::Message;
 
-/// What [`Policy::value`] is.
+/// The type of the message in [`Policy::value`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum PolicyType {
-    /// Not set.
+    /// The type is not set.
     Unknown = 0,
     /// A [`SignaturePolicyEnvelope`].
     Signature = 1,
@@ -24,46 +24,46 @@ pub struct Policy {
     /// A [`PolicyType`].
     #[prost(int32, tag = "1")]
     pub r#type: i32,
-    /// The policy, of that type.
+    /// The encoded policy of the given type.
     #[prost(bytes = "vec", tag = "2")]
     pub value: Vec<u8>,
 }
 
-/// A rule over signatures of principals.
+/// A signature policy, and the principals that it refers to.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct SignaturePolicyEnvelope {
-    /// Always 0.
+    /// The format version, which is always 0.
     #[prost(int32, tag = "1")]
     pub version: i32,
-    /// The rule; refers to `identities` by index.
+    /// The rule, which refers to `identities` by index.
     #[prost(message, optional, tag = "2")]
     pub rule: Option<SignaturePolicy>,
-    /// Principals in the order of reading, repeated ones included.
+    /// The principals in the order in which they were parsed, including duplicates.
     #[prost(message, repeated, tag = "3")]
     pub identities: Vec<MspPrincipal>,
 }
 
-/// A rule over signatures, as a tree.
+/// A node in the rule tree of a signature policy.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct SignaturePolicy {
-    /// The rule; absent only in a malformed policy.
+    /// The rule. Absent only in a malformed policy.
     #[prost(oneof = "SignatureRule", tags = "1, 2")]
     pub r#type: Option<SignatureRule>,
 }
 
-/// What a [`SignaturePolicy`] asks for.
+/// The requirement of a [`SignaturePolicy`].
 #[derive(Clone, PartialEq, Eq, ::prost::Oneof)]
 pub enum SignatureRule {
-    /// A signature of the principal at this index.
+    /// Requires a signature from the principal at this index.
     #[prost(int32, tag = "1")]
     SignedBy(i32),
-    /// Several rules.
+    /// Requires a minimum number of nested rules to be satisfied.
     #[prost(message, tag = "2")]
     NOutOf(NOutOf),
 }
 
 impl Policy {
-    /// Wraps a rule over signatures.
+    /// Wraps a signature policy.
     #[must_use]
     pub fn from_signature(policy: &SignaturePolicyEnvelope) -> Self {
         Self {
@@ -72,7 +72,7 @@ impl Policy {
         }
     }
 
-    /// Wraps a rule over the groups below.
+    /// Wraps an implicit meta policy.
     #[must_use]
     pub fn from_implicit_meta(policy: &ImplicitMetaPolicy) -> Self {
         Self {
@@ -82,130 +82,130 @@ impl Policy {
     }
 }
 
-/// `n` of the rules must hold.
+/// A rule that is satisfied if at least `n` of its nested rules are.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct NOutOf {
-    /// How many.
+    /// The number of rules that must be satisfied.
     #[prost(int32, tag = "1")]
     pub n: i32,
-    /// Out of these.
+    /// The nested rules.
     #[prost(message, repeated, tag = "2")]
     pub rules: Vec<SignaturePolicy>,
 }
 
-/// How many groups below must satisfy a policy of the same name.
+/// How many child groups must satisfy the sub-policy of an [`ImplicitMetaPolicy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ImplicitMetaRule {
-    /// One of them; holds when there are none.
+    /// At least one child group. Also satisfied if there are no child groups.
     Any = 0,
-    /// All of them.
+    /// All child groups.
     All = 1,
-    /// More than half of them.
+    /// More than half of the child groups.
     Majority = 2,
 }
 
-/// A rule over the policies of the groups below, for example `MAJORITY Admins`.
+/// A policy that combines the policies of the child groups, such as `MAJORITY Admins`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ImplicitMetaPolicy {
-    /// Name of the policy that each group below is asked for.
+    /// The name of the policy to evaluate in each child group.
     #[prost(string, tag = "1")]
     pub sub_policy: String,
-    /// How many of them must say yes.
+    /// How many child groups must satisfy `sub_policy`.
     #[prost(enumeration = "ImplicitMetaRule", tag = "2")]
     pub rule: i32,
 }
 
-/// What [`MspPrincipal::principal`] is.
+/// The type of the message in [`MspPrincipal::principal`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum PrincipalClassification {
-    /// A [`MspRole`].
+    /// An [`MspRole`].
     Role = 0,
     /// An [`OrganizationUnit`].
     OrganizationUnit = 1,
-    /// A [`SerializedIdentity`](crate::msp::SerializedIdentity): exactly this one.
+    /// A [`SerializedIdentity`](crate::msp::SerializedIdentity), which matches exactly one identity.
     Identity = 2,
-    /// A [`MspIdentityAnonymity`].
+    /// An [`MspIdentityAnonymity`].
     Anonymity = 3,
     /// A [`CombinedPrincipal`].
     Combined = 4,
 }
 
-/// Someone whom a policy can ask for a signature.
+/// A set of identities from which a policy can require a signature.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct MspPrincipal {
-    /// What `principal` is.
+    /// The type of `principal`.
     #[prost(enumeration = "PrincipalClassification", tag = "1")]
     pub principal_classification: i32,
-    /// A message of that kind.
+    /// The encoded principal.
     #[prost(bytes = "vec", tag = "2")]
     pub principal: Vec<u8>,
 }
 
-/// Roles that a membership provider tells apart.
+/// The roles that an MSP distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum MspRoleType {
-    /// Anyone of the organisation.
+    /// Any member of the organization.
     Member = 0,
     /// An administrator.
     Admin = 1,
-    /// A client, by its organisational unit.
+    /// A client, identified by its organizational unit.
     Client = 2,
-    /// A peer, by its organisational unit.
+    /// A peer, identified by its organizational unit.
     Peer = 3,
-    /// An orderer, by its organisational unit.
+    /// An orderer, identified by its organizational unit.
     Orderer = 4,
 }
 
-/// Anyone of an organisation in a role.
+/// A principal that matches any identity with a given role in an organization.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct MspRole {
-    /// Identifier of the membership provider.
+    /// The MSP ID.
     #[prost(string, tag = "1")]
     pub msp_identifier: String,
-    /// The role.
+    /// The required role.
     #[prost(enumeration = "MspRoleType", tag = "2")]
     pub role: i32,
 }
 
-/// Anyone of an organisation's unit.
+/// A principal that matches any identity in an organizational unit.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct OrganizationUnit {
-    /// Identifier of the membership provider.
+    /// The MSP ID.
     #[prost(string, tag = "1")]
     pub msp_identifier: String,
-    /// The unit.
+    /// The name of the organizational unit.
     #[prost(string, tag = "2")]
     pub organizational_unit_identifier: String,
-    /// Hash of the authority's certificate chain.
+    /// The hash of the CA's certificate chain.
     #[prost(bytes = "vec", tag = "3")]
     pub certifiers_identifier: Vec<u8>,
 }
 
-/// Whether an identity shows who it is.
+/// Whether an identity is anonymous.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum MspIdentityAnonymityType {
-    /// It does.
+    /// The identity reveals its owner.
     Nominal = 0,
-    /// It does not (Idemix).
+    /// The identity is anonymous, as in Idemix.
     Anonymous = 1,
 }
 
-/// Anyone with this kind of identity.
+/// A principal that matches identities by their anonymity.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct MspIdentityAnonymity {
-    /// The kind.
+    /// The required type of anonymity.
     #[prost(enumeration = "MspIdentityAnonymityType", tag = "1")]
     pub anonymity_type: i32,
 }
 
-/// Someone who is all of several principals.
+/// A principal that matches an identity only if all nested principals match.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct CombinedPrincipal {
-    /// The principals.
+    /// The nested principals.
     #[prost(message, repeated, tag = "1")]
     pub principals: Vec<MspPrincipal>,
 }

@@ -3,19 +3,19 @@
 use crate::configuration::ConfigUpdateEnvelope;
 use crate::peer::{ProposalResponse, SignedProposal};
 
-/// A signed proposal with the answers that it has so far. It has no private input and no key in it.
+/// A signed proposal and the endorsements collected so far. It contains no transient data and no private key.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ProposedTransaction {
-    /// Id of the transaction that may come of it.
+    /// The ID that the resulting transaction will have.
     #[prost(string, tag = "1")]
     pub transaction_id: String,
     /// The proposal as its creator signed it.
     #[prost(message, optional, tag = "2")]
     pub proposal: Option<SignedProposal>,
-    /// Answers of peers, each with an endorsement.
+    /// The peers' responses, each with an endorsement.
     #[prost(message, repeated, tag = "3")]
     pub responses: Vec<ProposalResponse>,
-    /// Sequence of the definition of the chaincode that is called, when the proposal was made; 0 when none was needed.
+    /// The sequence number of the chaincode's definition when the proposal was created, or 0 if no definition was needed.
     #[prost(int64, tag = "4")]
     pub sequence: i64,
 }

@@ -1,4 +1,5 @@
-//! Where a transaction writes, from `ledger/rwset` and `peer/events.proto`. Keys and values are not decoded.
+//! The chaincodes and collections that a transaction writes to, from `ledger/rwset` and `peer/events.proto`. Keys and values are not
+//! decoded.
 
 use std::collections::BTreeMap;
 
@@ -87,7 +88,7 @@ pub struct PrivateDeliverResponse {
 /// A block, and the private data that the peer has and the client may read.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct BlockAndPrivateData {
-    /// The block.
+    /// The full block.
     #[prost(message, optional, tag = "1")]
     pub block: Option<Block>,
     /// The private data by the transaction's index in the block.

@@ -1,16 +1,14 @@
-//! The one thing that an envelope needs from whoever signs it.
+//! The trait for signing envelopes and proposals.
 
-/// An identity that can sign: a client, an administrator, a peer or an orderer.
+/// An identity that can sign, such as a client, an administrator, a peer or an orderer.
 ///
-/// Implemented over keys in the crate of identities, so that the crates which build envelopes and
-/// proposals need no cryptography of their own.
+/// `fabric-identity` implements this trait, so the crates that build envelopes and proposals need no signing code.
 pub trait Signer {
-    /// The encoded [`SerializedIdentity`](crate::msp::SerializedIdentity) of the signer: what
-    /// `SignatureHeader.creator` carries.
+    /// Returns the signer's encoded [`SerializedIdentity`](crate::msp::SerializedIdentity), for `SignatureHeader.creator`.
     fn creator(&self) -> Vec<u8>;
 
-    /// The signature over `message`, which the signer hashes with SHA-256 first.
+    /// Signs the SHA-256 hash of `message`.
     ///
-    /// For ECDSA: DER, and `s` at most half of the order; Fabric refuses the other half.
+    /// An ECDSA signature must be DER-encoded and low-S, because Fabric rejects an `s` above half the curve order.
     fn sign(&self, message: &[u8]) -> Vec<u8>;
 }

@@ -1,4 +1,4 @@
-//! Encodings that Go's encoder gives, byte by byte.
+//! Checks that the encodings match Go's encoder byte for byte.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ fn an_entry_of_a_map_has_both_halves() {
     let bytes = b"\x0a\x08\x0a\x04V2_0\x12\x00";
     assert_eq!(capabilities.encode_to_vec(), bytes);
     assert_eq!(decode::<Capabilities>(bytes), capabilities);
-    // An entry without a value, as other encoders may write it.
+    // Other encoders may omit the value of an entry.
     assert_eq!(
         decode::<Capabilities>(b"\x0a\x06\x0a\x04V2_0"),
         capabilities
@@ -86,7 +86,7 @@ fn a_group_keeps_its_fields_in_order() {
     assert_eq!(cleared, ConfigGroup::default());
 }
 
-/// An empty value is left out, as Go does it. Who wrote it gets the same bytes back.
+/// Like Go, the encoder omits an empty value. An empty value that was present in the input survives a round trip.
 #[test]
 fn an_empty_value_is_written_when_it_was() {
     let given = ConfigValue {
@@ -123,7 +123,7 @@ fn unknown_fields_are_skipped_and_wrong_ones_refused() {
         )]),
     };
     assert_eq!(decode::<Acls>(&acls.encode_to_vec()), acls);
-    // Field 1 as a number instead of an entry.
+    // Field 1 is encoded as an integer instead of a map entry.
     let error = Acls::decode(&b"\x08\x01"[..]).unwrap_err().to_string();
     assert!(error.contains("Acls.acls"), "{error}");
 }

@@ -1,74 +1,74 @@
-//! The options of `SmartBFT` in [`ConsensusType::metadata`](super::ConsensusType::metadata).
+//! The `SmartBFT` options in [`ConsensusType::metadata`](super::ConsensusType::metadata).
 //!
-//! From `orderer/smartbft/configuration.proto`; release 3.0 and later. Durations are Go durations.
+//! From `orderer/smartbft/configuration.proto`, in Fabric 3.0 and later. Durations use Go syntax.
 
-/// Whether the leader changes regularly, also without a failure.
+/// Whether leadership rotates periodically, even without a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum LeaderRotation {
-    /// The library decides.
+    /// Uses the `SmartBFT` library's default.
     Unspecified = 0,
-    /// It stays.
+    /// The leader does not rotate.
     Off = 1,
-    /// It changes.
+    /// The leader rotates periodically.
     On = 2,
 }
 
-/// Metadata of consensus type `BFT`.
+/// The metadata for the `BFT` consensus type.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Options {
-    /// Requests in a batch.
+    /// The maximum number of requests in a batch.
     #[prost(uint64, tag = "1")]
     pub request_batch_max_count: u64,
-    /// Bytes in a batch.
+    /// The maximum size of a batch, in bytes.
     #[prost(uint64, tag = "2")]
     pub request_batch_max_bytes: u64,
-    /// Longest wait for a batch to fill.
+    /// The maximum time to wait for a batch to fill.
     #[prost(string, tag = "3")]
     pub request_batch_max_interval: String,
-    /// Messages that wait to be processed.
+    /// The number of incoming messages to buffer.
     #[prost(uint64, tag = "4")]
     pub incoming_message_buffer_size: u64,
-    /// Requests that wait to be ordered.
+    /// The maximum number of requests waiting to be ordered.
     #[prost(uint64, tag = "5")]
     pub request_pool_size: u64,
-    /// Wait before a request is forwarded to the leader.
+    /// The time before a pending request is forwarded to the leader.
     #[prost(string, tag = "6")]
     pub request_forward_timeout: String,
-    /// Wait before a complaint about the leader.
+    /// The time before a node complains about the leader over a forwarded request.
     #[prost(string, tag = "7")]
     pub request_complain_timeout: String,
-    /// Wait before a request is dropped.
+    /// The time before a pending request is dropped.
     #[prost(string, tag = "8")]
     pub request_auto_remove_timeout: String,
-    /// Size of a request; 0 leaves it to the batch size.
+    /// The maximum size of a request, in bytes. If 0, the batch size sets the limit.
     #[prost(uint64, tag = "9")]
     pub request_max_bytes: u64,
-    /// Interval of repeated view change messages.
+    /// The interval at which view change messages are resent.
     #[prost(string, tag = "10")]
     pub view_change_resend_interval: String,
-    /// Longest view change.
+    /// The maximum duration of a view change.
     #[prost(string, tag = "11")]
     pub view_change_timeout: String,
-    /// Silence after which the leader counts as failed.
+    /// The time without a heartbeat after which the leader is considered failed.
     #[prost(string, tag = "12")]
     pub leader_heartbeat_timeout: String,
-    /// Heartbeats within that time.
+    /// The number of heartbeats that the leader sends per `leader_heartbeat_timeout`.
     #[prost(uint64, tag = "13")]
     pub leader_heartbeat_count: u64,
-    /// Wait for the states of the others.
+    /// The time to wait for the other nodes to report their state.
     #[prost(string, tag = "14")]
     pub collect_timeout: String,
-    /// Whether to fetch blocks before taking part.
+    /// Whether a starting node fetches missing blocks before it joins consensus.
     #[prost(bool, tag = "15")]
     pub sync_on_start: bool,
     /// Whether to join a view change early.
     #[prost(bool, tag = "16")]
     pub speed_up_view_change: bool,
-    /// Whether the leader changes regularly, also without a failure.
+    /// Whether leadership rotates periodically, even without a failure.
     #[prost(enumeration = "LeaderRotation", tag = "17")]
     pub leader_rotation: i32,
-    /// Blocks after which it does.
+    /// The number of blocks after which the leader rotates.
     #[prost(uint64, tag = "18")]
     pub decisions_per_leader: u64,
 }

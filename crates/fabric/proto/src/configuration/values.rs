@@ -1,4 +1,4 @@
-//! Values at the leaves of the tree of configuration, named as their keys are.
+//! The values in the config tree. Each type is named after its key.
 //!
 //! From `common/configuration.proto`, `orderer/configuration.proto` and `peer/configuration.proto`.
 
@@ -6,178 +6,178 @@ use std::collections::BTreeMap;
 
 use crate::message_map::impl_message_with_maps;
 
-/// Root value `HashingAlgorithm`.
+/// The `HashingAlgorithm` value of the root group.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct HashingAlgorithm {
-    /// `SHA256`, the only one.
+    /// The algorithm name, which is always `SHA256`.
     #[prost(string, tag = "1")]
     pub name: String,
 }
 
-/// Root value `BlockDataHashingStructure`.
+/// The `BlockDataHashingStructure` value of the root group.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct BlockDataHashingStructure {
-    /// Width of the tree of hashes: `u32::MAX`, which makes it a plain hash.
+    /// The width of the Merkle tree. It is always `u32::MAX`, which results in a flat hash.
     #[prost(uint32, tag = "1")]
     pub width: u32,
 }
 
-/// Root value `OrdererAddresses`, and value `Endpoints` of an orderer organisation.
+/// The `OrdererAddresses` value of the root group, or the `Endpoints` value of an orderer organization.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct OrdererAddresses {
-    /// `host:port`.
+    /// The orderer addresses, as `host:port`.
     #[prost(string, repeated, tag = "1")]
     pub addresses: Vec<String>,
 }
 
-/// Root value `Consortium`: which organisations could found the channel.
+/// The `Consortium` value of the root group. It names the set of organizations that were allowed to create the channel.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Consortium {
-    /// Name of the consortium in the system channel.
+    /// The name of the consortium in the system channel.
     #[prost(string, tag = "1")]
     pub name: String,
 }
 
-/// Value `Capabilities` of the root, of `Orderer` and of `Application`.
+/// The `Capabilities` value of the root, `Orderer` or `Application` group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Capabilities {
-    /// Required capabilities by name; a node that does not know one refuses the channel.
+    /// The required capabilities, by name. A node rejects the channel unless it supports all of them.
     pub capabilities: BTreeMap<String, Capability>,
 }
 
 impl_message_with_maps!(Capabilities { map capabilities = 1 });
 
-/// A capability; only its name says anything.
+/// An empty marker for a capability, which is identified by its map key.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Capability {}
 
-/// Value `Orderers` of group `Orderer`, with BFT.
+/// The `Orderers` value of the `Orderer` group. Only BFT uses it.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Orderers {
-    /// Orderers that take part.
+    /// The members of the BFT cluster.
     #[prost(message, repeated, tag = "1")]
     pub consenter_mapping: Vec<Consenter>,
 }
 
-/// An orderer that takes part in BFT.
+/// An orderer in the BFT cluster.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Consenter {
-    /// Number, from 1, never used again.
+    /// The consenter ID. IDs start at 1 and must never be reused.
     #[prost(uint32, tag = "1")]
     pub id: u32,
-    /// Name that the other consenters dial.
+    /// The host name that other consenters connect to.
     #[prost(string, tag = "2")]
     pub host: String,
-    /// Port that they dial.
+    /// The port that other consenters connect to.
     #[prost(uint32, tag = "3")]
     pub port: u32,
-    /// Membership provider of its organisation.
+    /// The MSP ID of the orderer's organization.
     #[prost(string, tag = "4")]
     pub msp_id: String,
-    /// PEM certificate that it signs blocks with.
+    /// The certificate for signing blocks, as PEM.
     #[prost(bytes = "vec", tag = "5")]
     pub identity: Vec<u8>,
-    /// PEM certificate that it dials the others with.
+    /// The TLS client certificate, as PEM.
     #[prost(bytes = "vec", tag = "6")]
     pub client_tls_cert: Vec<u8>,
-    /// PEM certificate that it serves with.
+    /// The TLS server certificate, as PEM.
     #[prost(bytes = "vec", tag = "7")]
     pub server_tls_cert: Vec<u8>,
 }
 
-/// Whether an orderer takes transactions.
+/// Whether the ordering service accepts transactions for a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ConsensusState {
-    /// It does.
+    /// Transactions are accepted.
     Normal = 0,
-    /// It only takes changes of configuration, to change the consensus type.
+    /// Only config updates are accepted. This mode is used to change the consensus type.
     Maintenance = 1,
 }
 
-/// Value `ConsensusType` of group `Orderer`.
+/// The `ConsensusType` value of the `Orderer` group.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ConsensusType {
-    /// `solo`, `kafka`, `etcdraft` or `BFT`.
+    /// The consensus type: `solo`, `kafka`, `etcdraft` or `BFT`.
     #[prost(string, tag = "1")]
     pub r#type: String,
-    /// Settings of that type, empty for the first two.
+    /// The encoded options for the consensus type. Empty for `solo` and `kafka`.
     #[prost(bytes = "vec", tag = "2")]
     pub metadata: Vec<u8>,
-    /// Whether the channel takes transactions.
+    /// Whether the channel is in maintenance mode.
     #[prost(enumeration = "ConsensusState", tag = "3")]
     pub state: i32,
 }
 
-/// Value `BatchSize` of group `Orderer`.
+/// The `BatchSize` value of the `Orderer` group.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct BatchSize {
-    /// Transactions in a block.
+    /// The maximum number of transactions in a block.
     #[prost(uint32, tag = "1")]
     pub max_message_count: u32,
-    /// Bytes in a block that are never exceeded.
+    /// The hard limit on the size of a block, in bytes.
     #[prost(uint32, tag = "2")]
     pub absolute_max_bytes: u32,
-    /// Bytes in a block that only a single large transaction exceeds.
+    /// The preferred maximum size of a block, in bytes. Only a block with a single large transaction exceeds it.
     #[prost(uint32, tag = "3")]
     pub preferred_max_bytes: u32,
 }
 
-/// Value `BatchTimeout` of group `Orderer`.
+/// The `BatchTimeout` value of the `Orderer` group.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct BatchTimeout {
-    /// Longest wait for a block to fill, a Go duration such as `2s`.
+    /// The maximum time to wait for a block to fill, as a Go duration such as `2s`.
     #[prost(string, tag = "1")]
     pub timeout: String,
 }
 
-/// Value `KafkaBrokers` of group `Orderer`.
+/// The `KafkaBrokers` value of the `Orderer` group.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct KafkaBrokers {
-    /// `host:port`.
+    /// The broker addresses, as `host:port`.
     #[prost(string, repeated, tag = "1")]
     pub brokers: Vec<String>,
 }
 
-/// Value `ChannelRestrictions` of group `Orderer`.
+/// The `ChannelRestrictions` value of the `Orderer` group.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChannelRestrictions {
-    /// Channels that may be created; 0 for any number.
+    /// The maximum number of channels, or 0 for no limit.
     #[prost(uint64, tag = "1")]
     pub max_count: u64,
 }
 
-/// Value `AnchorPeers` of an application organisation.
+/// The `AnchorPeers` value of an application organization.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct AnchorPeers {
-    /// Peers that other organisations gossip with.
+    /// The peers that other organizations contact for gossip.
     #[prost(message, repeated, tag = "1")]
     pub anchor_peers: Vec<AnchorPeer>,
 }
 
-/// A peer that other organisations gossip with.
+/// A peer that other organizations contact for gossip.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct AnchorPeer {
-    /// Name to dial.
+    /// The peer's host name.
     #[prost(string, tag = "1")]
     pub host: String,
-    /// Port to dial.
+    /// The peer's port.
     #[prost(int32, tag = "2")]
     pub port: i32,
 }
 
-/// A rule of [`Acls`].
+/// An entry in [`Acls`].
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ApiResource {
-    /// Path of a policy, absolute or below `/Channel/Application`.
+    /// The path of a policy, either absolute or relative to `/Channel/Application`.
     #[prost(string, tag = "1")]
     pub policy_ref: String,
 }
 
-/// Value `ACLs` of group `Application`.
+/// The `ACLs` value of the `Application` group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Acls {
-    /// Which policy guards a call, by the name of the call, such as `peer/Propose`.
+    /// The policy for each resource, keyed by a resource name such as `peer/Propose`.
     pub acls: BTreeMap<String, ApiResource>,
 }
 

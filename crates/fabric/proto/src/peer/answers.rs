@@ -1,48 +1,48 @@
-//! Answers to proposals: what endorsers say, and sign.
+//! The signed responses that endorsers return for proposals.
 //!
 //! From `peer/proposal_response.proto`.
 
 use super::proposals::ChaincodeId;
 use crate::common::Timestamp;
 
-/// What `Endorser/ProcessProposal` answers. The interest of 2.4, which nobody here needs, is skipped.
+/// The response of `Endorser/ProcessProposal`. The `interest` field, added in Fabric 2.4, is not needed and not decoded.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ProposalResponse {
-    /// 1 when endorsed.
+    /// The protocol version, which is 1 in an endorsed response.
     #[prost(int32, tag = "1")]
     pub version: i32,
-    /// Not set by peers.
+    /// A timestamp that peers do not set.
     #[prost(message, optional, tag = "2")]
     pub timestamp: Option<Timestamp>,
-    /// What the chaincode or the peer says.
+    /// The result from the chaincode, or an error from the peer.
     #[prost(message, optional, tag = "4")]
     pub response: Option<Response>,
-    /// Encoded [`ProposalResponsePayload`]: what is endorsed.
+    /// The encoded [`ProposalResponsePayload`] that the endorsement covers.
     #[prost(bytes = "vec", tag = "5")]
     pub payload: Vec<u8>,
-    /// Absent when the call failed or had no channel.
+    /// The endorsement. Absent if the call failed or named no channel.
     #[prost(message, optional, tag = "6")]
     pub endorsement: Option<Endorsement>,
 }
 
-/// Answer of a chaincode.
+/// The response of a chaincode.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Response {
-    /// 200 when all is well; from 400 on nothing is endorsed.
+    /// The status code. 200 means success. Peers do not endorse a status of 400 or higher.
     #[prost(int32, tag = "1")]
     pub status: i32,
-    /// An error's text.
+    /// The error message.
     #[prost(string, tag = "2")]
     pub message: String,
-    /// The result.
+    /// The data that the chaincode returned.
     #[prost(bytes = "vec", tag = "3")]
     pub payload: Vec<u8>,
 }
 
-/// What endorsers sign, followed by their identity.
+/// The payload of an endorsement. Each endorser signs this payload followed by its own identity.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ProposalResponsePayload {
-    /// SHA-256 over channel header, signature header and payload without the transient map.
+    /// The SHA-256 hash of the channel header, the signature header, and the proposal payload without its transient map.
     #[prost(bytes = "vec", tag = "1")]
     pub proposal_hash: Vec<u8>,
     /// Encoded [`ChaincodeAction`].
@@ -50,24 +50,24 @@ pub struct ProposalResponsePayload {
     pub extension: Vec<u8>,
 }
 
-/// Outcome of a simulation.
+/// The result of simulating a proposal.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeAction {
-    /// Encoded read and write sets.
+    /// The encoded read and write sets.
     #[prost(bytes = "vec", tag = "1")]
     pub results: Vec<u8>,
-    /// Encoded event of the chaincode, or empty.
+    /// The encoded chaincode event, or empty.
     #[prost(bytes = "vec", tag = "2")]
     pub events: Vec<u8>,
-    /// Answer of the chaincode.
+    /// The chaincode's response.
     #[prost(message, optional, tag = "3")]
     pub response: Option<Response>,
-    /// The chaincode with the version that ran.
+    /// The name and version of the chaincode that ran.
     #[prost(message, optional, tag = "4")]
     pub chaincode_id: Option<ChaincodeId>,
 }
 
-/// One peer's signature over an outcome.
+/// One peer's signature over a simulation result.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Endorsement {
     /// Encoded [`SerializedIdentity`](crate::msp::SerializedIdentity) of the peer.

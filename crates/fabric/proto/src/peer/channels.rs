@@ -1,4 +1,4 @@
-//! What system chaincodes answer about the channels of a peer.
+//! Responses from the system chaincodes about a peer's channels.
 //!
 //! From `peer/query.proto` and `common/ledger.proto`.
 
@@ -13,7 +13,7 @@ pub struct ChannelQueryResponse {
 /// A channel that a peer has joined.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChannelInfo {
-    /// Its name.
+    /// The name of the channel.
     #[prost(string, tag = "1")]
     pub channel_id: String,
 }
@@ -21,24 +21,24 @@ pub struct ChannelInfo {
 /// Result of qscc `GetChainInfo`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct BlockchainInfo {
-    /// Number of blocks: one more than the number of the newest.
+    /// The number of blocks, which is the latest block number plus one.
     #[prost(uint64, tag = "1")]
     pub height: u64,
-    /// Hash of the newest block's header.
+    /// The hash of the latest block's header.
     #[prost(bytes = "vec", tag = "2")]
     pub current_block_hash: Vec<u8>,
-    /// Hash of the header before it.
+    /// The hash of the previous block's header.
     #[prost(bytes = "vec", tag = "3")]
     pub previous_block_hash: Vec<u8>,
-    /// Set on a peer that joined by a snapshot.
+    /// Set if the peer joined the channel from a snapshot.
     #[prost(message, optional, tag = "4")]
     pub bootstrapping_snapshot_info: Option<BootstrappingSnapshotInfo>,
 }
 
-/// The snapshot that a peer began with.
+/// The snapshot from which a peer joined a channel.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct BootstrappingSnapshotInfo {
-    /// Number of the newest block in it.
+    /// The number of the last block in the snapshot.
     #[prost(uint64, tag = "1")]
     pub last_block_in_snapshot: u64,
 }

@@ -1,40 +1,40 @@
-//! Policies and collections of a chaincode: who must endorse, and who may hold private data.
+//! The endorsement policy and private data collections of a chaincode.
 //!
 //! From `peer/policy.proto` and `peer/collection.proto`.
 
 use crate::policies::SignaturePolicyEnvelope;
 
-/// Who must endorse: the meaning of `validation_parameter` of a definition.
+/// An endorsement policy, as stored in the `validation_parameter` of a chaincode definition.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ApplicationPolicy {
-    /// The policy; absent only in a malformed one.
+    /// The policy. Absent only in a malformed message.
     #[prost(oneof = "ApplicationPolicyKind", tags = "1, 2")]
     pub r#type: Option<ApplicationPolicyKind>,
 }
 
-/// The two ways to say who must endorse.
+/// The two ways to specify an endorsement policy.
 #[derive(Clone, PartialEq, Eq, ::prost::Oneof)]
 pub enum ApplicationPolicyKind {
-    /// A rule over signatures.
+    /// An inline signature policy.
     #[prost(message, tag = "1")]
     SignaturePolicy(SignaturePolicyEnvelope),
-    /// Path of a policy of the channel, such as `/Channel/Application/Endorsement`.
+    /// The path of a channel policy, such as `/Channel/Application/Endorsement`.
     #[prost(string, tag = "2")]
     ChannelConfigPolicyReference(String),
 }
 
-/// All collections of private data of a chaincode.
+/// All private data collections of a chaincode.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct CollectionConfigPackage {
-    /// In the order of the definition, which peers compare.
+    /// The collections. Their order matters when peers compare definitions.
     #[prost(message, repeated, tag = "1")]
     pub config: Vec<CollectionConfig>,
 }
 
-/// One collection.
+/// The config of one private data collection.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct CollectionConfig {
-    /// The collection; absent only in a malformed package.
+    /// The collection. Absent only in a malformed message.
     #[prost(oneof = "CollectionConfigKind", tags = "1")]
     pub payload: Option<CollectionConfigKind>,
 }
@@ -42,52 +42,52 @@ pub struct CollectionConfig {
 /// The kinds of collections.
 #[derive(Clone, PartialEq, Eq, ::prost::Oneof)]
 pub enum CollectionConfigKind {
-    /// The one kind that there is.
+    /// A static collection, the only kind that Fabric defines.
     #[prost(message, tag = "1")]
     StaticCollectionConfig(StaticCollectionConfig),
 }
 
-/// A collection with its members.
+/// A private data collection with a fixed set of members.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct StaticCollectionConfig {
-    /// Name within the chaincode.
+    /// The name of the collection, unique within the chaincode.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// The organisations that may hold the data.
+    /// The organizations that may store the data.
     #[prost(message, optional, tag = "2")]
     pub member_orgs_policy: Option<CollectionPolicyConfig>,
-    /// How many other peers must have the data before an endorsement.
+    /// The number of other peers that must receive the data before a peer endorses.
     #[prost(int32, tag = "3")]
     pub required_peer_count: i32,
-    /// How many other peers the data is sent to.
+    /// The maximum number of other peers that an endorser sends the data to.
     #[prost(int32, tag = "4")]
     pub maximum_peer_count: i32,
-    /// Blocks after which the data is purged; 0 for never.
+    /// The number of blocks after which the data is purged. 0 keeps the data forever.
     #[prost(uint64, tag = "5")]
     pub block_to_live: u64,
-    /// Only clients of members may read.
+    /// Whether only clients of member organizations may read.
     #[prost(bool, tag = "6")]
     pub member_only_read: bool,
-    /// Only clients of members may write.
+    /// Whether only clients of member organizations may write.
     #[prost(bool, tag = "7")]
     pub member_only_write: bool,
-    /// Who must endorse writes, instead of the chaincode's policy.
+    /// The endorsement policy for writes to the collection. It overrides the chaincode's policy.
     #[prost(message, optional, tag = "8")]
     pub endorsement_policy: Option<ApplicationPolicy>,
 }
 
-/// The organisations of a collection.
+/// The policy that lists the member organizations of a collection.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct CollectionPolicyConfig {
-    /// The policy; absent only in a malformed one.
+    /// The policy. Absent only in a malformed message.
     #[prost(oneof = "CollectionPolicyKind", tags = "1")]
     pub payload: Option<CollectionPolicyKind>,
 }
 
-/// The kinds of policies of a collection.
+/// The kinds of collection membership policies.
 #[derive(Clone, PartialEq, Eq, ::prost::Oneof)]
 pub enum CollectionPolicyKind {
-    /// An OR of principals.
+    /// A signature policy that joins the members with `OR`.
     #[prost(message, tag = "1")]
     SignaturePolicy(SignaturePolicyEnvelope),
 }

@@ -1,50 +1,50 @@
-//! Delivery: what orderers answer to envelopes, and how blocks are asked for and given.
+//! Messages of the Broadcast service, which accepts envelopes, and the Deliver service, which streams blocks.
 //!
 //! From `orderer/ab.proto` and `peer/events.proto`.
 
 use super::Empty;
 use crate::common::Block;
 
-/// What `AtomicBroadcast/Broadcast` answers to each envelope.
+/// The response of `AtomicBroadcast/Broadcast` to each envelope.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct BroadcastResponse {
-    /// A [`Status`](crate::common::Status); kept as a number.
+    /// A [`Status`](crate::common::Status), stored as an integer.
     #[prost(int32, tag = "1")]
     pub status: i32,
-    /// An error's text.
+    /// The error message.
     #[prost(string, tag = "2")]
     pub info: String,
 }
 
-/// [`Payload::data`](crate::common::Payload::data) of a request for blocks.
+/// The [`Payload::data`](crate::common::Payload::data) of a request for blocks.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct SeekInfo {
-    /// The first block.
+    /// The first block to deliver.
     #[prost(message, optional, tag = "1")]
     pub start: Option<SeekPosition>,
-    /// The last block.
+    /// The last block to deliver.
     #[prost(message, optional, tag = "2")]
     pub stop: Option<SeekPosition>,
-    /// What to do about blocks that do not exist yet.
+    /// How to handle blocks that do not exist yet.
     #[prost(enumeration = "SeekBehavior", tag = "3")]
     pub behavior: i32,
-    /// What to do when consensus is in trouble.
+    /// How to handle a consensus error.
     #[prost(enumeration = "SeekErrorResponse", tag = "4")]
     pub error_response: i32,
-    /// 0 for blocks, 1 for headers with signatures.
+    /// The content to deliver: 0 for full blocks, or 1 for headers with signatures.
     #[prost(int32, tag = "5")]
     pub content_type: i32,
 }
 
-/// A place in the chain.
+/// A position in the ledger.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct SeekPosition {
-    /// Absent only in a malformed message.
+    /// The position. Absent only in a malformed message.
     #[prost(oneof = "SeekPositionKind", tags = "1, 2, 3, 4")]
     pub r#type: Option<SeekPositionKind>,
 }
 
-/// Ways to name a place in the chain.
+/// The ways to specify a position in the ledger.
 #[derive(Clone, PartialEq, Eq, ::prost::Oneof)]
 pub enum SeekPositionKind {
     /// The newest block.
@@ -53,79 +53,79 @@ pub enum SeekPositionKind {
     /// The oldest block, which is 0.
     #[prost(message, tag = "2")]
     Oldest(Empty),
-    /// By number.
+    /// The block with a given number.
     #[prost(message, tag = "3")]
     Specified(SeekSpecified),
-    /// The block that comes next.
+    /// The next block to be committed.
     #[prost(message, tag = "4")]
     NextCommit(Empty),
 }
 
-/// A block by number.
+/// A position given as a block number.
 #[derive(Clone, Copy, PartialEq, Eq, ::prost::Message)]
 pub struct SeekSpecified {
-    /// The number; `u64::MAX` for no end.
+    /// The block number. As a stop position, `u64::MAX` streams blocks indefinitely.
     #[prost(uint64, tag = "1")]
     pub number: u64,
 }
 
-/// What a node does about blocks that do not exist yet.
+/// How a node handles a request for blocks that do not exist yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum SeekBehavior {
-    /// It waits for them.
+    /// The node waits for the blocks.
     BlockUntilReady = 0,
-    /// It answers 404.
+    /// The node returns status 404.
     FailIfNotReady = 1,
 }
 
-/// What an orderer does when consensus is in trouble.
+/// How an orderer handles a request for blocks during a consensus error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum SeekErrorResponse {
-    /// It answers 503.
+    /// The orderer returns status 503.
     Strict = 0,
-    /// It gives the blocks that it has.
+    /// The orderer delivers the blocks that it has.
     BestEffort = 1,
 }
 
-/// What `AtomicBroadcast/Deliver` of an orderer answers, one of several.
+/// One message in the response stream of an orderer's `AtomicBroadcast/Deliver`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct OrdererDeliverResponse {
-    /// Absent only in a malformed message.
+    /// The content. Absent only in a malformed message.
     #[prost(oneof = "OrdererDeliverResponseKind", tags = "1, 2")]
     pub r#type: Option<OrdererDeliverResponseKind>,
 }
 
-/// Kinds of answers of an orderer.
+/// The content of an [`OrdererDeliverResponse`].
 #[derive(Clone, PartialEq, Eq, ::prost::Oneof)]
 pub enum OrdererDeliverResponseKind {
-    /// The end of an answer: a [`Status`](crate::common::Status), kept as a number.
+    /// The [`Status`](crate::common::Status) that ends the response, stored as an integer.
     #[prost(int32, tag = "1")]
     Status(i32),
-    /// A block.
+    /// A full block.
     #[prost(message, tag = "2")]
     Block(Block),
 }
 
-/// What `Deliver/Deliver` and `Deliver/DeliverFiltered` of a peer answer, one of several.
+/// One message in the response stream of a peer's `Deliver/Deliver` or `Deliver/DeliverFiltered`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct DeliverResponse {
-    /// Absent in a malformed message, and when it carries private data.
+    /// The content. Absent if the message is malformed or carries private data.
     #[prost(oneof = "DeliverResponseKind", tags = "1, 2, 3")]
     pub r#type: Option<DeliverResponseKind>,
 }
 
-/// Kinds of answers of a peer.
+/// The content of a [`DeliverResponse`].
 #[derive(Clone, PartialEq, Eq, ::prost::Oneof)]
 pub enum DeliverResponseKind {
-    /// The end of an answer: a [`Status`](crate::common::Status), kept as a number.
+    /// The [`Status`](crate::common::Status) that ends the response, stored as an integer.
     #[prost(int32, tag = "1")]
     Status(i32),
-    /// A block.
+    /// A full block.
     #[prost(message, tag = "2")]
     Block(Block),
-    /// What anyone may know of a block.
+    /// A block without the contents of its transactions.
     #[prost(message, tag = "3")]
     FilteredBlock(FilteredBlock),
 }
@@ -133,27 +133,27 @@ pub enum DeliverResponseKind {
 /// A block without the contents of its transactions.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct FilteredBlock {
-    /// Name of the channel.
+    /// The name of the channel.
     #[prost(string, tag = "1")]
     pub channel_id: String,
-    /// Number of the block.
+    /// The block number.
     #[prost(uint64, tag = "2")]
     pub number: u64,
-    /// Its transactions.
+    /// The transactions in the block.
     #[prost(message, repeated, tag = "4")]
     pub filtered_transactions: Vec<FilteredTransaction>,
 }
 
-/// A transaction without its contents. Names of events, which nobody here needs, are skipped.
+/// A transaction without its contents. Event names are not needed and not decoded.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct FilteredTransaction {
-    /// Its id.
+    /// The transaction ID.
     #[prost(string, tag = "1")]
     pub txid: String,
     /// A [`HeaderType`](crate::common::HeaderType).
     #[prost(int32, tag = "2")]
     pub r#type: i32,
-    /// A [`TxValidationCode`](super::TxValidationCode); kept as a number.
+    /// A [`TxValidationCode`](super::TxValidationCode), stored as an integer.
     #[prost(int32, tag = "3")]
     pub tx_validation_code: i32,
 }

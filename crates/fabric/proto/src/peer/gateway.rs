@@ -17,7 +17,7 @@ pub struct SubmitRequest {
 /// Asks the peer to collect the endorsements that a proposal needs.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EndorseRequest {
-    /// The proposal.
+    /// The signed proposal to endorse.
     #[prost(message, optional, tag = "3")]
     pub proposed_transaction: Option<SignedProposal>,
     /// The MSP IDs of the endorsers. If empty, the Gateway follows the endorsement policy.

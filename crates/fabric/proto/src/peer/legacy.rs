@@ -1,49 +1,49 @@
-//! Lifecycle of chaincodes in 1.x: what lscc takes and answers.
+//! Requests and responses of lscc, the system chaincode that implements the Fabric 1.x lifecycle.
 //!
 //! From `peer/chaincode.proto` and `peer/query.proto`.
 
 use super::proposals::ChaincodeSpec;
 use crate::policies::SignaturePolicyEnvelope;
 
-/// Code with its name: what lscc installs; without code: what it deploys.
+/// The argument of the lscc install and deploy calls. Only an install includes the code.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeDeploymentSpec {
-    /// Language, name, version, path; when deployed, the arguments of `Init`.
+    /// The language, name, version and path. A deploy also includes the arguments of `Init`.
     #[prost(message, optional, tag = "1")]
     pub chaincode_spec: Option<ChaincodeSpec>,
-    /// A gzip tar of sources; must be empty when deployed.
+    /// The source code as a gzipped tar archive. Must be empty in a deploy.
     #[prost(bytes = "vec", tag = "3")]
     pub code_package: Vec<u8>,
-    /// Where it runs, 0 for docker; gone since 2.0.
+    /// The execution environment, where 0 means Docker. Removed in Fabric 2.0.
     #[prost(int32, tag = "4")]
     pub exec_env: i32,
 }
 
-/// An instantiated chaincode: result of lscc `getccdata`.
+/// An instantiated chaincode, as returned by lscc `getccdata`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeData {
-    /// Name on the channel.
+    /// The name of the chaincode.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Version that is instantiated.
+    /// The instantiated version.
     #[prost(string, tag = "2")]
     pub version: String,
-    /// Plugin that endorses.
+    /// The name of the endorsement plugin.
     #[prost(string, tag = "3")]
     pub escc: String,
-    /// Plugin that validates.
+    /// The name of the validation plugin.
     #[prost(string, tag = "4")]
     pub vscc: String,
-    /// Who must endorse.
+    /// The endorsement policy.
     #[prost(message, optional, tag = "5")]
     pub policy: Option<SignaturePolicyEnvelope>,
-    /// Hashes of the code.
+    /// The hashes of the code.
     #[prost(bytes = "vec", tag = "6")]
     pub data: Vec<u8>,
-    /// Hash of the package: differs between peers when they have other code.
+    /// The hash of the package. It differs between peers that installed different code.
     #[prost(bytes = "vec", tag = "7")]
     pub id: Vec<u8>,
-    /// Who may instantiate.
+    /// The policy that controls who may instantiate the chaincode.
     #[prost(message, optional, tag = "8")]
     pub instantiation_policy: Option<SignaturePolicyEnvelope>,
 }
@@ -51,33 +51,33 @@ pub struct ChaincodeData {
 /// Result of lscc `getchaincodes` and `getinstalledchaincodes`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeQueryResponse {
-    /// The chaincodes.
+    /// One entry for each chaincode.
     #[prost(message, repeated, tag = "1")]
     pub chaincodes: Vec<ChaincodeInfo>,
 }
 
-/// A chaincode of 1.x.
+/// A Fabric 1.x chaincode.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeInfo {
-    /// Its name.
+    /// The name of the chaincode.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Its version.
+    /// The version of the chaincode.
     #[prost(string, tag = "2")]
     pub version: String,
-    /// Where its source was.
+    /// The source path that the package was built from.
     #[prost(string, tag = "3")]
     pub path: String,
-    /// Arguments of `Init`; only when instantiated.
+    /// The arguments of `Init`. Set only for an instantiated chaincode.
     #[prost(string, tag = "4")]
     pub input: String,
-    /// Plugin that endorses.
+    /// The name of the endorsement plugin.
     #[prost(string, tag = "5")]
     pub escc: String,
-    /// Plugin that validates.
+    /// The name of the validation plugin.
     #[prost(string, tag = "6")]
     pub vscc: String,
-    /// Hash of the package.
+    /// The hash of the package.
     #[prost(bytes = "vec", tag = "7")]
     pub id: Vec<u8>,
 }

@@ -1,4 +1,4 @@
-//! Lifecycle of chaincodes since 2.0: packages, approvals and definitions.
+//! The chaincode lifecycle of Fabric 2.0 and later: packages, approvals and definitions.
 //!
 //! From `peer/lifecycle/lifecycle.proto`.
 
@@ -10,7 +10,7 @@ use super::collections::CollectionConfigPackage;
 /// Argument of `InstallChaincode`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct InstallChaincodeArgs {
-    /// The package: a gzip tar.
+    /// The package, as a gzipped tar archive.
     #[prost(bytes = "vec", tag = "1")]
     pub chaincode_install_package: Vec<u8>,
 }
@@ -18,10 +18,10 @@ pub struct InstallChaincodeArgs {
 /// Result of `InstallChaincode`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct InstallChaincodeResult {
-    /// Id of the package.
+    /// The package ID.
     #[prost(string, tag = "1")]
     pub package_id: String,
-    /// Label of the package.
+    /// The package label.
     #[prost(string, tag = "2")]
     pub label: String,
 }
@@ -29,41 +29,40 @@ pub struct InstallChaincodeResult {
 /// Argument of `QueryInstalledChaincode`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryInstalledChaincodeArgs {
-    /// Id of the package.
+    /// The package ID.
     #[prost(string, tag = "1")]
     pub package_id: String,
 }
 
-/// A package that is installed on a peer: result of `QueryInstalledChaincode`, part of that of
-/// `QueryInstalledChaincodes`.
+/// A package installed on a peer. `QueryInstalledChaincode` returns one, and `QueryInstalledChaincodes` returns a list.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct InstalledChaincode {
-    /// Id of the package.
+    /// The package ID.
     #[prost(string, tag = "1")]
     pub package_id: String,
-    /// Label of the package.
+    /// The package label.
     #[prost(string, tag = "2")]
     pub label: String,
-    /// The definitions that use it, by channel.
+    /// The chaincode definitions that use the package, by channel.
     #[prost(btree_map = "string, message", tag = "3")]
     pub references: BTreeMap<String, InstalledReferences>,
 }
 
-/// The definitions of one channel that use a package.
+/// The chaincode definitions in one channel that use a package.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct InstalledReferences {
-    /// The definitions.
+    /// One entry for each definition.
     #[prost(message, repeated, tag = "1")]
     pub chaincodes: Vec<InstalledReference>,
 }
 
-/// A definition that uses a package.
+/// A chaincode definition that uses a package.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct InstalledReference {
-    /// Name on the channel.
+    /// The name of the chaincode.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Version of the definition.
+    /// The version in the definition.
     #[prost(string, tag = "2")]
     pub version: String,
 }
@@ -71,7 +70,7 @@ pub struct InstalledReference {
 /// Argument of `GetInstalledChaincodePackage`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct GetInstalledChaincodePackageArgs {
-    /// Id of the package.
+    /// The package ID.
     #[prost(string, tag = "1")]
     pub package_id: String,
 }
@@ -84,65 +83,65 @@ pub struct GetInstalledChaincodePackageResult {
     pub chaincode_install_package: Vec<u8>,
 }
 
-/// Argument of `QueryInstalledChaincodes`: nothing.
+/// The empty argument of `QueryInstalledChaincodes`.
 pub type QueryInstalledChaincodesArgs = Empty;
 
 /// Result of `QueryInstalledChaincodes`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryInstalledChaincodesResult {
-    /// All packages of the peer.
+    /// All packages installed on the peer.
     #[prost(message, repeated, tag = "1")]
     pub installed_chaincodes: Vec<InstalledChaincode>,
 }
 
-/// Argument of `ApproveChaincodeDefinitionForMyOrg`. Empty plugins and an empty parameter stand for
-/// `escc`, `vscc` and the channel's own endorsement policy.
+/// Argument of `ApproveChaincodeDefinitionForMyOrg`. If empty, the plugins default to `escc` and `vscc`, and the validation parameter
+/// defaults to the channel's endorsement policy.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ApproveChaincodeDefinitionForMyOrgArgs {
-    /// Number of the definition: one more than the committed one.
+    /// The sequence number of the definition, which is the committed sequence plus one.
     #[prost(int64, tag = "1")]
     pub sequence: i64,
-    /// Name on the channel.
+    /// The name of the chaincode.
     #[prost(string, tag = "2")]
     pub name: String,
-    /// Any text.
+    /// The version, as free-form text.
     #[prost(string, tag = "3")]
     pub version: String,
-    /// Plugin that endorses.
+    /// The name of the endorsement plugin.
     #[prost(string, tag = "4")]
     pub endorsement_plugin: String,
-    /// Plugin that validates.
+    /// The name of the validation plugin.
     #[prost(string, tag = "5")]
     pub validation_plugin: String,
     /// Encoded [`ApplicationPolicy`](super::ApplicationPolicy).
     #[prost(bytes = "vec", tag = "6")]
     pub validation_parameter: Vec<u8>,
-    /// Collections of private data.
+    /// The private data collections.
     #[prost(message, optional, tag = "7")]
     pub collections: Option<CollectionConfigPackage>,
-    /// The first call must be one with `is_init`.
+    /// Whether the first call must set `is_init`.
     #[prost(bool, tag = "8")]
     pub init_required: bool,
-    /// The package that this organisation runs.
+    /// The package that this organization runs.
     #[prost(message, optional, tag = "9")]
     pub source: Option<ChaincodeSource>,
 }
 
-/// Where an organisation's peers have the code.
+/// The source of an organization's chaincode package.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeSource {
-    /// Absent only in a malformed message.
+    /// The source. Absent only in a malformed message.
     #[prost(oneof = "ChaincodeSourceKind", tags = "1, 2")]
     pub r#type: Option<ChaincodeSourceKind>,
 }
 
-/// Whether an organisation's peers have the code.
+/// Whether an organization's peers have a package for the chaincode.
 #[derive(Clone, PartialEq, Eq, ::prost::Oneof)]
 pub enum ChaincodeSourceKind {
-    /// They do not: the organisation approves but does not endorse.
+    /// The peers have no package. The organization approves the definition, but does not endorse.
     #[prost(message, tag = "1")]
     Unavailable(Empty),
-    /// As an installed package.
+    /// The peers use an installed package.
     #[prost(message, tag = "2")]
     LocalPackage(LocalPackage),
 }
@@ -150,7 +149,7 @@ pub enum ChaincodeSourceKind {
 /// An installed package.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct LocalPackage {
-    /// Id of the package.
+    /// The package ID.
     #[prost(string, tag = "1")]
     pub package_id: String,
 }
@@ -158,28 +157,28 @@ pub struct LocalPackage {
 /// Argument of `CommitChaincodeDefinition` and of `CheckCommitReadiness`, which have the same fields.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct CommitChaincodeDefinitionArgs {
-    /// Number of the definition: one more than the committed one.
+    /// The sequence number of the definition, which is the committed sequence plus one.
     #[prost(int64, tag = "1")]
     pub sequence: i64,
-    /// Name on the channel.
+    /// The name of the chaincode.
     #[prost(string, tag = "2")]
     pub name: String,
-    /// Any text.
+    /// The version, as free-form text.
     #[prost(string, tag = "3")]
     pub version: String,
-    /// Plugin that endorses.
+    /// The name of the endorsement plugin.
     #[prost(string, tag = "4")]
     pub endorsement_plugin: String,
-    /// Plugin that validates.
+    /// The name of the validation plugin.
     #[prost(string, tag = "5")]
     pub validation_plugin: String,
     /// Encoded [`ApplicationPolicy`](super::ApplicationPolicy).
     #[prost(bytes = "vec", tag = "6")]
     pub validation_parameter: Vec<u8>,
-    /// Collections of private data.
+    /// The private data collections.
     #[prost(message, optional, tag = "7")]
     pub collections: Option<CollectionConfigPackage>,
-    /// The first call must be one with `is_init`.
+    /// Whether the first call must set `is_init`.
     #[prost(bool, tag = "8")]
     pub init_required: bool,
 }
@@ -190,18 +189,18 @@ pub type CheckCommitReadinessArgs = CommitChaincodeDefinitionArgs;
 /// Result of `CheckCommitReadiness`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct CheckCommitReadinessResult {
-    /// By membership provider: whether the organisation has approved exactly this definition.
+    /// Whether each organization has approved exactly this definition, by MSP ID.
     #[prost(btree_map = "string, bool", tag = "1")]
     pub approvals: BTreeMap<String, bool>,
-    /// By membership provider: what it has approved otherwise; since 2.5.
+    /// How each organization's approval differs from this definition, by MSP ID. Added in Fabric 2.5.
     #[prost(btree_map = "string, message", tag = "2")]
     pub mismatches: BTreeMap<String, Mismatches>,
 }
 
-/// Parts of a definition that differ.
+/// The differences between an approved definition and the requested definition.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Mismatches {
-    /// Names of parts.
+    /// The names of the fields that differ.
     #[prost(string, repeated, tag = "1")]
     pub items: Vec<String>,
 }
@@ -209,10 +208,10 @@ pub struct Mismatches {
 /// Argument of `QueryApprovedChaincodeDefinition`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryApprovedChaincodeDefinitionArgs {
-    /// Name on the channel.
+    /// The name of the chaincode.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Number of the definition; 0 for the newest.
+    /// The sequence number of the definition, or 0 for the latest.
     #[prost(int64, tag = "2")]
     pub sequence: i64,
 }
@@ -220,28 +219,28 @@ pub struct QueryApprovedChaincodeDefinitionArgs {
 /// Result of `QueryApprovedChaincodeDefinition`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryApprovedChaincodeDefinitionResult {
-    /// Number of the definition.
+    /// The sequence number of the definition.
     #[prost(int64, tag = "1")]
     pub sequence: i64,
-    /// Its version.
+    /// The version in the definition.
     #[prost(string, tag = "2")]
     pub version: String,
-    /// Plugin that endorses.
+    /// The name of the endorsement plugin.
     #[prost(string, tag = "3")]
     pub endorsement_plugin: String,
-    /// Plugin that validates.
+    /// The name of the validation plugin.
     #[prost(string, tag = "4")]
     pub validation_plugin: String,
     /// Encoded [`ApplicationPolicy`](super::ApplicationPolicy).
     #[prost(bytes = "vec", tag = "5")]
     pub validation_parameter: Vec<u8>,
-    /// Collections of private data.
+    /// The private data collections.
     #[prost(message, optional, tag = "6")]
     pub collections: Option<CollectionConfigPackage>,
-    /// The first call must be one with `is_init`.
+    /// Whether the first call must set `is_init`.
     #[prost(bool, tag = "7")]
     pub init_required: bool,
-    /// The package that this organisation runs.
+    /// The package that this organization runs.
     #[prost(message, optional, tag = "8")]
     pub source: Option<ChaincodeSource>,
 }
@@ -249,7 +248,7 @@ pub struct QueryApprovedChaincodeDefinitionResult {
 /// Argument of `QueryChaincodeDefinition`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryChaincodeDefinitionArgs {
-    /// Name on the channel.
+    /// The name of the chaincode.
     #[prost(string, tag = "1")]
     pub name: String,
 }
@@ -257,28 +256,28 @@ pub struct QueryChaincodeDefinitionArgs {
 /// Result of `QueryChaincodeDefinition`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryChaincodeDefinitionResult {
-    /// Number of the committed definition.
+    /// The sequence number of the committed definition.
     #[prost(int64, tag = "1")]
     pub sequence: i64,
-    /// Its version.
+    /// The version in the definition.
     #[prost(string, tag = "2")]
     pub version: String,
-    /// Plugin that endorses.
+    /// The name of the endorsement plugin.
     #[prost(string, tag = "3")]
     pub endorsement_plugin: String,
-    /// Plugin that validates.
+    /// The name of the validation plugin.
     #[prost(string, tag = "4")]
     pub validation_plugin: String,
     /// Encoded [`ApplicationPolicy`](super::ApplicationPolicy).
     #[prost(bytes = "vec", tag = "5")]
     pub validation_parameter: Vec<u8>,
-    /// Collections of private data.
+    /// The private data collections.
     #[prost(message, optional, tag = "6")]
     pub collections: Option<CollectionConfigPackage>,
-    /// The first call must be one with `is_init`.
+    /// Whether the first call must set `is_init`.
     #[prost(bool, tag = "7")]
     pub init_required: bool,
-    /// By membership provider: whether the organisation has approved it.
+    /// Whether each organization has approved the definition, by MSP ID.
     #[prost(btree_map = "string, bool", tag = "8")]
     pub approvals: BTreeMap<String, bool>,
 }
@@ -286,7 +285,7 @@ pub struct QueryChaincodeDefinitionResult {
 /// Result of `QueryChaincodeDefinitions`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryChaincodeDefinitionsResult {
-    /// All definitions of the channel.
+    /// All chaincode definitions in the channel.
     #[prost(message, repeated, tag = "1")]
     pub chaincode_definitions: Vec<DefinedChaincode>,
 }
@@ -300,7 +299,7 @@ pub struct DefinedChaincode {
     /// The sequence of the committed definition.
     #[prost(int64, tag = "2")]
     pub sequence: i64,
-    /// The version.
+    /// The version in the definition.
     #[prost(string, tag = "3")]
     pub version: String,
     /// The encoded endorsement policy.

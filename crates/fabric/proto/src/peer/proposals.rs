@@ -1,16 +1,16 @@
-//! Proposals: requests to run a chaincode.
+//! Proposals, which ask a peer to run a chaincode.
 //!
 //! From `peer/proposal.proto` and `peer/chaincode.proto`.
 
 use std::collections::BTreeMap;
 
-/// What `Endorser/ProcessProposal` takes.
+/// The request of `Endorser/ProcessProposal`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct SignedProposal {
     /// Encoded [`Proposal`].
     #[prost(bytes = "vec", tag = "1")]
     pub proposal_bytes: Vec<u8>,
-    /// Signature of the creator over `proposal_bytes`.
+    /// The creator's signature over `proposal_bytes`.
     #[prost(bytes = "vec", tag = "2")]
     pub signature: Vec<u8>,
 }
@@ -24,95 +24,95 @@ pub struct Proposal {
     /// Encoded [`ChaincodeProposalPayload`].
     #[prost(bytes = "vec", tag = "2")]
     pub payload: Vec<u8>,
-    /// Not used.
+    /// An unused extension field.
     #[prost(bytes = "vec", tag = "3")]
     pub extension: Vec<u8>,
 }
 
-/// [`ChannelHeader::extension`](crate::common::ChannelHeader::extension) of a proposal and of its transaction.
+/// The [`ChannelHeader::extension`](crate::common::ChannelHeader::extension) of a proposal and of its transaction.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeHeaderExtension {
-    /// The chaincode to call; a peer wants a name.
+    /// The chaincode to call. Peers require its name.
     #[prost(message, optional, tag = "2")]
     pub chaincode_id: Option<ChaincodeId>,
 }
 
-/// Content of a [`Proposal`].
+/// The payload of a [`Proposal`].
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeProposalPayload {
     /// Encoded [`ChaincodeInvocationSpec`].
     #[prost(bytes = "vec", tag = "1")]
     pub input: Vec<u8>,
-    /// Private input; never hashed and never part of a transaction.
+    /// Private input. It is never hashed, and never included in the transaction.
     #[prost(btree_map = "string, bytes", tag = "2")]
     pub transient_map: BTreeMap<String, Vec<u8>>,
 }
 
-/// A call of a chaincode.
+/// A chaincode invocation.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeInvocationSpec {
-    /// The call.
+    /// The chaincode to call, and its arguments.
     #[prost(message, optional, tag = "1")]
     pub chaincode_spec: Option<ChaincodeSpec>,
 }
 
-/// Languages that peers can build for; others are built outside.
+/// The chaincode languages that peers can build. Other languages need an external builder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ChaincodeType {
-    /// Not said: usual for calls of the lifecycle.
+    /// Not specified, which is typical for lifecycle calls.
     Undefined = 0,
-    /// Go.
+    /// Chaincode written in Go.
     Golang = 1,
-    /// JavaScript or TypeScript.
+    /// Chaincode written in JavaScript or TypeScript.
     Node = 2,
-    /// An archive; given up.
+    /// The obsolete chaincode archive (CAR) format.
     Car = 3,
-    /// Java.
+    /// Chaincode written in Java.
     Java = 4,
 }
 
-/// Which chaincode, and with what.
+/// A chaincode and its input.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeSpec {
-    /// Matters only when code is installed.
+    /// The language, which only matters when code is installed.
     #[prost(enumeration = "ChaincodeType", tag = "1")]
     pub r#type: i32,
-    /// The chaincode.
+    /// The chaincode to call or install.
     #[prost(message, optional, tag = "2")]
     pub chaincode_id: Option<ChaincodeId>,
-    /// Its arguments.
+    /// The arguments for the chaincode.
     #[prost(message, optional, tag = "3")]
     pub input: Option<ChaincodeInput>,
-    /// Not used.
+    /// An unused timeout.
     #[prost(int32, tag = "4")]
     pub timeout: i32,
 }
 
-/// Names a chaincode.
+/// The identifier of a chaincode.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeId {
-    /// Where its source was; only in packages of 1.x.
+    /// The source path. Set only in Fabric 1.x packages.
     #[prost(string, tag = "1")]
     pub path: String,
-    /// Name on the channel.
+    /// The name of the chaincode.
     #[prost(string, tag = "2")]
     pub name: String,
-    /// Version; empty in calls.
+    /// The version. Empty in an invocation.
     #[prost(string, tag = "3")]
     pub version: String,
 }
 
-/// Arguments of a call.
+/// The input of a chaincode invocation.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeInput {
-    /// The function first, by convention; any bytes.
+    /// The arguments, as arbitrary bytes. By convention, the first is the function name.
     #[prost(bytes = "vec", repeated, tag = "1")]
     pub args: Vec<Vec<u8>>,
-    /// Set by peers.
+    /// Extra data that the peer adds.
     #[prost(btree_map = "string, bytes", tag = "2")]
     pub decorations: BTreeMap<String, Vec<u8>>,
-    /// The call that initialises a chaincode with `init_required`; since 2.0.
+    /// Whether this call initializes a chaincode that has `init_required` set. Added in Fabric 2.0.
     #[prost(bool, tag = "3")]
     pub is_init: bool,
 }

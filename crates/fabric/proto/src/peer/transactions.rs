@@ -1,14 +1,14 @@
-//! Transactions: proposals with their endorsements, and what becomes of them.
+//! Endorsed transactions and their validation codes.
 //!
 //! From `peer/transaction.proto`.
 
 use super::answers::Endorsement;
 use crate::common::Envelope;
 
-/// [`Payload::data`](crate::common::Payload::data) of an endorsed transaction.
+/// The [`Payload::data`](crate::common::Payload::data) of an endorsed transaction.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Transaction {
-    /// Exactly one; more are refused.
+    /// The actions. Peers accept exactly one.
     #[prost(message, repeated, tag = "1")]
     pub actions: Vec<TransactionAction>,
 }
@@ -24,32 +24,32 @@ pub struct TransactionAction {
     pub payload: Vec<u8>,
 }
 
-/// A proposal with what came of it.
+/// A proposal and its endorsed result.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeActionPayload {
     /// Encoded [`ChaincodeProposalPayload`](super::ChaincodeProposalPayload) without its transient map.
     #[prost(bytes = "vec", tag = "1")]
     pub chaincode_proposal_payload: Vec<u8>,
-    /// The outcome with its endorsements.
+    /// The simulation result and its endorsements.
     #[prost(message, optional, tag = "2")]
     pub action: Option<ChaincodeEndorsedAction>,
 }
 
-/// An outcome with its endorsements.
+/// A simulation result and its endorsements.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ChaincodeEndorsedAction {
-    /// Encoded [`ProposalResponsePayload`](super::ProposalResponsePayload), the same from all endorsers.
+    /// The encoded [`ProposalResponsePayload`](super::ProposalResponsePayload). All endorsers must return the same bytes.
     #[prost(bytes = "vec", tag = "1")]
     pub proposal_response_payload: Vec<u8>,
-    /// One of each endorser.
+    /// One endorsement from each endorser.
     #[prost(message, repeated, tag = "2")]
     pub endorsements: Vec<Endorsement>,
 }
 
-/// A transaction of a block with its validation code, as qscc `GetTransactionByID` answers.
+/// A committed transaction and its validation code, as returned by qscc `GetTransactionByID`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ProcessedTransaction {
-    /// The transaction.
+    /// The transaction's envelope.
     #[prost(message, optional, tag = "1")]
     pub transaction_envelope: Option<Envelope>,
     /// A [`TxValidationCode`].
@@ -57,70 +57,70 @@ pub struct ProcessedTransaction {
     pub validation_code: i32,
 }
 
-/// What committing peers say of a transaction; one byte of the block's metadata.
+/// The result of a peer's validation of a transaction. It is stored as one byte in the block metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum TxValidationCode {
-    /// It changed the state.
+    /// The transaction is valid, and its writes were applied.
     Valid = 0,
     /// The envelope is empty.
     NilEnvelope = 1,
-    /// The payload cannot be read.
+    /// The payload cannot be decoded.
     BadPayload = 2,
-    /// A header cannot be read or is wrong.
+    /// A header is malformed or invalid.
     BadCommonHeader = 3,
-    /// The creator's signature is wrong, or the creator is unknown.
+    /// The creator's signature is invalid, or the creator is unknown.
     BadCreatorSignature = 4,
-    /// The transaction cannot be read.
+    /// The endorser transaction cannot be decoded.
     InvalidEndorserTransaction = 5,
-    /// The configuration cannot be applied.
+    /// The config cannot be applied.
     InvalidConfigTransaction = 6,
-    /// A type that peers do not process.
+    /// Peers do not process this payload type.
     UnsupportedTxPayload = 7,
-    /// The id is not the hash of nonce and creator.
+    /// The transaction ID is not the hash of the nonce and creator.
     BadProposalTxid = 8,
-    /// The id was used before.
+    /// The transaction ID was already used.
     DuplicateTxid = 9,
-    /// Too few endorsements, or by the wrong organisations.
+    /// The endorsements do not satisfy the endorsement policy.
     EndorsementPolicyFailure = 10,
-    /// A key that was read has changed since.
+    /// A key that the transaction read has changed since the simulation.
     MvccReadConflict = 11,
-    /// A range that was read has changed since.
+    /// The result of a range query has changed since the simulation.
     PhantomReadConflict = 12,
-    /// An unknown type.
+    /// The transaction type is unknown.
     UnknownTxType = 13,
     /// The channel does not exist.
     TargetChainNotFound = 14,
-    /// The transaction cannot be encoded again.
+    /// The transaction cannot be re-encoded.
     MarshalTxError = 15,
-    /// It has no action.
+    /// The transaction has no action.
     NilTxaction = 16,
-    /// The chaincode was upgraded in the meantime (1.x).
+    /// The chaincode was upgraded after the simulation (Fabric 1.x).
     ExpiredChaincode = 17,
-    /// Another version of the chaincode is defined (1.x).
+    /// The channel defines a different version of the chaincode (Fabric 1.x).
     ChaincodeVersionConflict = 18,
-    /// The header names no chaincode.
+    /// The header does not name a chaincode.
     BadHeaderExtension = 19,
-    /// The channel header is wrong.
+    /// The channel header is invalid.
     BadChannelHeader = 20,
-    /// The outcome cannot be read.
+    /// The proposal response payload cannot be decoded.
     BadResponsePayload = 21,
-    /// The read and write sets cannot be read.
+    /// The read and write sets cannot be decoded.
     BadRwset = 22,
-    /// It writes where it may not.
+    /// The transaction writes to a namespace that it may not change.
     IllegalWriteset = 23,
-    /// What it writes is malformed.
+    /// The write set is malformed.
     InvalidWriteset = 24,
     /// The chaincode is not defined.
     InvalidChaincode = 25,
-    /// Not looked at yet.
+    /// The transaction has not been validated yet.
     NotValidated = 254,
-    /// Anything else.
+    /// The transaction is invalid for another reason.
     InvalidOtherReason = 255,
 }
 
 impl TxValidationCode {
-    /// The name in the interface files, which Fabric's tools print.
+    /// Returns the name from the `.proto` file, which Fabric's tools print.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
