@@ -1,11 +1,11 @@
-//! What Fabric and its databases do with their files, so that a backup can link them while a node runs.
+//! Rules that describe how Fabric and its databases write their files, so that a backup can link the files while a node runs.
 
 use chain_plugin_sdk::RenderedBuilder;
 use chain_plugin_sdk::checkpoint::{Rule, pod_fragment};
 
 use crate::Release;
 
-/// Declares the rules of a volume. Pods of 1.4 stay as they were created.
+/// Declares the checkpoint rules of a volume. Fabric 1.4 gets none, so that its existing pods do not change.
 pub fn declare(
     builder: RenderedBuilder,
     release: Release,
@@ -18,10 +18,10 @@ pub fn declare(
     builder.pod(&pod_fragment(volume, rules))
 }
 
-/// The rules for the ledger of a peer or an orderer.
+/// Returns the rules for the ledger of a peer or an orderer.
 pub fn ledger() -> [Rule; 4] {
     [
-        // At its start, goleveldb may overwrite a table that its manifest does not know.
+        // On startup, goleveldb may overwrite a table that is not in its manifest.
         Rule::link("*.ldb").older_than("MANIFEST-*"),
         Rule::link("*/blockfile_*").older_than("blockfile_*"),
         Rule::link("lifecycle/chaincodes/*.tar.gz"),
@@ -29,7 +29,7 @@ pub fn ledger() -> [Rule; 4] {
     ]
 }
 
-/// The rules for the write-ahead log of Raft or BFT. Its newest segment is written in place.
+/// Returns the rules for the write-ahead log of Raft or BFT. Its newest segment is written in place.
 pub fn consensus_log() -> [Rule; 3] {
     [
         Rule::link("*.wal").older_than("*.wal"),
@@ -38,7 +38,7 @@ pub fn consensus_log() -> [Rule; 3] {
     ]
 }
 
-/// The rules for `CouchDB`, which starts an interrupted compaction again.
+/// Returns the rules for `CouchDB`. Compaction files are omitted, because `CouchDB` restarts an interrupted compaction.
 pub fn couchdb() -> [Rule; 4] {
     [
         Rule::omit("*.compact.*"),

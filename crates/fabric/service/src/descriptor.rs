@@ -1,4 +1,4 @@
-//! What the descriptors of Fabric's plugins have in common.
+//! Helpers for building the descriptors of the Fabric plugins.
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, SecretRequest, Volume};
 pub use plugin_pods::container::port;
@@ -6,7 +6,7 @@ pub use plugin_pods::descriptor::{need, text_item};
 
 use crate::{Release, STACK, item, kind, role};
 
-/// The beginning of a descriptor: name, role, summary, and the releases that the plugin is for.
+/// Creates a base descriptor with the plugin's name, role, summary and supported releases.
 pub fn plugin(name: &str, role: &str, summary: &str, series: &[Release]) -> Descriptor {
     Descriptor {
         name: name.to_owned(),
@@ -15,17 +15,20 @@ pub fn plugin(name: &str, role: &str, summary: &str, series: &[Release]) -> Desc
         license: "Apache-2.0".to_owned(),
         stack: STACK.to_owned(),
         role: role.to_owned(),
-        series: series.iter().map(|it| it.name().to_owned()).collect(),
+        series: series
+            .iter()
+            .map(|release| release.name().to_owned())
+            .collect(),
         ..Descriptor::default()
     }
 }
 
-/// Kinds as a descriptor wants them.
+/// Converts subject kinds to the owned strings that a descriptor needs.
 pub fn kinds(kinds: &[&str]) -> Vec<String> {
     kinds.iter().map(|kind| (*kind).to_owned()).collect()
 }
 
-/// An item about subjects of some kinds.
+/// Declares an item that the plugin stores for subjects of the given kinds.
 pub fn kept(name: &str, of_kinds: &[&str], secret: bool) -> KeptSpec {
     KeptSpec {
         name: name.to_owned(),
@@ -35,7 +38,7 @@ pub fn kept(name: &str, of_kinds: &[&str], secret: bool) -> KeptSpec {
     }
 }
 
-/// A secret of `msp` that a plugin binds into its container.
+/// Requests a secret from the `msp` role, so that the plugin can mount it in its container.
 pub fn take(item: &str) -> SecretRequest {
     SecretRequest {
         role: role::MSP.to_owned(),
@@ -44,12 +47,12 @@ pub fn take(item: &str) -> SecretRequest {
     }
 }
 
-/// The two secrets of an identity, as [`container::identity`](crate::container::identity) binds them.
+/// Requests the signing key and the TLS key, which [`container::identity`](crate::container::identity) mounts.
 pub fn takes_identity() -> Vec<SecretRequest> {
     vec![take(item::KEY), take(item::TLS_KEY)]
 }
 
-/// A volume on disk for one kind of subjects.
+/// Declares a persistent volume for subjects of one kind.
 pub fn disk(name: &str, size: &str, of_kind: &str) -> Volume {
     Volume {
         name: name.to_owned(),
@@ -59,7 +62,7 @@ pub fn disk(name: &str, size: &str, of_kind: &str) -> Volume {
     }
 }
 
-/// A volume that is empty at each start of the pod.
+/// Declares a scratch volume, which is empty whenever the pod starts.
 pub fn scratch(name: &str, size: &str, of_kind: &str) -> Volume {
     Volume {
         medium: "scratch".to_owned(),
@@ -67,5 +70,5 @@ pub fn scratch(name: &str, size: &str, of_kind: &str) -> Volume {
     }
 }
 
-/// Kinds of subjects that have an identity.
+/// The kinds of subjects that have an identity.
 pub const IDENTITIES: [&str; 3] = [kind::ORDERER, kind::PEER, kind::USER];

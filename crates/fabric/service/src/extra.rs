@@ -1,4 +1,4 @@
-//! The stack's description of each subject, which all its plugins read from the subject's `extra`.
+//! The settings that the stack stores in each subject's `extra` field for the other Fabric plugins.
 
 use std::collections::BTreeMap;
 
@@ -10,63 +10,63 @@ use serde_json::Value;
 use crate::fault::refuse;
 use crate::{Network, kind};
 
-/// About an organisation.
+/// The settings of an organization.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Org {
-    /// Its name in channels: `Org1MSP`.
+    /// The MSP ID, such as `Org1MSP`.
     pub msp_id: String,
-    /// The domain of its names and certificates: `org1`. A peer is `peer0.org1`, its CA `ca.org1`.
+    /// The domain used in names and certificates. With `org1`, the first peer is `peer0.org1` and the CA is `ca.org1`.
     pub domain: String,
     /// The default external host of its orderers and peers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// Whether it orders.
+    /// Whether the organization runs orderers.
     pub ordering: bool,
-    /// Whether it has peers, and so is a member of channels.
+    /// Whether the organization runs peers, which makes it a member of channels.
     pub application: bool,
-    /// Whether roles stand in certificates; without, an administrator is known by certificate.
+    /// Whether `NodeOUs` is enabled. If not, the MSP lists the certificates of its administrators.
     pub node_ous: bool,
-    /// Subject fields of its certificates; cryptogen's defaults where empty.
+    /// The country in certificate subjects. An empty country, province or locality uses the `cryptogen` default.
     pub country: String,
-    /// Province or state.
+    /// The province or state in certificate subjects.
     pub province: String,
-    /// Locality.
+    /// The locality in certificate subjects.
     pub locality: String,
 }
 
-/// About an orderer or a peer.
+/// The settings of an orderer or a peer.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Node {
-    /// Its name in certificates and its address in the cluster: `peer0.org1`, which is Service and namespace.
+    /// The node's name in certificates and its in-cluster address, as `<service>.<namespace>`. For example, `peer0.org1`.
     pub host: String,
-    /// Further names of its TLS certificate.
+    /// Additional subject alternative names for the TLS certificate.
     pub sans: Vec<String>,
     /// Names that new and renewed TLS certificates get, but that an existing certificate may lack.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub optional_sans: Vec<String>,
-    /// Whether others of the channel know its organisation by it.
+    /// Whether the node is an anchor peer, which other organizations in the channel contact for gossip.
     pub anchor: bool,
 }
 
-/// About a user.
+/// The settings of a user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct User {
-    /// `admin` or `client`.
+    /// The user's role: `admin` or `client`.
     pub role: String,
 }
 
-/// About a channel.
+/// The settings of a channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Channel {
-    /// Ids of the organisations with peers in it.
+    /// The IDs of the organizations that have peers in the channel.
     pub orgs: Vec<String>,
-    /// Ids of the organisations that order.
+    /// The IDs of the ordering organizations.
     pub ordering: Vec<String>,
-    /// Policies that differ from the usual ones, by name: `Endorsement: "MAJORITY Endorsement"`.
+    /// The policies that override the defaults, by name. For example, `Endorsement: "MAJORITY Endorsement"`.
     pub policies: BTreeMap<String, String>,
     /// A config block in base64, while the channel has nodes that other tools manage.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,41 +76,42 @@ pub struct Channel {
     pub snapshot_peers: Vec<String>,
 }
 
-/// About a chaincode.
+/// The settings of a chaincode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Chaincode {
-    /// Its name in the channel.
+    /// The name of the chaincode in the channel.
     pub name: String,
-    /// Id of its channel.
+    /// The ID of the channel.
     pub channel: String,
-    /// Version of its definition.
+    /// The version in the chaincode definition.
     pub version: String,
-    /// Image of its pods. Empty if it has a source.
+    /// The image for the chaincode's pods. Empty if `source` is set.
     pub image: String,
-    /// The folder from which its servers build it.
+    /// The source directory from which the servers build the chaincode.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<Source>,
-    /// If it refers to local files: those keys of its entry in the spec, and the keys that the files add to.
+    /// The keys of the chaincode's spec entry that refer to local files, and the keys that those files extend. Absent if the entry
+    /// refers to no files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file_keys: Option<Value>,
-    /// Who must endorse: `OR('Org1MSP.peer','Org2MSP.peer')`; the channel's policy when empty.
+    /// The endorsement policy, such as `OR('Org1MSP.peer','Org2MSP.peer')`. If empty, the channel's policy applies.
     pub policy: String,
-    /// Whether its first transaction must be its initialisation.
+    /// Whether the first transaction must initialize the chaincode.
     pub init_required: bool,
-    /// Arguments of that, or of its instantiation in 1.4.
+    /// The arguments for initialization, or for instantiation in Fabric 1.4.
     pub init_args: Vec<String>,
-    /// Its collections of private data.
+    /// The private data collections.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub collections: Vec<Collection>,
-    /// Indexes over its public state, by the names of their files without `.json`.
+    /// The indexes on the public state, keyed by file name without `.json`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub indexes: BTreeMap<String, Value>,
-    /// Whether peers reach its servers over TLS.
+    /// Whether peers connect to the chaincode's servers over TLS.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls: bool,
-    /// Environment variables of its servers.
-    /// They may hold passwords, so they stand under the key that `export` leaves out.
+    /// The environment variables for the servers. They may contain passwords, so they are stored under the `private` key, which
+    /// `export` omits.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
     /// The variables whose values are in the user's Secrets.
@@ -131,11 +132,11 @@ pub struct Chaincode {
 }
 
 impl Chaincode {
-    /// All its indexes, those of its collections too, as its package has them.
+    /// Returns the index files for the chaincode's package, including the indexes of its collections.
     pub fn packaged_indexes(&self) -> Vec<Index> {
         let of = |collection: Option<&Collection>, all: &BTreeMap<String, Value>| {
             let index = |(name, definition): (&String, &Value)| Index {
-                collection: collection.map(|it| it.name.clone()),
+                collection: collection.map(|collection| collection.name.clone()),
                 name: format!("{name}.json"),
                 definition: definition.clone(),
             };
@@ -152,7 +153,7 @@ impl Chaincode {
 /// The source code of a chaincode.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
-    /// Its language.
+    /// The programming language.
     pub language: Language,
     /// The digest under which the host stores the folder.
     pub digest: String,
@@ -162,45 +163,45 @@ pub struct Source {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Language {
-    /// Go.
+    /// A Go module.
     Go,
-    /// JavaScript or TypeScript.
+    /// A JavaScript or TypeScript package.
     Node,
     /// Go, packed with the modules around the package.
     #[serde(rename = "go-project")]
     GoProject,
 }
 
-/// A collection of private data, by the names of the file that `--collections-config` of `peer` reads.
+/// A private data collection. The keys match the file that `peer` reads with `--collections-config`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Collection {
-    /// Its name.
+    /// The name of the collection.
     pub name: String,
-    /// Whose peers hold the data: a policy over signatures, `OR('Org1MSP.member')`.
+    /// A signature policy that lists the organizations whose peers store the data, such as `OR('Org1MSP.member')`.
     pub policy: String,
-    /// How many peers must have the data before an endorser answers.
+    /// The number of peers that must receive the data before an endorser responds.
     pub required_peer_count: i32,
-    /// To how many an endorser sends it at most.
+    /// The maximum number of peers that an endorser sends the data to.
     pub max_peer_count: i32,
-    /// After how many blocks peers forget it; 0 for never.
+    /// The number of blocks after which peers purge the data. 0 keeps the data forever.
     pub block_to_live: u64,
-    /// Whether only clients of members may read.
+    /// Whether only clients of member organizations may read.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub member_only_read: bool,
-    /// Whether only clients of members may write.
+    /// Whether only clients of member organizations may write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub member_only_write: bool,
-    /// Who must endorse what is written; as the chaincode says when absent.
+    /// The endorsement policy for writes to the collection. If absent, the chaincode's policy applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub endorsement_policy: Option<CollectionEndorsement>,
-    /// Indexes over it, by the names of their files without `.json`.
+    /// The indexes on the collection, keyed by file name without `.json`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub indexes: BTreeMap<String, Value>,
 }
 
 impl Default for Collection {
-    /// The counts that `peer` takes when its file says none.
+    /// Uses the same default peer counts as the `peer` command.
     fn default() -> Self {
         Self {
             name: String::new(),
@@ -216,28 +217,28 @@ impl Default for Collection {
     }
 }
 
-/// Who must endorse what is written into a collection: one of the two.
+/// The endorsement policy for writes to a collection. Only one of the two fields may be set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct CollectionEndorsement {
-    /// A policy over signatures.
+    /// An inline signature policy.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub signature_policy: String,
-    /// A policy of the channel.
+    /// A reference to a channel policy.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub channel_config_policy: String,
 }
 
-/// A file in a package, out of which a peer makes an index in `CouchDB`.
+/// An index file in a chaincode package, from which the peer creates a `CouchDB` index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Index {
-    /// The collection that it is over; none for the public state.
+    /// The collection to index, or `None` for the public state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub collection: Option<String>,
-    /// Name of the file.
+    /// The file name.
     pub name: String,
-    /// What stands in it.
+    /// The index definition, which is the content of the file.
     pub definition: Value,
 }
 
@@ -247,7 +248,7 @@ impl From<&Index> for package::Index {
     }
 }
 
-/// One value in a Secret of the user.
+/// A reference to one key in a user-provided Secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SecretKey {
@@ -264,34 +265,33 @@ pub struct Resources {
     /// The reserved amounts, by resource.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<String, String>,
-    /// The highest amounts, by resource.
+    /// The maximum amounts, by resource.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, String>,
 }
 
-/// About the pod of a chaincode.
+/// The settings of a chaincode server pod.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Server {
-    /// Id of the chaincode.
+    /// The ID of the chaincode.
     pub chaincode: String,
-    /// Image. Empty if it has a source.
+    /// The container image. Empty if `source` is set.
     pub image: String,
-    /// The folder from which its pod builds the chaincode.
+    /// The source directory from which the pod builds the chaincode.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<Source>,
-    /// Label of its package: `basic_1.0`.
+    /// The package label, such as `basic_1.0`.
     pub label: String,
-    /// What peers dial: `basic:9999`.
+    /// The address that peers connect to, such as `basic:9999`.
     pub address: String,
-    /// Indexes in its package.
+    /// The indexes in the package.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub indexes: Vec<Index>,
-    /// Whether peers reach it over TLS.
+    /// Whether peers connect to the server over TLS.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls: bool,
-    /// Further environment variables.
-    /// They may hold passwords, so they stand under the key that `export` leaves out.
+    /// Additional environment variables. They may contain passwords, so they are stored under the `private` key, which `export` omits.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
     /// The variables whose values are in the user's Secrets.
@@ -306,18 +306,18 @@ pub struct Server {
     /// The command that replaces the image's entrypoint.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
-    /// The TLS CA in its package, PEM. Absent if the organization has always had the same TLS CA certificate.
+    /// The TLS CA certificate in the package, as PEM. Absent if the organization's TLS CA certificate has never changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_root: Option<String>,
-    /// A hash of the settings that decide its package id. The host records subjects that have a digest.
+    /// A hash of the settings that determine the package ID. The host records subjects that have a digest.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,
-    /// Whether it serves an earlier package, and only runs until the peers have switched to the new one.
+    /// Whether the server runs an earlier package, and is kept only until the peers have switched to the new package.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
 }
 
-/// The `extra` of a subject.
+/// Parses the `extra` field of a subject.
 pub fn of<T: DeserializeOwned>(subject: &Subject) -> Result<T, Diagnostics> {
     serde_json::from_str(&subject.extra).map_err(|fault| {
         let message = format!("invalid `extra` field for {}: {fault}", subject.id);
@@ -325,8 +325,7 @@ pub fn of<T: DeserializeOwned>(subject: &Subject) -> Result<T, Diagnostics> {
     })
 }
 
-/// Ids of the administrators of an organisation, as [`identity`](crate::container::identity) wants them where roles do
-/// not stand in certificates.
+/// Returns the IDs of an organization's administrators. [`identity`](crate::container::identity) needs them if `NodeOUs` is disabled.
 pub fn administrators<'a>(network: &'a Network, org: &str) -> Result<Vec<&'a str>, Diagnostics> {
     let mut all = Vec::new();
     for user in network.of_kind(kind::USER) {

@@ -1,7 +1,7 @@
 //! The facts that the plugins of different roles exchange, and their JSON schemas.
 //!
-//! Facts use Fabric's own terms: an MSP, a certificate, a consensus type. Each plugin turns them into the configuration of its
-//! program.
+//! Facts use Fabric's own terms, such as MSP, certificate and consensus type. Each plugin translates them into its program's
+//! configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,25 +12,25 @@ use serde_json::{Value, json};
 use crate::extra::Index;
 use crate::{CHAIN, kind, role};
 
-/// What `msp` says about an organisation.
+/// The facts that the `msp` role publishes about an organization.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OrgIdentity {
-    /// Its name in channels.
+    /// The MSP ID.
     pub msp_id: String,
     /// The certificate of its root CA, PEM.
     pub ca_certificate: String,
     /// The certificate of its root TLS CA, followed by any intermediate TLS CAs, PEM.
     pub tls_ca_certificate: String,
-    /// Whether roles stand in its certificates.
+    /// Whether `NodeOUs` is enabled, so that each certificate carries its role.
     pub node_ous: bool,
-    /// Certificates of its administrators, PEM, where roles do not stand in them.
+    /// The admin certificates as PEM, if `NodeOUs` is disabled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub administrators: Vec<String>,
     /// The certificates of the intermediate CAs, from the root down, PEM.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intermediates: Vec<String>,
-    /// The items, `cert` or `tls-cert`, that an external CA signs: the chain does not have that CA's key.
+    /// The items (`cert` or `tls-cert`) that an external CA signs, because the chain does not have that CA's key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub signed_externally: Vec<String>,
     /// The imported revocation lists, PEM.
@@ -39,163 +39,163 @@ pub struct OrgIdentity {
     /// The old and the new root CA while the CA is being replaced, PEM.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trusted_cas: Vec<String>,
-    /// The same for the TLS CA. Absent if the organization has always had the same TLS CA certificate.
+    /// The old and the new TLS CA while the TLS CA is being replaced, PEM. Absent if the TLS CA certificate has never changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trusted_tls_cas: Option<Vec<String>>,
 }
 
 impl OrgIdentity {
-    /// The old and the new TLS CA, while the TLS CA is being replaced.
+    /// Returns the old and the new TLS CA, if the TLS CA is being replaced.
     pub fn changing_tls_cas(&self) -> Option<&[String]> {
         self.trusted_tls_cas
             .as_deref()
             .filter(|both| !both.is_empty())
     }
 
-    /// The CAs with which a client verifies the organization's nodes, PEM.
+    /// Returns the CA certificates that a client needs to verify the organization's nodes, as PEM.
     pub fn tls_roots(&self) -> String {
         self.changing_tls_cas()
             .map_or_else(|| self.tls_ca_certificate.clone(), <[String]>::concat)
     }
 
-    /// The certificate of the CA that issues identities, PEM.
+    /// Returns the certificate of the CA that issues identities, as PEM.
     pub fn issuing_ca(&self) -> &str {
         self.intermediates.last().unwrap_or(&self.ca_certificate)
     }
 
-    /// Whether the chain has the keys of both root CAs.
+    /// Returns whether the chain has the keys of both root CAs.
     pub fn has_root_keys(&self) -> bool {
         self.signed_externally.is_empty()
             && self.intermediates.is_empty()
             && self.tls_ca_certificate.matches("-----BEGIN").count() == 1
     }
 
-    /// Whether an external CA signs the item `cert` or `tls-cert`.
+    /// Returns whether an external CA signs `item`, which is `cert` or `tls-cert`.
     pub fn is_signed_externally(&self, item: &str) -> bool {
         self.signed_externally.iter().any(|name| name == item)
     }
 }
 
-/// What `msp` says about an orderer, a peer or a user.
+/// The facts that the `msp` role publishes about an orderer, a peer or a user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeIdentity {
-    /// Its certificate, PEM.
+    /// The signing certificate, as PEM.
     pub certificate: String,
-    /// Its TLS certificate, PEM.
+    /// The TLS certificate, as PEM.
     pub tls_certificate: String,
 }
 
-/// What `orderer` says about the chain.
+/// The facts that the `orderer` role publishes about the chain.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Ordering {
-    /// The consensus type as a channel names it: `etcdraft`, `BFT`, `solo`, `kafka`.
+    /// The consensus type in the channel config: `etcdraft`, `BFT`, `solo` or `kafka`.
     pub kind: String,
-    /// Its own settings, by the names of its metadata: `tickInterval`, `electionTick`, ...
+    /// The consensus options, keyed by metadata field name, such as `tickInterval` and `electionTick`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, Value>,
-    /// Whether each orderer stands in the channel by its TLS certificate (a consenter).
+    /// Whether the channel lists each orderer as a consenter, with its TLS certificate.
     pub consenters: bool,
 }
 
-/// What `ca` says about a CA server.
+/// The facts that the `ca` role publishes about a CA server.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CaServer {
-    /// Whether it speaks TLS.
+    /// Whether the server uses TLS.
     pub tls: bool,
-    /// Name of its second CA, which issues TLS certificates.
+    /// The name of the server's second CA, which issues TLS certificates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls_ca: Option<String>,
 }
 
-/// What `kafka` says about the chain.
+/// The facts that the `kafka` role publishes about the chain.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Brokers {
-    /// `host:port` of each.
+    /// The broker addresses, as `host:port`.
     pub brokers: Vec<String>,
 }
 
-/// What `state-db` says about a peer.
+/// The facts that the `state-db` role publishes about a peer.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StateDatabase {
-    /// `goleveldb` or `CouchDB`, as the peer names it.
+    /// The database type in the peer's configuration: `goleveldb` or `CouchDB`.
     pub kind: String,
-    /// `host:port` as the peer's own pod reaches it.
+    /// The database's `host:port`, as seen from the peer's pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// Its user; the password is the item `password` that the role keeps about the peer and shares with `peer`.
+    /// The database user. The `state-db` role stores the password in the peer's `password` item, and shares it with the `peer` role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
 }
 
-/// What `chaincode` says about the chain: how peers come to run chaincode.
+/// The facts that the `chaincode` role publishes about the chain. They describe how peers run chaincode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Runtime {
-    /// `ccaas`: a server of its own; `k8s`: the peer starts pods; `docker`: a daemon builds and runs it.
+    /// How chaincode runs: as a standalone server (`ccaas`), in pods that the peer starts (`k8s`), or in a Docker daemon (`docker`).
     pub kind: String,
-    /// The external builder that peers need for it beside that of `ccaas`, which their images have.
+    /// The external builder that peers need in addition to the `ccaas` builder in their image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub builder: Option<Builder>,
 }
 
-/// An external builder, as a peer is configured with it.
+/// The peer's configuration for an external builder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Builder {
-    /// Its name: `k8s_builder`.
+    /// The name of the builder, such as `k8s_builder`.
     pub name: String,
-    /// Its folder in the peer's container, in which `bin/` lies.
+    /// The directory in the peer's container that contains the builder's `bin/`.
     pub path: String,
-    /// The volume that the peer binds at `path`: declared by the plugin of the role, and filled by an init container of
-    /// its own. None where the peer's image has the builder.
+    /// The volume that the peer mounts at `path`. The `chaincode` plugin declares it, and fills it from an init container. `None` if
+    /// the peer's image includes the builder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume: Option<String>,
-    /// Variables for it.
+    /// The environment variables for the builder.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
-    /// Names of further variables of the peer's container that it may see.
+    /// The names of additional variables that the peer passes to the builder from its own environment.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passed: Vec<String>,
 }
 
-/// What `chaincode` says about the pod of a chaincode, or about a chaincode that has none of ours.
+/// The facts that the `chaincode` role publishes about a chaincode server, or about a chaincode whose pods this tool does not manage.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Package {
-    /// `ccaas` or `k8s`: the type in the package.
+    /// The package type: `ccaas` or `k8s`.
     pub kind: String,
-    /// Label of the package.
+    /// The package label.
     pub label: String,
-    /// What peers dial, for `ccaas`.
+    /// The address that peers connect to. Only for `ccaas`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// How long they wait for an answer, where it is not the default of a package.
+    /// The peers' connection timeout, if it differs from the package default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dial_timeout: Option<String>,
-    /// Certificate of the TLS CA that certifies its server, PEM, where peers reach it over TLS.
+    /// The PEM certificate of the TLS CA that issued the server's certificate, if peers connect over TLS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub root_certificate: Option<String>,
-    /// Image and digest, for `k8s`.
+    /// The image and its digest. Only for `k8s`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// Indexes in it.
+    /// The indexes in the package.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub indexes: Vec<Index>,
-    /// `<label>:<hex SHA-256 of the package>`.
+    /// The package ID: `<label>:<hex SHA-256 of the package>`.
     pub package_id: String,
 }
 
-/// Facts as JSON text, as a plugin returns them.
+/// Serializes facts to the JSON text that a plugin returns.
 pub fn text<T: Serialize>(facts: &T) -> String {
     serde_json::to_string(facts).unwrap_or_default()
 }
 
-/// The result of `provision` with these facts and no kept items.
+/// Builds a `provision` result that has these facts and stores no items.
 pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     Provisioned {
         keep: Vec::new(),
@@ -204,7 +204,7 @@ pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     }
 }
 
-/// The facts of the plugin that fills `role`; `None` when there is no such plugin.
+/// Returns the facts about `subject` from the plugin that fills `role`, or `None` if there are none.
 pub fn optional<T: DeserializeOwned>(
     at: &CallContext<'_>,
     subject: &str,
@@ -236,7 +236,7 @@ fn named(description: &str) -> Value {
     json!({"type": "string", "minLength": 1, "description": description})
 }
 
-/// The JSON schema of what a role says about a kind; null for nothing.
+/// Returns the JSON schema of the facts that a role publishes about a kind of subject, or null if it publishes none.
 pub fn schema(of_role: &str, of_kind: &str) -> Value {
     let (required, properties) = match (of_role, of_kind) {
         (role::MSP, kind::ORG) => (
@@ -317,7 +317,7 @@ pub fn schema(of_role: &str, of_kind: &str) -> Value {
     })
 }
 
-/// An external builder that peers need.
+/// Returns the schema of [`Builder`].
 fn builder() -> Value {
     json!({
         "type": "object",
@@ -340,7 +340,7 @@ fn builder() -> Value {
     })
 }
 
-/// A chaincode's package.
+/// Returns the schema properties of [`Package`].
 fn package() -> Value {
     json!({
         "kind": one_of(&["ccaas", "k8s"], "package type"),

@@ -1,4 +1,4 @@
-//! Networks for the tests of the plugins: an ordering organisation and two with peers, a channel, a chaincode.
+//! Test networks for the plugins. The default has one ordering organization, two peer organizations, a channel and a chaincode.
 
 use chain_plugin_sdk::{Endpoint, Place, Rendered, Source, Subject, Target, Topology};
 use serde::Serialize;
@@ -7,19 +7,19 @@ use serde_json::{Value, json};
 use crate::extra::{Chaincode, Channel, Node, Org, Server, User};
 use crate::{CHAIN, Release, STACK, kind, port, role};
 
-/// When the network was created, in milliseconds since 1970.
+/// The creation time of the network, in milliseconds since the Unix epoch.
 pub const BORN: u64 = 1_750_000_000_000;
 
-/// How many there are of what.
+/// The number of organizations and nodes in a test network.
 #[derive(Debug, Clone, Copy)]
 pub struct Size {
-    /// Orderers of the organisation `orderer`.
+    /// The number of orderers in the organization `orderer`.
     pub orderers: u32,
-    /// Organisations `org1`, `org2`, ... with peers.
+    /// The number of peer organizations, which are named `org1`, `org2` and so on.
     pub orgs: u32,
-    /// Peers of each.
+    /// The number of peers per organization.
     pub peers: u32,
-    /// Brokers, and as many members of their ensemble.
+    /// The number of Kafka brokers, and also of `ZooKeeper` servers.
     pub brokers: u32,
 }
 
@@ -74,7 +74,7 @@ fn pod(mut subject: Subject, service: &str, ports: &[(&str, u16)]) -> Subject {
     subject
 }
 
-/// The subjects of a network in the order in which the stack gives them.
+/// Returns the subjects of a network, in the same order as the stack.
 pub fn subjects(size: Size) -> Vec<Subject> {
     let mut all = vec![subject(CHAIN, "demo", None, "home", 0)];
     let org = |name: &str, msp_id: &str, ordering: bool, ordinal: u32| {
@@ -92,27 +92,27 @@ pub fn subjects(size: Size) -> Vec<Subject> {
     all.extend((1..=size.orgs).map(|n| org(&format!("org{n}"), &format!("Org{n}MSP"), false, n)));
     for n in 0..size.orderers {
         let host = format!("orderer{n}.orderer");
-        let it = subject(kind::ORDERER, &host, Some("org/orderer"), "orderer", n);
+        let orderer = subject(kind::ORDERER, &host, Some("org/orderer"), "orderer", n);
         let extra = Node {
             host,
             ..Node::default()
         };
         let ports = [(port::ORDERER, 7050), (port::ORDERER_OPS, 8443)];
-        all.push(pod(with(it, &extra), &format!("orderer{n}"), &ports));
+        all.push(pod(with(orderer, &extra), &format!("orderer{n}"), &ports));
     }
     for org in 1..=size.orgs {
         for n in 0..size.peers {
             let (domain, host) = (format!("org{org}"), format!("peer{n}.org{org}"));
             let parent = format!("org/{domain}");
             let ordinal = (org - 1) * size.peers + n;
-            let it = subject(kind::PEER, &host, Some(&parent), &domain, ordinal);
+            let peer = subject(kind::PEER, &host, Some(&parent), &domain, ordinal);
             let extra = Node {
                 host,
                 anchor: n == 0,
                 ..Node::default()
             };
             let ports = [(port::PEER, 7051), (port::PEER_OPS, 9443)];
-            all.push(pod(with(it, &extra), &format!("peer{n}"), &ports));
+            all.push(pod(with(peer, &extra), &format!("peer{n}"), &ports));
         }
     }
     let orgs: Vec<String> = (0..=size.orgs)
@@ -126,7 +126,7 @@ pub fn subjects(size: Size) -> Vec<Subject> {
         .collect();
     for (ordinal, org) in (0..).zip(&orgs) {
         let parent = format!("org/{org}");
-        let it = subject(
+        let admin = subject(
             kind::USER,
             &format!("Admin@{org}"),
             Some(&parent),
@@ -136,7 +136,7 @@ pub fn subjects(size: Size) -> Vec<Subject> {
         let extra = User {
             role: "admin".to_owned(),
         };
-        all.push(with(it, &extra));
+        all.push(with(admin, &extra));
     }
     let members: Vec<String> = orgs
         .iter()
@@ -148,8 +148,8 @@ pub fn subjects(size: Size) -> Vec<Subject> {
         ordering: vec!["org/orderer".to_owned()],
         ..Channel::default()
     };
-    let it = subject(kind::CHANNEL, "mychannel", Some(CHAIN), "home", 0);
-    all.push(with(it, &channel));
+    let channel_subject = subject(kind::CHANNEL, "mychannel", Some(CHAIN), "home", 0);
+    all.push(with(channel_subject, &channel));
     let chaincode = Chaincode {
         name: "basic".to_owned(),
         channel: "channel/mychannel".to_owned(),
@@ -157,18 +157,18 @@ pub fn subjects(size: Size) -> Vec<Subject> {
         image: "registry.example/basic:1.0".to_owned(),
         ..Chaincode::default()
     };
-    let it = subject(
+    let chaincode_subject = subject(
         kind::CHAINCODE,
         "basic",
         Some("channel/mychannel"),
         "home",
         0,
     );
-    all.push(with(it, &chaincode));
+    all.push(with(chaincode_subject, &chaincode));
     for (ordinal, org) in (0..).zip(orgs.iter().skip(1)) {
         let parent = format!("org/{org}");
         let name = format!("basic.{org}");
-        let it = subject(kind::SERVER, &name, Some(&parent), org, ordinal);
+        let server = subject(kind::SERVER, &name, Some(&parent), org, ordinal);
         let extra = Server {
             chaincode: "chaincode/basic".to_owned(),
             image: chaincode.image.clone(),
@@ -177,19 +177,23 @@ pub fn subjects(size: Size) -> Vec<Subject> {
             address: "basic:9999".to_owned(),
             ..Server::default()
         };
-        all.push(pod(with(it, &extra), "basic", &[(port::CHAINCODE, 9999)]));
+        all.push(pod(
+            with(server, &extra),
+            "basic",
+            &[(port::CHAINCODE, 9999)],
+        ));
     }
     for n in 0..size.brokers {
         for (of, number) in [(kind::ZOOKEEPER, 2181), (kind::KAFKA, 9092)] {
             let name = format!("{of}{n}");
-            let it = subject(of, &name, Some(CHAIN), "home", n);
-            all.push(pod(it, &format!("demo-{name}"), &[(of, number)]));
+            let node = subject(of, &name, Some(CHAIN), "home", n);
+            all.push(pod(node, &format!("demo-{name}"), &[(of, number)]));
         }
     }
     all
 }
 
-/// One more subject with a pod, for a test that needs a kind which [`subjects`] has not.
+/// Creates an extra subject with a pod, for tests that need a kind that [`subjects`] does not include.
 pub fn another(
     (kind, name): (&str, &str),
     parent: &str,
@@ -197,11 +201,11 @@ pub fn another(
     service: &str,
     ports: &[(&str, u16)],
 ) -> Subject {
-    let it = subject(kind, name, Some(parent), namespace, 0);
-    pod(it, service, ports)
+    let base = subject(kind, name, Some(parent), namespace, 0);
+    pod(base, service, ports)
 }
 
-/// The topology of a network, with the roles and the plugins that fill them.
+/// Builds the topology of a network. `roles` pairs each role with the plugin that fills it.
 pub fn topology(release: Release, size: Size, roles: &[(&str, &str)]) -> Topology {
     let services: Vec<Value> = roles
         .iter()
@@ -217,7 +221,7 @@ pub fn topology(release: Release, size: Size, roles: &[(&str, &str)]) -> Topolog
     }
 }
 
-/// The usual roles.
+/// The default roles and their plugins.
 pub const ROLES: [(&str, &str); 5] = [
     (role::MSP, "msp_native"),
     (role::ORDERER, "orderer_raft"),
@@ -226,7 +230,7 @@ pub const ROLES: [(&str, &str); 5] = [
     (role::CHAINCODE, "ccaas"),
 ];
 
-/// What a plugin says about the pod: all its fragments' `spec`s, with the lists of containers joined.
+/// Merges the `spec` of all rendered pod fragments, and concatenates lists such as `containers`.
 pub fn pod_spec(rendered: &Rendered) -> Value {
     let mut all = serde_json::Map::new();
     for fragment in &rendered.fragments {
@@ -247,19 +251,19 @@ pub fn pod_spec(rendered: &Rendered) -> Value {
     Value::Object(all)
 }
 
-/// A container (or one that runs before) that a plugin renders; null when it renders none of that name.
+/// Returns the rendered container or init container called `name`, or null if there is none.
 pub fn container(rendered: &Rendered, name: &str) -> Value {
     let spec = pod_spec(rendered);
     ["containers", "initContainers"]
         .iter()
         .filter_map(|field| spec.get(field)?.as_array())
         .flatten()
-        .find(|it| it.get("name").is_some_and(|it| it == name))
+        .find(|container| container.get("name").is_some_and(|value| value == name))
         .cloned()
         .unwrap_or_default()
 }
 
-/// The variables of a container that are said outright, as `NAME=VALUE`, in its order.
+/// Returns a container's literal environment variables as `NAME=VALUE`, in order.
 pub fn variables(rendered: &Rendered, name: &str) -> Vec<String> {
     let of = |entry: &Value, key: &str| {
         let text = entry.get(key).and_then(Value::as_str);
@@ -273,9 +277,12 @@ pub fn variables(rendered: &Rendered, name: &str) -> Vec<String> {
         .collect()
 }
 
-/// What is bound into a container: `TARGET <- role subject name`, or `TARGET <- volume/folder`, in order.
+/// Returns a container's bindings in order, each as `TARGET <- role subject name` or `TARGET <- volume/folder`.
 pub fn bindings(rendered: &Rendered, name: &str) -> Vec<String> {
-    let bound = rendered.bindings.iter().filter(|it| it.container == name);
+    let bound = rendered
+        .bindings
+        .iter()
+        .filter(|binding| binding.container == name);
     bound
         .map(|binding| {
             let (Target::Path(target) | Target::Env(target)) = &binding.target;

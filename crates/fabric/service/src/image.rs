@@ -18,10 +18,10 @@ pub fn images(container: &str, repository: &str) -> Vec<Image> {
     ]
 }
 
-/// Adds the keyword to a schema of options with which the host passes the release's image under the container's name.
+/// Adds a keyword to an options schema. The keyword makes the host pass the image for the chain's release under the container's name.
 pub fn by_release(mut options: Value, repository: &str) -> Value {
     if let Some(keywords) = options.as_object_mut() {
-        // Files of kubectl-chain 0.3.0 and earlier have this tag in every release. Do not raise it with the default.
+        // Files from kubectl-chain 0.3.0 and earlier use this tag for every release. Keep it unchanged when the default changes.
         let former = json!({"formerDefault": format!("{repository}:2.5.16")});
         keywords.insert("x-chain-release-images".to_owned(), former);
     }

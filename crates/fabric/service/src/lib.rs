@@ -1,8 +1,8 @@
-//! What the plugins of the stack `fabric` share.
+//! Code shared by the plugins of the `fabric` stack.
 //!
-//! Every identity is a subject: an organisation, its orderers and peers, its users, the pod of a chaincode. Roles exchange
-//! data as [`facts`]; [`network`] gives access to the topology, [`extra`] is the stack's description of a subject. Nothing here
-//! depends on a particular plugin of a role.
+//! Every identity is a subject: an organization, an orderer, a peer, a user or a chaincode pod. Roles exchange data as [`facts`].
+//! [`network`] gives access to the topology, and [`extra`] holds the stack's settings for each subject. This crate does not depend on
+//! which plugin fills a role.
 
 pub mod checkpoint;
 pub mod container;
@@ -24,134 +24,135 @@ pub use release::Release;
 /// The name of the stack.
 pub const STACK: &str = "fabric";
 
-/// Roles of the stack.
+/// The roles of the stack.
 pub mod role {
-    /// The stack plugin itself, as others name it.
+    /// The role name that other plugins use to refer to the stack plugin.
     pub const STACK: &str = "stack";
-    /// Makes all identities: authorities, certificates, keys.
+    /// Creates all CAs, certificates and keys.
     pub const MSP: &str = "msp";
-    /// A server that issues identities while the network lives.
+    /// Runs a CA server that issues identities while the network is running.
     pub const CA: &str = "ca";
     /// Orders transactions into blocks.
     pub const ORDERER: &str = "orderer";
-    /// The Kafka brokers of orderers that need them.
+    /// Runs the Kafka brokers for orderers that use Kafka.
     pub const KAFKA: &str = "kafka";
-    /// Where a peer keeps the state.
+    /// Provides a peer's state database.
     pub const STATE_DB: &str = "state-db";
-    /// Endorses and commits.
+    /// Endorses transactions and commits blocks.
     pub const PEER: &str = "peer";
     /// Runs chaincode.
     pub const CHAINCODE: &str = "chaincode";
-    /// A pod with Fabric's own command line.
+    /// Runs a pod with Fabric's command-line tools.
     pub const CLI: &str = "cli";
 }
 
-/// Kinds of subjects. Each but the chain has a parent: organisations and channels the chain; orderers, peers, users,
-/// servers, `ca` and docker daemons their organisation; a `cli` the user whose identity it has; a chaincode its channel;
-/// brokers as said beside them.
+/// The kinds of subjects.
+///
+/// Every subject except the chain has a parent. Organizations, channels, Kafka brokers and `ZooKeeper` servers belong to the chain.
+/// Orderers, peers, users, chaincode servers, CA servers and Docker daemons belong to their organization. A `cli` pod belongs to the
+/// user whose identity it uses, and a chaincode belongs to its channel.
 pub mod kind {
-    /// An organisation: `org/org1`. Its namespace is that of all that it owns.
+    /// An organization, such as `org/org1`. Everything that it owns is in its namespace.
     pub const ORG: &str = "org";
     /// An orderer: `orderer/orderer0.org`.
     pub const ORDERER: &str = "orderer";
     /// A peer: `peer/peer0.org1`.
     pub const PEER: &str = "peer";
-    /// A person or a program: `user/Admin@org1`.
+    /// A person or an application: `user/Admin@org1`.
     pub const USER: &str = "user";
     /// A channel: `channel/mychannel`.
     pub const CHANNEL: &str = "channel";
-    /// A chaincode of a channel: `chaincode/basic`.
+    /// A chaincode in a channel: `chaincode/basic`.
     pub const CHAINCODE: &str = "chaincode";
-    /// The pod of a chaincode for one organisation: `server/basic.org1`. Its replica, `server/basic--2.org1`, is its child.
+    /// The pod of a chaincode for one organization: `server/basic.org1`. Its replica, `server/basic--2.org1`, is its child.
     pub const SERVER: &str = "server";
-    /// An organisation's CA server: `ca/ca.org1`.
+    /// An organization's CA server: `ca/ca.org1`.
     pub const CA: &str = "ca";
-    /// An organisation's command line: `cli/cli.org1`. Its parent is the user (`user/Admin@org1`): a pod gets keys of its
-    /// own subject and of those above it, and no others.
+    /// An organization's command-line pod: `cli/cli.org1`. Its parent is a user, such as `user/Admin@org1`, because a pod only receives
+    /// the keys of its own subject and its ancestors.
     pub const CLI: &str = "cli";
-    /// A broker: `kafka/kafka0`, of the chain.
+    /// A Kafka broker: `kafka/kafka0`.
     pub const KAFKA: &str = "kafka";
-    /// A member of the brokers' ensemble: `zookeeper/zookeeper0`, of the chain.
+    /// A `ZooKeeper` server for the Kafka brokers: `zookeeper/zookeeper0`.
     pub const ZOOKEEPER: &str = "zookeeper";
-    /// A `ZooKeeper`'s port for its followers.
+    /// The `ZooKeeper` port that followers connect to.
     pub const ZOOKEEPER_QUORUM: &str = "zookeeper-peers";
-    /// A `ZooKeeper`'s port for elections.
+    /// The `ZooKeeper` port for leader election.
     pub const ZOOKEEPER_ELECTION: &str = "zookeeper-elect";
-    /// A docker daemon for the chaincode of one organisation: `docker/docker.org1`.
+    /// A Docker daemon for one organization's chaincode: `docker/docker.org1`.
     pub const DOCKER: &str = "docker";
 }
 
-/// Names of ports, each unique in the stack.
+/// Port names, which are unique within the stack.
 pub mod port {
-    /// An orderer's gRPC: clients, peers and other orderers.
+    /// An orderer's gRPC port, for clients, peers and other orderers.
     pub const ORDERER: &str = "orderer";
-    /// An orderer's channel participation API, on the pod's loopback.
+    /// An orderer's channel participation API, which listens on the pod's loopback interface.
     pub const ADMIN: &str = "admin";
-    /// An orderer's health and metrics.
+    /// An orderer's port for health checks and metrics.
     pub const ORDERER_OPS: &str = "orderer-ops";
-    /// A peer's gRPC.
+    /// A peer's gRPC port.
     pub const PEER: &str = "peer";
-    /// A peer's health and metrics.
+    /// A peer's port for health checks and metrics.
     pub const PEER_OPS: &str = "peer-ops";
-    /// Where a peer listens for chaincode that a docker daemon or an external builder started. Chaincode as a service is a
-    /// server itself; then a peer has no such endpoint.
+    /// The port on which a peer listens for chaincode started by a Docker daemon or an external builder. With chaincode as a service,
+    /// the peer connects to the chaincode instead, and has no such port.
     pub const PEER_CHAINCODE: &str = "peer-chaincode";
-    /// Where chaincode listens.
+    /// The port of a chaincode server.
     pub const CHAINCODE: &str = "chaincode";
     /// A CA server's port.
     pub const CA: &str = "ca";
-    /// A `CouchDB`'s port.
+    /// The `CouchDB` port.
     pub const COUCHDB: &str = "couchdb";
     /// A Kafka broker's port.
     pub const KAFKA: &str = "kafka";
-    /// A `ZooKeeper`'s port for its clients. The names of its other ports begin with this one: by that the stack knows that
-    /// they belong to it.
+    /// The `ZooKeeper` port for clients. The stack recognizes the other `ZooKeeper` ports because their names start with this name.
     pub const ZOOKEEPER: &str = "zookeeper";
-    /// A `ZooKeeper`'s port for its followers.
+    /// The `ZooKeeper` port that followers connect to.
     pub const ZOOKEEPER_QUORUM: &str = "zookeeper-peers";
-    /// A `ZooKeeper`'s port for elections.
+    /// The `ZooKeeper` port for leader election.
     pub const ZOOKEEPER_ELECTION: &str = "zookeeper-elect";
-    /// A docker daemon's port.
+    /// A Docker daemon's port.
     pub const DOCKER: &str = "docker";
 }
 
-/// Names of what the role `msp` keeps and renders. The paths at which a program wants them are in [`container`].
+/// The names of the items that the `msp` role and others store or render. [`container`] defines their paths in a container.
 pub mod item {
-    /// About an organisation: certificate of its CA, PEM.
+    /// An organization's CA certificate, as PEM.
     pub const CA_CERT: &str = "ca-cert";
-    /// About an organization: the prefix of the certificates of its intermediate CAs, which are numbered from the root down.
+    /// The name prefix of an organization's intermediate CA certificates, which are numbered from the root down.
     pub const INTERMEDIATES: &str = "intermediates/";
-    /// About an organisation: key of its CA, a secret.
+    /// The private key of an organization's CA. Secret.
     pub const CA_KEY: &str = "ca-key";
-    /// About an organisation: certificate of its TLS CA, PEM.
+    /// An organization's TLS CA certificate, as PEM.
     pub const TLS_CA_CERT: &str = "tlsca-cert";
-    /// About an organisation: key of its TLS CA, a secret.
+    /// The private key of an organization's TLS CA. Secret.
     pub const TLS_CA_KEY: &str = "tlsca-key";
     /// The old and the new CA while the CA is being replaced, and blank afterward. A renewal updates this item.
     pub const TRUSTED_CAS: &str = "trusted-cas";
-    /// The same for the TLS CA.
+    /// Like [`TRUSTED_CAS`], but for the TLS CA.
     pub const TRUSTED_TLS_CAS: &str = "trusted-tlscas";
-    /// About an orderer, a peer or a user: its certificate, PEM.
+    /// The signing certificate of an orderer, a peer or a user, as PEM.
     pub const CERT: &str = "cert";
-    /// About an orderer, a peer or a user: its key, a secret, PEM.
+    /// The signing key of an orderer, a peer or a user, as PEM. Secret.
     pub const KEY: &str = "key";
-    /// About an orderer, a peer or a user: its TLS certificate, PEM.
+    /// The TLS certificate of an orderer, a peer or a user, as PEM.
     pub const TLS_CERT: &str = "tls-cert";
-    /// About an orderer, a peer or a user: its TLS key, a secret, PEM.
+    /// The TLS key of an orderer, a peer or a user, as PEM. Secret.
     pub const TLS_KEY: &str = "tls-key";
-    /// About a CA server, kept by it: the name of its first administrator.
+    /// The name of a CA server's bootstrap administrator. The `ca` role stores it.
     pub const CA_ADMIN: &str = "admin";
-    /// About a CA server, kept by it: that administrator's password, a secret.
+    /// The password of a CA server's bootstrap administrator. The `ca` role stores it as a secret.
     pub const CA_PASSWORD: &str = "password";
-    /// A file about an organisation, rendered by `msp`: `config.yaml` with the `NodeOUs`.
+    /// An organization's `NodeOUs` configuration file. The `msp` role renders it.
     pub const NODE_OUS: &str = "config.yaml";
-    /// A file about an organisation, rendered by the stack with the option `revocationLists`: whom it has revoked, PEM.
+    /// An organization's certificate revocation list, as PEM. The stack renders it if the `revocationLists` option is set.
     pub const REVOKED: &str = "crl.pem";
-    /// A file about the chain, configured by the stack where a release has a system channel: its block 0.
+    /// The genesis block of the system channel. The stack generates it for releases that have a system channel.
     pub const GENESIS: &str = "genesis.block";
-    /// A file about a channel, configured by the stack: its block 0.
+    /// The genesis block of a channel. The stack generates it.
     pub const BLOCK: &str = "channel.block";
-    /// About a channel, kept by the stack: exists if another tool created the channel. [`BLOCK`] is then any config block.
+    /// A marker that the stack stores if another tool created the channel. In that case, [`BLOCK`] may be any config block.
     pub const IMPORTED: &str = "imported";
 }
 

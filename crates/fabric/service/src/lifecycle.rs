@@ -13,7 +13,7 @@ const RUN_PEER: &str = include_str!("lifecycle/run-peer.sh");
 const POLL: &str = include_str!("lifecycle/poll.sh");
 
 const STARTUP_SECONDS: u32 = 60;
-/// The longest duration of [`wait_for_consenters`], which counts against the pod's grace period.
+/// The maximum duration of [`wait_for_consenters`], which counts against the pod's grace period.
 pub const STOP_SECONDS: u32 = 30;
 
 /// A peer's file with a line `CHANNEL BLOCK` for each block from which the peer caught up without waiting for private data.
@@ -26,12 +26,12 @@ fn script(parts: &[&str]) -> String {
     lines.join("\n")
 }
 
-/// A shell command that runs a peer, and gets it past blocks whose private data no peer has.
+/// Returns a shell command that runs a peer, and gets it past blocks whose private data no peer has.
 ///
-/// A peer waits a minute at each such block, and reads that timeout only when it starts. A permanent timeout of zero would
-/// disable fetching private data at commit time. So the script restarts a stalled peer with zero, and again with the usual
-/// timeout when the peer has caught up. Fabric's reconciler then fetches the skipped data that other peers have. A peer that
-/// started without ledgers gets three seconds instead of zero, because it lacks all private data.
+/// A peer waits a minute at each such block, and reads that timeout only when it starts. A permanent timeout of zero would disable
+/// fetching private data at commit time. So the script restarts a stalled peer with zero, and again with the normal timeout when the
+/// peer has caught up. Fabric's reconciler then fetches the skipped data that other peers have. A peer that started without ledgers
+/// gets three seconds instead of zero, because it lacks all private data.
 pub fn run_peer() -> String {
     format!(
         "{{ {}\nrun_peer {SKIPPED_PRIVATE_DATA}; }}",
@@ -54,9 +54,9 @@ fn command(check: &str, seconds: u32, arguments: &[&str]) -> Vec<String> {
         .collect()
 }
 
-/// A startup probe that waits until the node has opened each ledger in the folder `channels`.
+/// Returns a startup probe that waits until the node has opened each ledger in the directory `channels`.
 ///
-/// A peer must also have the blocks of the peer at the host `sibling`, and know as many peers. A sibling that is not ready is
+/// A peer must also catch up with the peer at the host `sibling`, and discover at least as many peers. A sibling that is not ready is
 /// unreachable through its Service and is ignored, so two peers never wait for each other.
 pub fn startup_probe(metrics_port: &str, channels: &str, sibling: Option<&str>) -> Value {
     let mut arguments = vec![metrics_port, channels];
@@ -69,7 +69,7 @@ pub fn startup_probe(metrics_port: &str, channels: &str, sibling: Option<&str>) 
     })
 }
 
-/// A readiness probe that keeps a peer out of its organization's Service while it is far behind the peer at the host `sibling`.
+/// Returns a readiness probe that keeps a peer out of its organization's Service while it is far behind the peer at the host `sibling`.
 /// A client of such a peer would not learn that its transaction has committed.
 pub fn readiness_probe(metrics_port: &str, sibling: &str) -> Value {
     let script = script(&[METRICS, SERVES]);
@@ -83,7 +83,7 @@ pub fn readiness_probe(metrics_port: &str, sibling: &str) -> Value {
     })
 }
 
-/// A `preStop` hook that keeps a Raft orderer running while its channels need it for a quorum.
+/// Returns a `preStop` hook that keeps a Raft orderer running while its channels need it for a quorum.
 ///
 /// Readiness cannot wait for Raft, because the leader reaches a restarted orderer only after its pod is ready.
 pub fn wait_for_consenters(metrics_port: &str) -> Value {
@@ -118,7 +118,7 @@ mod tests {
         port.to_string()
     }
 
-    /// Whether the check passes. The script must succeed at its time limit in either case.
+    /// Returns whether the check passes. Also asserts that the script exits successfully at its time limit.
     fn passes(check: &str, arguments: &[&str]) -> bool {
         let mut words = command(check, 0, arguments);
         words[2].push_str(" && { check \"$@\"; echo $?; }");

@@ -1,4 +1,4 @@
-//! The topology with lookups that plugins need: parents and children of a subject, and the addresses of nodes.
+//! Looks up subjects, their parents and children, and node addresses in a topology.
 
 use std::collections::HashMap;
 
@@ -11,32 +11,32 @@ use serde_json::Value;
 use crate::fault::{refuse, refuse_with};
 use crate::{CHAIN, Release, kind};
 
-/// The part of a session's input that is not about a subject.
+/// The chain-wide part of a session's input.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct SessionInput {
-    /// Filled roles with the ports of their plugins.
+    /// The plugin that fills each role, with its ports.
     pub services: Vec<ServiceSpec>,
     /// The stack's options.
     pub options: Value,
-    /// How the user wants the chain to be reached.
+    /// The user's settings for exposing the chain outside the cluster.
     pub expose: Value,
 }
 
-/// A topology with an index by id, its release and the session's options.
+/// A topology that is indexed by subject ID, with its release and the session's options.
 #[derive(Debug)]
 pub struct Network {
-    /// All of it.
+    /// The complete topology.
     pub topology: Topology,
     /// The stack's options and the ports of its plugins.
     pub session: SessionInput,
-    /// The release.
+    /// The Fabric release of the chain.
     pub release: Release,
     places: HashMap<String, usize>,
 }
 
 impl Network {
-    /// Reads the topology.
+    /// Indexes a topology. Fails if its release is unknown.
     pub fn new(topology: Topology) -> Result<Self, Diagnostics> {
         let release = Release::of(&topology.release).ok_or_else(|| {
             let known = Release::ALL.map(Release::name).join(", ");
@@ -47,12 +47,14 @@ impl Network {
         Ok(Self {
             session: serde_json::from_str(&topology.extra).unwrap_or_default(),
             release,
-            places: places.map(|(place, it)| (it.id.clone(), place)).collect(),
+            places: places
+                .map(|(place, subject)| (subject.id.clone(), place))
+                .collect(),
             topology,
         })
     }
 
-    /// A subject by its id.
+    /// Returns the subject with the given ID.
     pub fn subject(&self, id: &str) -> Result<&Subject, Diagnostics> {
         self.places
             .get(id)
@@ -60,12 +62,12 @@ impl Network {
             .ok_or_else(|| refuse("subject", "", format!("subject {id} not found")))
     }
 
-    /// The chain itself.
+    /// Returns the subject for the chain itself.
     pub fn chain(&self) -> Result<&Subject, Diagnostics> {
         self.subject(CHAIN)
     }
 
-    /// Subjects of a kind, in the order of the topology, which is that of their ordinals; foreign ones too.
+    /// Returns the subjects of a kind, sorted by ordinal as in the topology. Includes subjects that other parties own.
     pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Subject> {
         self.topology
             .subjects
@@ -73,7 +75,7 @@ impl Network {
             .filter(move |subject| subject.kind == kind)
     }
 
-    /// Subjects of a kind with this parent.
+    /// Returns the subjects of a kind that have the given parent.
     pub fn children<'a>(
         &'a self,
         parent: &'a str,
@@ -83,7 +85,7 @@ impl Network {
             .filter(move |subject| subject.parent.as_deref() == Some(parent))
     }
 
-    /// The organisation (or other parent) of a subject.
+    /// Returns the parent of a subject, which is usually its organization.
     pub fn parent(&self, of: &Subject) -> Result<&Subject, Diagnostics> {
         let parent = of
             .parent
@@ -92,10 +94,10 @@ impl Network {
         self.subject(parent)
     }
 
-    /// The organisation to which a subject belongs: itself, or the nearest above it.
+    /// Returns the subject itself if it is an organization, or else the nearest organization among its ancestors.
     pub fn org<'a>(&'a self, of: &'a Subject) -> Result<&'a Subject, Diagnostics> {
         let mut at = of;
-        // More levels than the stack has, so that a cycle of parents ends too.
+        // The limit exceeds the depth of the stack's hierarchy, and guards against a cycle of parents.
         for _ in 0..8 {
             if at.kind == kind::ORG {
                 return Ok(at);
@@ -113,32 +115,38 @@ impl Network {
         (parent.split_once('/')?.0 == kind::SERVER).then_some(parent)
     }
 
-    /// The plugin that fills a role.
+    /// Returns the plugin that fills a role.
     pub fn service(&self, role: &str) -> Option<&ServiceSpec> {
-        self.session.services.iter().find(|it| it.role == role)
+        self.session
+            .services
+            .iter()
+            .find(|service| service.role == role)
     }
 
-    /// Ports of the plugin that fills a role.
+    /// Returns the ports of the plugin that fills a role.
     pub fn ports(&self, role: &str) -> &[Port] {
         self.service(role).map_or(&[], |service| &service.ports)
     }
 
-    /// Host and port at which a named port of a subject is reached from outside of its cluster, where that is said.
+    /// Returns the external host and port for a subject's named port, if it has an external address.
     pub fn outside(to: &Subject, port: &str) -> Option<(String, u16)> {
         let endpoint = to.endpoints.iter().find(|endpoint| endpoint.port == port)?;
         let (host, port) = endpoint.outside.as_deref()?.rsplit_once(':')?;
         Some((host.to_owned(), port.parse().ok()?))
     }
 
-    /// Host and port by which all members of a channel know a port of a subject, whatever cluster they are in: the external
-    /// address where there is one, else that of [`address`](Self::address). Orderer endpoints, consenters, anchor peers and
-    /// what peers say of themselves by gossip are these.
+    /// Returns the host and port that a subject advertises to all members of a channel, in any cluster.
+    ///
+    /// This is the external address if there is one, and [`address`](Self::address) otherwise. It is used for orderer endpoints,
+    /// consenters, anchor peers and gossip endpoints.
     pub fn published(&self, to: &Subject, port: &str) -> Result<(String, u16), Diagnostics> {
         Self::outside(to, port).map_or_else(|| self.address(to, port), Ok)
     }
 
-    /// Host and port at which a named port of a subject is reached from anywhere in its cluster: Service and namespace,
-    /// which is also the name in its certificate. For a subject of another party or cluster it is the external address.
+    /// Returns the host and port for connecting to a subject's named port from this cluster.
+    ///
+    /// The host is `<service>.<namespace>`, which is also the name in the subject's certificate. For a subject of another party or
+    /// cluster, returns the external address.
     pub fn address(&self, to: &Subject, port: &str) -> Result<(String, u16), Diagnostics> {
         let endpoint = to
             .endpoints

@@ -1,26 +1,26 @@
-//! Releases of Fabric, and what differs between them.
+//! The supported Fabric releases and their differences.
 
-/// A release line.
+/// A Fabric release line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Release {
-    /// 1.4: a system channel, chaincode built by a docker daemon, `solo`, `kafka` or Raft.
+    /// Fabric 1.4. It has a system channel, builds chaincode with Docker, and orders with `solo`, `kafka` or Raft.
     V1_4,
-    /// 2.5: channels without a system channel, chaincode as a service; the default.
+    /// Fabric 2.5, the default. It needs no system channel, and supports chaincode as a service.
     V2_5,
-    /// 3.1: as 2.5, with BFT, without `solo` and `kafka`.
+    /// Fabric 3.1. Compared with 2.5, it adds BFT and drops `solo` and `kafka`.
     V3_1,
 }
 
 impl Release {
-    /// All of them, the oldest first.
+    /// All releases, oldest first.
     pub const ALL: [Self; 3] = [Self::V1_4, Self::V2_5, Self::V3_1];
 
-    /// The release of a chain, by its name.
+    /// Returns the release with the given name.
     pub fn of(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.name() == name)
+        Self::ALL.into_iter().find(|release| release.name() == name)
     }
 
-    /// Its name in a chain's spec.
+    /// Returns the name used in a chain's spec.
     pub const fn name(self) -> &'static str {
         match self {
             Self::V1_4 => "1.4",
@@ -29,7 +29,7 @@ impl Release {
         }
     }
 
-    /// The tag of its images of `peer` and `orderer`.
+    /// Returns the tag of the `peer` and `orderer` images.
     pub const fn tag(self) -> &'static str {
         match self {
             Self::V1_4 => "1.4.12",
@@ -38,7 +38,7 @@ impl Release {
         }
     }
 
-    /// Whether orderers begin with a system channel, out of which the others are made.
+    /// Returns whether orderers bootstrap from a system channel, through which other channels are created.
     pub const fn system_channel(self) -> bool {
         matches!(self, Self::V1_4)
     }
