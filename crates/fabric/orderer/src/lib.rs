@@ -1,7 +1,8 @@
-//! What the orderer plugins of the stack `fabric` share: the descriptor, the environment for each release, and the pod.
+//! Code shared by the orderer plugins of the `fabric` stack: the descriptor, the environment for each release, and the pod.
 //!
-//! All run the same program; the consensus is set in each channel. A plugin describes its consensus as facts, and what is
-//! special about its pod with [`Pod`]: a volume for the log, further variables. All orderers listen with TLS.
+//! All plugins run the same program, because the consensus type is part of each channel's config. A plugin publishes its consensus
+//! settings as facts. It customizes its pod with [`Pod`], for example to add a log volume or environment variables. All orderers use
+//! TLS.
 
 pub mod descriptor;
 pub mod options;
@@ -11,7 +12,7 @@ pub use pod::{Log, Pod};
 
 /// The name of the container and of its image.
 pub const CONTAINER: &str = "orderer";
-/// Where the images come from.
+/// The image repository.
 pub const REPOSITORY: &str = "hyperledger/fabric-orderer";
-/// The volume of the ledger.
+/// The name of the ledger volume.
 pub const LEDGER: &str = "ledger";

@@ -1,5 +1,4 @@
-//! Options of the consensus plugins: their schemas, and checks before they go into a channel, where a wrong value would stop
-//! every orderer.
+//! Schemas and validation for the options of the consensus plugins. An invalid value in a channel config would stop every orderer.
 
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ pub(crate) struct PodOptions {
     pub logging: Option<String>,
 }
 
-/// The schema of options that only apply to channels that are created later. Each description gets a note about that.
+/// Returns the schema of options that apply only to new channels, and adds a note about this to each description.
 pub fn for_new_channels<T: JsonSchema>() -> Value {
     let mut schema = schema::of::<T>();
     if let Some(Value::Object(properties)) = schema.get_mut("properties") {
@@ -53,7 +52,7 @@ pub fn positive_duration(name: &str, text: &str) -> Result<Duration, Diagnostics
     }
 }
 
-/// The option `name` must be above zero.
+/// Fails if the option `name` is zero.
 pub fn positive(name: &str, value: u64) -> Result<(), Diagnostics> {
     if value == 0 {
         let message = format!("option `{name}` is 0, but must be greater than zero");
@@ -62,7 +61,7 @@ pub fn positive(name: &str, value: u64) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// The option `less` must not be above the option `more`; each with its value and how it is shown.
+/// Fails if the option `less` is greater than the option `more`. Each tuple holds an option's name, value and display text.
 pub fn not_above<T: PartialOrd>(
     less: (&str, T, &str),
     more: (&str, T, &str),
@@ -78,7 +77,7 @@ pub fn not_above<T: PartialOrd>(
     Ok(())
 }
 
-/// The JSON pointer to an option.
+/// Returns the JSON pointer to an option.
 pub fn pointer(name: &str) -> String {
     format!("/{name}")
 }

@@ -1,4 +1,4 @@
-//! The pod of an orderer.
+//! Renders the pod of an orderer.
 
 use std::collections::BTreeSet;
 
@@ -14,49 +14,49 @@ use crate::descriptor::listeners;
 use crate::options::PodOptions;
 use crate::{CONTAINER, LEDGER};
 
-/// Where the volume of the ledger is mounted; the programs make the folders below it.
+/// The mount path of the ledger volume. The orderer creates the subdirectories.
 const DATA: &str = "/var/hyperledger/production";
 /// The port of health checks and metrics.
 const OPS_PORT: &str = "8443";
-/// Where block 0 of the system channel lies, in a release that has one.
+/// The path of the system channel's genesis block, in releases that have a system channel.
 const GENESIS: &str = "/etc/hyperledger/genesis/genesis.block";
 /// The file with the result of [`changed_roots`].
 const ROOTS: &str = "orderer-roots.pem";
 const ROOTS_PATH: &str = "/etc/hyperledger/orderers/roots.pem";
 
-/// The write-ahead log of a consensus. It has a volume of its own, since it grows with the number of channels, and the ledger
-/// with their age.
+/// The write-ahead log of a consensus protocol. It has a separate volume, because it grows with the number of channels, while the
+/// ledger grows with their age.
 #[derive(Debug, Clone, Copy)]
 pub struct Log {
-    /// The volume. It must not be mounted within that of the ledger: the container runtime would create the folders between
-    /// as root.
+    /// The name of the volume. Do not mount it inside the ledger volume, because the container runtime would create the intermediate
+    /// directories as root.
     pub volume: &'static str,
-    /// Where it is mounted.
+    /// The mount path.
     pub path: &'static str,
-    /// Whether snapshots are kept beside it.
+    /// Whether the volume also stores snapshots.
     pub snapshots: bool,
 }
 
-/// What differs between the pods of orderer plugins.
+/// The pod settings that differ between orderer plugins.
 #[derive(Debug, Default)]
 pub struct Pod<'a> {
-    /// The releases that the plugin is for.
+    /// The releases that the plugin supports.
     pub series: &'a [Release],
-    /// Where the consensus keeps its log.
+    /// The volume for the consensus log, if the protocol needs one.
     pub log: Option<Log>,
-    /// Whether the consensus needs connections between orderers. Those of 1.4 then need a client certificate; later ones use
-    /// that of the listener.
+    /// Whether orderers connect to each other. Fabric 1.4 then needs a client certificate to be configured. Later releases reuse the
+    /// server certificate.
     pub cluster: bool,
     /// Whether a stopping orderer waits for missing consenters. Only Raft reports which consenters are active.
     pub waits_for_consenters: bool,
-    /// The path that probes request; `/healthz` when absent.
+    /// The HTTP path for probes. Defaults to `/healthz`.
     pub probe_path: Option<&'static str>,
-    /// Further variables.
+    /// Additional environment variables.
     pub variables: Vec<(String, String)>,
 }
 
 impl Pod<'_> {
-    /// Renders the pod of the orderer that the call is about.
+    /// Renders the pod of the orderer that is the subject of the call.
     pub fn render(
         &self,
         network: &Network,
@@ -105,7 +105,7 @@ impl Pod<'_> {
                 grace_seconds += lifecycle::STOP_SECONDS;
             }
         } else if let Some(own) = own.as_object_mut() {
-            // Pods of 1.4 stay as they were created.
+            // Keep the original hook for Fabric 1.4, so that its existing pods do not change.
             own.insert(
                 "lifecycle".to_owned(),
                 json!({"preStop": {"sleep": {"seconds": 6}}}),
@@ -154,7 +154,7 @@ impl Pod<'_> {
         logging: Option<String>,
     ) -> Vec<(String, String)> {
         let logging = logging.unwrap_or_else(|| {
-            // 3.1 logs every connection otherwise.
+            // Fabric 3.1 logs every connection unless the gRPC log level is raised.
             let quiet = release >= Release::V3_1;
             if quiet { "info:grpc=error" } else { "info" }.to_owned()
         });
@@ -220,7 +220,7 @@ impl Pod<'_> {
             set("ORDERER_GENERAL_CLUSTER_RPCTIMEOUT", "11s".to_owned());
         }
         if self.cluster && release >= Release::V3_1 {
-            // The leader must reach a restarted orderer before that one calls an election. 2.5 has no such setting.
+            // The leader must reach a restarted orderer before the orderer starts an election. Fabric 2.5 has no such setting.
             set("ORDERER_GENERAL_BACKOFF_MAXDELAY", "1s".to_owned());
         }
         all.extend(self.variables.iter().cloned());
@@ -228,12 +228,14 @@ impl Pod<'_> {
     }
 }
 
-/// Returns the TLS CAs of the ordering organizations that have renewed or replaced theirs. Orderers trust these beside the CAs of
-/// a channel. Otherwise they could neither update an expired CA in that channel, nor fetch the blocks from before that update.
+/// Returns the TLS CA certificates of the ordering organizations that have renewed or replaced their TLS CA.
+///
+/// Orderers trust these in addition to a channel's CAs. Otherwise they could neither update an expired CA in that channel, nor fetch
+/// the blocks from before that update.
 fn changed_roots(network: &Network, at: &CallContext<'_>) -> Result<String, Diagnostics> {
     let orgs = network
         .of_kind(kind::ORDERER)
-        .filter_map(|it| it.parent.as_ref());
+        .filter_map(|orderer| orderer.parent.as_ref());
     let mut roots = String::new();
     for org in orgs.collect::<BTreeSet<_>>() {
         let identity: Option<OrgIdentity> = facts::optional(at, org, role::MSP)?;
@@ -243,7 +245,8 @@ fn changed_roots(network: &Network, at: &CallContext<'_>) -> Result<String, Diag
     Ok(roots)
 }
 
-/// The number of orderers of all parties, or 0 if this party has none and therefore cannot change that number.
+/// Returns the number of orderers across all parties. Returns 0 if this party has no orderers, because it then cannot change the
+/// number.
 pub fn count(network: &Network) -> usize {
     if network
         .of_kind(kind::ORDERER)
