@@ -1,8 +1,8 @@
 //! Submits envelopes to an orderer.
 //!
-//! A success only says that the orderer took the envelope: when the leader stops before it cuts a
-//! block, the transaction is gone. So wait for it in a block ([`commit`](crate::commit)), and submit
-//! the same envelope again when it does not come; a second copy in a block is harmless.
+//! Success only means that the orderer accepted the envelope. If the leader stops before it cuts a block, the transaction is lost. So
+//! wait until the transaction appears in a block (see [`commit`](crate::commit)), and resubmit the same envelope if it does not. A
+//! duplicate in a block is harmless.
 
 use fabric_proto::Message;
 use fabric_proto::common::Envelope;
@@ -12,27 +12,27 @@ use thiserror::Error;
 use crate::failure::{self, Verdict};
 use crate::grpc::{self, FrameError};
 
-/// Why an envelope was not taken.
+/// An error from submitting an envelope.
 #[derive(Debug, Error)]
 pub enum BroadcastError {
-    /// The body is not one message of gRPC.
+    /// The body is not exactly one gRPC message.
     #[error("the orderer's broadcast response is malformed")]
     Frame(#[source] FrameError),
     /// The message cannot be decoded.
     #[error("cannot decode the orderer's broadcast response")]
     Decode(#[source] fabric_proto::prost::DecodeError),
-    /// The orderer says no.
+    /// The orderer rejected the envelope.
     #[error("the orderer rejected the envelope: {status} {info}")]
     Refused {
-        /// A [`Status`](fabric_proto::common::Status), as a number.
+        /// The numeric [`Status`](fabric_proto::common::Status).
         status: i32,
-        /// The text.
+        /// The orderer's error message.
         info: String,
     },
 }
 
 impl BroadcastError {
-    /// What to do about it.
+    /// Returns how the caller should handle the error.
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Frame(FrameError::Truncated { .. } | FrameError::Count(0)) => Verdict::TryAgain,
@@ -41,7 +41,7 @@ impl BroadcastError {
         }
     }
 
-    /// The cause in plain words, where it is known.
+    /// Returns an explanation for users, if the error is a known one.
     pub fn explanation(&self) -> Option<&'static str> {
         match self {
             Self::Refused { info, .. } => failure::known_error(info).map(|known| known.explanation),
@@ -50,15 +50,12 @@ impl BroadcastError {
     }
 }
 
-/// Body of the request to `AtomicBroadcast/Broadcast`; end the stream after it.
+/// Returns the request body for `AtomicBroadcast/Broadcast`. End the stream after sending it.
 pub fn body(envelope: &Envelope) -> Vec<u8> {
     grpc::frame(&envelope.encode_to_vec())
 }
 
-/// Reads the answer to one envelope.
-///
-/// # Errors
-/// The refusal, or a body that is not one such message.
+/// Parses the response to one envelope. Fails if the orderer rejected the envelope, or if the body is malformed.
 pub fn read(body: &[u8]) -> Result<(), BroadcastError> {
     let message = grpc::single_message(body, grpc::MAX_MESSAGE).map_err(BroadcastError::Frame)?;
     let answer = BroadcastResponse::decode(message).map_err(BroadcastError::Decode)?;

@@ -1,30 +1,30 @@
-//! Finds out what became of a transaction.
+//! Determines whether a transaction was committed, and whether it is valid.
 
 use fabric_proto::peer::{FilteredBlock, TxValidationCode};
 use thiserror::Error;
 
 use crate::failure::Verdict;
 
-/// A transaction in a block.
+/// The block and validation result of a committed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Committed {
-    /// Number of the block.
+    /// The block number.
     pub block: u64,
-    /// What the peer says of it; a [`TxValidationCode`] as a number.
+    /// The numeric [`TxValidationCode`] that the peer assigned.
     pub code: i32,
 }
 
-/// A transaction that is in a block and changed nothing.
+/// The error for a transaction that is in a block but failed validation, and so changed nothing.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("the transaction is invalid: {} ({code}): {}", name(*.code), explanation(*.code))]
 pub struct InvalidTransaction {
-    /// A [`TxValidationCode`] as a number.
+    /// The numeric [`TxValidationCode`].
     pub code: i32,
 }
 
 impl InvalidTransaction {
-    /// What to do about it: conflicts with other transactions go away with a new proposal, and a
-    /// copy of a transaction that is in a block already needs nothing.
+    /// Returns how the caller should handle the error. A read conflict can be retried with a new proposal. A duplicate of a committed
+    /// transaction needs no action.
     pub fn verdict(&self) -> Verdict {
         match TxValidationCode::try_from(self.code) {
             Ok(TxValidationCode::MvccReadConflict | TxValidationCode::PhantomReadConflict) => {
@@ -36,8 +36,7 @@ impl InvalidTransaction {
     }
 }
 
-/// Looks for a transaction in a block. When it stands in it twice the valid one counts: the other is a
-/// copy that was submitted again.
+/// Finds a transaction in a block. If a resubmitted transaction appears twice, returns the valid copy.
 pub fn find(block: &FilteredBlock, tx_id: &str) -> Option<Committed> {
     let mine = || {
         block
@@ -54,10 +53,7 @@ pub fn find(block: &FilteredBlock, tx_id: &str) -> Option<Committed> {
         })
 }
 
-/// Whether a validation code says that the state was changed.
-///
-/// # Errors
-/// The code with its meaning.
+/// Fails unless the validation code marks the transaction as valid.
 pub fn check(code: i32) -> Result<(), InvalidTransaction> {
     if code == TxValidationCode::Valid as i32 {
         Ok(())
@@ -66,12 +62,12 @@ pub fn check(code: i32) -> Result<(), InvalidTransaction> {
     }
 }
 
-/// The name of a validation code, as Fabric's tools print it.
+/// Returns the name of a validation code, as Fabric's tools print it.
 pub fn name(code: i32) -> &'static str {
     TxValidationCode::try_from(code).map_or("UNKNOWN", TxValidationCode::name)
 }
 
-/// What a validation code means, in plain words.
+/// Explains a validation code for users.
 pub fn explanation(code: i32) -> &'static str {
     use TxValidationCode as Code;
     let Ok(code) = Code::try_from(code) else {

@@ -1,21 +1,20 @@
-//! Finds the block that configures a channel.
+//! Finds the latest config block of a channel.
 //!
-//! There is no request for it: one takes the newest block, reads in its metadata which block
-//! configures the channel, and takes that one. Since 1.4.1 orderers write the number into the slot
-//! of signatures; before, into a slot of its own.
+//! Fabric has no request for this block. Instead, fetch the newest block, read the config block's number from its metadata, and fetch
+//! that block. Since Fabric 1.4.1, orderers write the number in the signatures slot. Earlier releases use the `LastConfig` slot.
 
 use fabric_proto::Message;
 use fabric_proto::common::{Block, BlockMetadataIndex, LastConfig, Metadata, OrdererBlockMetadata};
 use thiserror::Error;
 
-/// Why a block does not tell.
+/// An error from reading the config block's number from block metadata.
 #[derive(Debug, Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ConfigBlockError {
-    /// A slot is not there.
+    /// A metadata slot is missing.
     #[error("block {block} has no metadata in slot {slot}")]
     Missing { block: u64, slot: usize },
-    /// A slot cannot be decoded.
+    /// A metadata slot cannot be decoded.
     #[error("cannot decode metadata slot {slot} of block {block}")]
     Decode {
         block: u64,
@@ -23,19 +22,18 @@ pub enum ConfigBlockError {
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
-    /// The number lies ahead of the block.
+    /// The metadata refers to a later block.
     #[error("block {block} refers to a later block ({index}) as its last config block")]
     Later {
         block: u64,
-        /// The number in its metadata.
+        /// The config block number in the metadata.
         index: u64,
     },
 }
 
-/// Number of the block that configures the channel as of `block`: the block itself, or one before it.
+/// Returns the number of the latest config block as of `block`, which may be `block` itself.
 ///
-/// # Errors
-/// Metadata that is missing or broken. Blocks lose it where they are copied without.
+/// Fails if the metadata is malformed or missing, as in a block that was copied without its metadata.
 pub fn last_config(block: &Block) -> Result<u64, ConfigBlockError> {
     let number = block.header.as_ref().map_or(0, |header| header.number);
     let slot = BlockMetadataIndex::Signatures as usize;
@@ -43,7 +41,7 @@ pub fn last_config(block: &Block) -> Result<u64, ConfigBlockError> {
     let index = if signatures.value.is_empty() {
         let slot = BlockMetadataIndex::LastConfig as usize;
         let last = metadata(block, number, slot)?;
-        // A zero is encoded as nothing, but below signatures; without any, only block 0 is sure.
+        // Index 0 is encoded as an empty value, but the slot still has signatures. A completely empty slot is only valid in block 0.
         if last.encoded_len() == 0 && number != 0 {
             return Err(ConfigBlockError::Missing {
                 block: number,
@@ -150,7 +148,7 @@ mod tests {
             last_config(&block(4, &[signatures])),
             Err(ConfigBlockError::Later { .. })
         ));
-        // 1.4: signatures without a value, and LastConfig{index: 3} in slot 1.
+        // Fabric 1.4: the signatures slot has no value, and slot 1 has LastConfig{index: 3}.
         let signed = Metadata {
             value: Vec::new(),
             signatures: vec![MetadataSignature::default()],
@@ -160,7 +158,7 @@ mod tests {
             last_config(&block(9, &[&signed, &[0x0a, 2, 8, 3]])).unwrap(),
             3
         );
-        // 1.4, and block 0 configures the channel still.
+        // Fabric 1.4, with block 0 as the latest config block.
         assert_eq!(last_config(&block(9, &[&signed, &signed])).unwrap(), 0);
     }
 

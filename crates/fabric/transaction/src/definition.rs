@@ -1,8 +1,8 @@
-//! Definitions of chaincodes: what the organisations of a channel agree on before a chaincode runs.
+//! Chaincode definitions, which the organizations in a channel must agree on before a chaincode can run.
 //!
-//! A definition is approved by each organisation, as a whole, and then committed once; its sequence
-//! goes up by one with each change. Which package an organisation runs is its own affair and no part
-//! of it. [`next()`] says what to do about the state that was found.
+//! Each organization approves the whole definition, and then it is committed once. Every change increments the sequence number. The
+//! package is not part of the definition, and each organization chooses its own. [`next()`] determines the next step from the observed
+//! state.
 
 mod next;
 #[cfg(test)]
@@ -25,26 +25,26 @@ use fabric_proto::peer::{
 use fabric_proto::policies::{SignaturePolicy, SignaturePolicyEnvelope, SignatureRule};
 use thiserror::Error;
 
-/// The policy of the channel that stands for an endorsement policy that is not given.
+/// The channel policy that applies if a definition has no endorsement policy.
 pub const DEFAULT_POLICY: &str = "/Channel/Application/Endorsement";
-/// Plugin that endorses when none is given.
+/// The default endorsement plugin.
 const ESCC: &str = "escc";
-/// Plugin that validates when none is given.
+/// The default validation plugin.
 const VSCC: &str = "vscc";
 
-/// Whether a name is that of a chaincode of the peer's own.
+/// Returns whether `name` is a system chaincode.
 pub fn is_system(name: &str) -> bool {
     ["cscc", "escc", "lscc", "qscc", "vscc", "_lifecycle"].contains(&name)
 }
 
-/// Who must endorse the transactions of a chaincode.
+/// The endorsement policy of a chaincode.
 #[derive(Clone, Debug, PartialEq)]
 pub enum EndorsementPolicy {
-    /// A policy of the channel, by its path; usually [`DEFAULT_POLICY`].
+    /// The path of a channel policy, usually [`DEFAULT_POLICY`].
     Channel(String),
-    /// A rule over signatures.
+    /// An inline signature policy.
     Signature(SignaturePolicyEnvelope),
-    /// Bytes for another plugin than `vscc`, or newer than this.
+    /// Raw bytes, either for a validation plugin other than `vscc` or in an unknown format.
     Other(Vec<u8>),
 }
 
@@ -55,7 +55,7 @@ impl Default for EndorsementPolicy {
 }
 
 impl EndorsementPolicy {
-    /// The bytes of `validation_parameter`.
+    /// Encodes the policy as a `validation_parameter`.
     pub fn encode(&self) -> Vec<u8> {
         let kind = match self {
             Self::Channel(path) => {
@@ -67,8 +67,9 @@ impl EndorsementPolicy {
         ApplicationPolicy { r#type: Some(kind) }.encode_to_vec()
     }
 
-    /// Reads `validation_parameter`; nothing stands for the channel's policy. Peers compare bytes, so
-    /// what would be encoded otherwise stays bytes.
+    /// Decodes a `validation_parameter`. Empty bytes mean the channel's default policy.
+    ///
+    /// Peers compare the raw bytes, so a policy that would re-encode differently is kept as [`Self::Other`].
     pub fn decode(bytes: &[u8]) -> Self {
         if bytes.is_empty() {
             return Self::default();
@@ -90,52 +91,52 @@ impl EndorsementPolicy {
 /// The definition of a chaincode on a channel.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Definition {
-    /// Name on the channel.
+    /// The name of the chaincode.
     pub name: String,
-    /// Any text; says something to people only.
+    /// The version, as free-form text. It is informational only.
     pub version: String,
-    /// Number, from 1. In a requested definition 0 means the next one, if something has changed.
+    /// The sequence number, starting at 1. In a requested definition, 0 selects the next number if anything has changed.
     pub sequence: i64,
-    /// Plugin that endorses.
+    /// The name of the endorsement plugin.
     pub endorsement_plugin: String,
-    /// Plugin that validates.
+    /// The name of the validation plugin.
     pub validation_plugin: String,
-    /// Who must endorse.
+    /// The endorsement policy.
     pub endorsement: EndorsementPolicy,
-    /// The first call must be one with `is_init`.
+    /// Whether the first call must set `is_init`.
     pub init_required: bool,
-    /// Collections of private data; empty for none.
+    /// The private data collections, which may be empty.
     pub collections: CollectionConfigPackage,
 }
 
-/// A part of a definition that differs from another's.
+/// A field that differs between two definitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
-    /// The part.
+    /// The name of the field.
     pub part: &'static str,
-    /// What one has.
+    /// The value in this definition.
     pub ours: String,
-    /// What the other has.
+    /// The value in the other definition.
     pub theirs: String,
 }
 
-/// What peers would refuse of a definition.
+/// The reason why peers would reject a definition.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum InvalidDefinition {
-    /// The name.
+    /// The chaincode name is invalid.
     #[error(
         "invalid chaincode name {0:?}: expected letters and digits, optionally separated by a single `-` or `_`, and \
          not the name of a system chaincode"
     )]
     Name(String),
-    /// The version.
+    /// The version is invalid.
     #[error("version {1:?} of chaincode {0}: expected letters, digits and `_.+-`")]
     Version(String, String),
-    /// The sequence.
+    /// The sequence number is negative.
     #[error("sequence {1} of chaincode {0}: expected 1 or more, or 0 for the next one")]
     Sequence(String, i64),
-    /// A collection.
+    /// A collection is invalid.
     #[error("collection {collection:?} of chaincode {chaincode}: {reason}")]
     Collection {
         chaincode: String,
@@ -144,7 +145,7 @@ pub enum InvalidDefinition {
     },
 }
 
-/// Whether one signature is enough for a rule, whoever of those that it names gives it.
+/// Returns whether a signature from any single principal satisfies the rule.
 fn is_any_of(rule: &SignaturePolicy) -> bool {
     match &rule.r#type {
         Some(SignatureRule::NOutOf(gate)) => gate.n == 1 && gate.rules.iter().all(is_any_of),
@@ -153,7 +154,7 @@ fn is_any_of(rule: &SignaturePolicy) -> bool {
 }
 
 impl Definition {
-    /// A definition with the defaults of the channel, whose sequence is the next one.
+    /// Creates a definition with the default policy and plugins. Its sequence number is chosen automatically.
     pub fn new(name: &str, version: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -167,10 +168,7 @@ impl Definition {
         }
     }
 
-    /// Checks what peers check, as far as it does not depend on the channel.
-    ///
-    /// # Errors
-    /// The first part that is wrong.
+    /// Runs the checks that peers apply, except for checks that depend on the channel. Returns the first error.
     pub fn check(&self) -> Result<(), InvalidDefinition> {
         let words = self
             .name
@@ -244,11 +242,8 @@ impl Definition {
         Ok(())
     }
 
-    /// Checks that the collections may follow those of the committed definition: none may go, and
-    /// none may change its time to live.
-    ///
-    /// # Errors
-    /// The first collection that may not.
+    /// Checks that the collections are a valid update of the committed collections. An update cannot remove a collection or change its
+    /// `block_to_live`.
     pub fn check_follows(&self, committed: &Self) -> Result<(), InvalidDefinition> {
         let ours: BTreeMap<&str, u64> = self
             .static_collections()
@@ -278,7 +273,7 @@ impl Definition {
         Ok(())
     }
 
-    /// Its collections of private data.
+    /// Returns the private data collections.
     pub fn static_collections(&self) -> Vec<&StaticCollectionConfig> {
         self.collections
             .config
@@ -288,7 +283,7 @@ impl Definition {
             .collect()
     }
 
-    /// The parts in which two definitions differ, the sequence among them.
+    /// Returns the fields that differ between two definitions, including the sequence number.
     pub fn differences(&self, other: &Self) -> Vec<Difference> {
         let mut all = self.differences_of_content(other);
         if self.sequence != other.sequence {
@@ -297,8 +292,8 @@ impl Definition {
         all
     }
 
-    /// The parts in which two definitions differ, whatever their sequences. An organisation may
-    /// approve other content under the same sequence until it is committed.
+    /// Returns the fields that differ between two definitions, ignoring the sequence number. Until a sequence is committed, an
+    /// organization can approve different content for it.
     pub fn differences_of_content(&self, other: &Self) -> Vec<Difference> {
         let mut all = Vec::new();
         let mut compare = |part, ours: &str, theirs: &str| {
@@ -359,7 +354,7 @@ impl Definition {
         all
     }
 
-    /// Argument of `CommitChaincodeDefinition` and `CheckCommitReadiness`.
+    /// Builds the argument of `CommitChaincodeDefinition` and `CheckCommitReadiness`.
     pub fn commit_args(&self) -> CommitChaincodeDefinitionArgs {
         CommitChaincodeDefinitionArgs {
             sequence: self.sequence,
@@ -373,8 +368,8 @@ impl Definition {
         }
     }
 
-    /// Argument of `ApproveChaincodeDefinitionForMyOrg`; without a package the organisation approves
-    /// but does not endorse.
+    /// Builds the argument of `ApproveChaincodeDefinitionForMyOrg`. Without a package ID, the organization approves the definition but
+    /// does not endorse.
     pub fn approve_args(&self, package_id: Option<&str>) -> ApproveChaincodeDefinitionForMyOrgArgs {
         let commit = self.commit_args();
         let source = match package_id {
@@ -398,7 +393,7 @@ impl Definition {
         }
     }
 
-    /// The definition in the argument of a commit. That of an approval begins with the same fields.
+    /// Converts the argument of a commit to a definition. The argument of an approval starts with the same fields.
     pub fn from_commit_args(args: &CommitChaincodeDefinitionArgs) -> Self {
         Self {
             name: args.name.clone(),
@@ -416,7 +411,7 @@ impl Definition {
         (!self.collections.config.is_empty()).then(|| self.collections.clone())
     }
 
-    /// The committed definition, as a peer returns it.
+    /// Converts a peer's response about the committed definition.
     pub fn from_committed(name: &str, result: &QueryChaincodeDefinitionResult) -> Self {
         Self {
             name: name.to_owned(),
@@ -430,11 +425,11 @@ impl Definition {
         }
     }
 
-    /// The definition that an organisation has approved, with its package, as its peer returns it.
+    /// Converts a peer's response about the definition and package that its organization has approved.
     pub fn from_approved(name: &str, result: &QueryApprovedChaincodeDefinitionResult) -> Approved {
         let source = result.source.as_ref().and_then(|s| s.r#type.as_ref());
         let package_id = match source {
-            // A peer writes an empty id where the code is not available.
+            // A peer returns an empty ID if the organization approved without a package.
             Some(ChaincodeSourceKind::LocalPackage(package)) if !package.package_id.is_empty() => {
                 Some(package.package_id.clone())
             }

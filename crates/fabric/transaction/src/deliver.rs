@@ -1,8 +1,7 @@
-//! Asks orderers and peers for blocks.
+//! Requests blocks from orderers and peers.
 //!
-//! One signed envelope says which blocks; the answer is a stream of blocks that a status ends. Nodes
-//! wait for blocks that do not exist yet, so a stream for "from the newest on" goes on until the
-//! client ends it.
+//! A signed envelope specifies the blocks. The response is a stream of blocks that ends with a status. Nodes wait for blocks that do
+//! not exist yet, so an open-ended stream continues until the client closes it.
 
 use fabric_proto::common::{
     Block, ChannelHeader, Envelope, Header, HeaderType, Payload, SignatureHeader,
@@ -18,19 +17,18 @@ use thiserror::Error;
 use crate::failure::{self, Verdict};
 use crate::proposal::Stamp;
 
-/// Which blocks.
+/// The blocks to request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Seek {
-    /// The newest, once.
+    /// Only the newest block.
     Newest,
-    /// Block 0, once.
+    /// Only block 0.
     Oldest,
-    /// The block of this number, once; waits until it exists.
+    /// Only the block with this number. The node waits until the block exists.
     Number(u64),
-    /// The newest and all that come, without end: what waits for a transaction. Ask before the
-    /// transaction is submitted.
+    /// The newest block and all later blocks. To wait for a transaction, open this stream before submitting the transaction.
     FromNewest,
-    /// From this number on, without end: what waits again after a stream broke.
+    /// The block with this number and all later blocks. Use this to resume a broken stream.
     From(u64),
     /// The blocks from the first number to the second number, inclusive.
     Range(u64, u64),
@@ -45,8 +43,8 @@ fn number(number: u64) -> SeekPosition {
 }
 
 impl Seek {
-    /// The request, with waiting for blocks that do not exist yet. `best_effort` lets an orderer give
-    /// the blocks that it has although it cannot order at the moment.
+    /// Builds a request that waits for blocks that do not exist yet. With `best_effort`, an orderer delivers the blocks that it has
+    /// even while it cannot order.
     pub fn info(self, best_effort: bool) -> SeekInfo {
         let newest = || position(SeekPositionKind::Newest(Empty {}));
         let oldest = || position(SeekPositionKind::Oldest(Empty {}));
@@ -73,7 +71,7 @@ impl Seek {
     }
 }
 
-/// Builds and signs the envelope that asks for blocks of a channel. Its frame is the whole body.
+/// Builds and signs an envelope that requests blocks from a channel. The request body is this envelope in a single gRPC frame.
 pub fn envelope(channel: &str, seek: &SeekInfo, signer: &dyn Signer, stamp: &Stamp) -> Envelope {
     let channel_header = ChannelHeader {
         r#type: HeaderType::DeliverSeekInfo as i32,
@@ -98,36 +96,36 @@ pub fn envelope(channel: &str, seek: &SeekInfo, signer: &dyn Signer, stamp: &Sta
     Envelope { payload, signature }
 }
 
-/// One answer of a stream.
+/// One message in a block stream.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Delivered {
-    /// A block.
+    /// A full block.
     Block(Block),
-    /// What anyone may know of a block.
+    /// A block without the contents of its transactions.
     Filtered(FilteredBlock),
-    /// All blocks that were asked for have been sent.
+    /// All requested blocks have been delivered.
     End,
 }
 
-/// Why a stream gives no block.
+/// An error in a block stream.
 #[derive(Debug, Error)]
 pub enum DeliverError {
     /// The message cannot be decoded.
     #[error("cannot decode a response from the deliver service")]
     Decode(#[source] fabric_proto::prost::DecodeError),
-    /// Neither block nor status: something newer than this.
+    /// The message has neither a block nor a status. It may be from a newer Fabric release.
     #[error("a response from the deliver service contains neither a block nor a status")]
     Empty,
-    /// The node says no.
+    /// The node rejected the request.
     #[error("the node did not deliver blocks: status {status} ({})", self.explanation())]
     Refused {
-        /// A [`Status`](fabric_proto::common::Status), as a number.
+        /// The numeric [`Status`](fabric_proto::common::Status).
         status: i32,
     },
 }
 
 impl DeliverError {
-    /// What to do about it.
+    /// Returns how the caller should handle the error.
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Refused { status } => failure::verdict(*status, ""),
@@ -135,7 +133,7 @@ impl DeliverError {
         }
     }
 
-    /// The cause in plain words; the service itself says no more than a number.
+    /// Explains the error for users. The Deliver service itself only returns a status code.
     pub fn explanation(&self) -> &'static str {
         match self {
             Self::Refused { status: 400 } => {
@@ -154,8 +152,8 @@ impl DeliverError {
         }
     }
 
-    /// The same where the type of the consensus is known, as a channel names it: orderers that use Kafka have no leader of
-    /// their own, and refuse until they reach its brokers.
+    /// Like [`Self::explanation`], but takes the channel's consensus type into account. Kafka orderers have no leader, and reject
+    /// requests until they reach the brokers.
     pub fn explanation_with(&self, consensus: &str) -> &'static str {
         match self {
             Self::Refused { status: 503 } if consensus == "kafka" => {
@@ -166,10 +164,7 @@ impl DeliverError {
     }
 }
 
-/// Reads one message of an orderer's stream.
-///
-/// # Errors
-/// A refusal, or no such message.
+/// Parses one message of an orderer's stream. Fails if the message is malformed or has an error status.
 pub fn read_orderer(message: &[u8]) -> Result<Delivered, DeliverError> {
     let answer = OrdererDeliverResponse::decode(message).map_err(DeliverError::Decode)?;
     match answer.r#type {
@@ -179,10 +174,7 @@ pub fn read_orderer(message: &[u8]) -> Result<Delivered, DeliverError> {
     }
 }
 
-/// Reads one message of a peer's stream, filtered or not.
-///
-/// # Errors
-/// A refusal, or no such message.
+/// Parses one message of a peer's stream, whether filtered or not. Fails if the message is malformed or has an error status.
 pub fn read_peer(message: &[u8]) -> Result<Delivered, DeliverError> {
     let answer = DeliverResponse::decode(message).map_err(DeliverError::Decode)?;
     match answer.r#type {
@@ -225,7 +217,7 @@ mod tests {
 
     #[test]
     fn positions_are_encoded_although_they_are_empty_or_zero() {
-        // start {newest {}}, stop {newest {}}; behaviour 0 is left out.
+        // start {newest {}}, stop {newest {}}. The behavior is 0, so it is omitted.
         assert_eq!(
             Seek::Newest.info(false).encode_to_vec(),
             [0x0a, 2, 0x0a, 0, 0x12, 2, 0x0a, 0]

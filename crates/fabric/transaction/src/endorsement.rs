@@ -1,4 +1,4 @@
-//! What endorsers answer to one proposal: whether they agree, and whether they signed it.
+//! Checks that the endorsers of a proposal returned the same result, and that their signatures are valid.
 
 use std::collections::BTreeSet;
 
@@ -9,71 +9,71 @@ use thiserror::Error;
 use crate::failure::Verdict;
 use crate::proposal::{AnswerError, PreparedProposal, success};
 
-/// One peer's answer.
+/// One peer's response to a proposal.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reply {
-    /// Name of the peer, for messages.
+    /// The name of the peer, for error messages.
     pub peer: String,
-    /// What it answered.
+    /// The peer's response.
     pub answer: ProposalResponse,
 }
 
-/// What all endorsers of a proposal agree on.
+/// The result that all endorsers of a proposal agree on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endorsed {
-    /// Encoded [`ProposalResponsePayload`], the same from all.
+    /// The encoded [`ProposalResponsePayload`], which is the same for all endorsers.
     pub payload: Vec<u8>,
-    /// One of each endorser, in the order of the replies.
+    /// One endorsement per endorser, in the order of the replies.
     pub endorsements: Vec<Endorsement>,
-    /// Result of the chaincode.
+    /// The data that the chaincode returned.
     pub result: Vec<u8>,
 }
 
-/// Why answers do not make a transaction.
+/// The reason why the responses cannot form a transaction.
 #[derive(Debug, Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum EndorsementError {
-    /// Nobody was asked.
+    /// The list of replies is empty.
     #[error("no endorsements: expected a response from at least one peer")]
     None,
-    /// A peer or the chaincode says no.
+    /// A peer or the chaincode rejected the proposal.
     #[error("peer {peer} did not endorse the proposal")]
     Refused {
         peer: String,
         #[source]
         source: AnswerError,
     },
-    /// A success without a signature: the call named no channel.
+    /// The call succeeded but was not endorsed, because it named no channel.
     #[error("peer {peer} responded without an endorsement: only calls on a channel are endorsed")]
     Unsigned { peer: String },
-    /// The answer belongs to another proposal.
+    /// The response belongs to another proposal.
     #[error("peer {peer} endorsed a different proposal: the proposal hash does not match")]
     Hash { peer: String },
-    /// The outcome cannot be read.
+    /// The result cannot be decoded.
     #[error("cannot decode the result that peer {peer} endorsed")]
     Malformed {
         peer: String,
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
-    /// Two peers came to different outcomes.
+    /// Two peers returned different results.
     #[error("peer {peer} differs from peer {other} in {parts}")]
     Differs {
-        /// The peer that differs.
+        /// The peer whose result differs.
         peer: String,
-        /// The first peer.
+        /// The peer that replied first in the list.
         other: String,
-        /// In what.
+        /// The parts of the result that differ.
         parts: String,
     },
-    /// A signature does not verify.
+    /// An endorsement signature is invalid.
     #[error("the endorsement signature of peer {peer} is invalid")]
     Signature { peer: String },
 }
 
 impl EndorsementError {
-    /// What to do about it. Peers whose ledgers are at different heights differ for a moment; a
-    /// chaincode that is not deterministic always does.
+    /// Returns how the caller should handle the error. Results differ temporarily while peers have different ledger heights, but a
+    /// nondeterministic chaincode differs on every retry.
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Refused { source, .. } => source.verdict(),
@@ -83,13 +83,10 @@ impl EndorsementError {
     }
 }
 
-/// Checks that all replies endorse `prepared`, with the same outcome and a right signature.
+/// Checks that all replies endorse `prepared` with the same result and a valid signature. The error names the first peer that fails.
 ///
-/// `verify` gets an endorser's encoded identity, the message and the signature, and says whether that
-/// identity signed the message.
-///
-/// # Errors
-/// The first reply that does not fit, by the peer's name.
+/// `verify` receives an endorser's encoded identity, the message and the signature. It returns whether that identity signed the
+/// message.
 pub fn combine_endorsements(
     prepared: &PreparedProposal,
     replies: &[Reply],
@@ -134,7 +131,7 @@ pub fn combine_endorsements(
             }
             Some(_) => {}
         }
-        // An endorser that was asked twice counts once.
+        // An endorser that replied twice counts once.
         if let Some((_, endorsed)) = &mut endorsed
             && endorsers.insert(&endorsement.endorser)
         {
@@ -153,7 +150,7 @@ fn payload(peer: &str, bytes: &[u8]) -> Result<ProposalResponsePayload, Endorsem
     })
 }
 
-/// Names the parts in which two outcomes differ.
+/// Lists the parts in which two results differ.
 fn differences(
     first: &str,
     theirs: &[u8],

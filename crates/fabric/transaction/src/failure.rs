@@ -1,32 +1,32 @@
-//! What to do about the errors of peers and orderers, known by their texts.
+//! Classifies the errors of peers and orderers by their messages.
 //!
-//! Fabric has few codes and many texts: a chaincode that is installed already, one that does not build
-//! and a signer without rights are all "500". The texts are those of 1.4.12, 2.5.16 and 3.1; they
-//! are looked for in any place, since nodes wrap them into each other.
+//! Fabric's status codes are too coarse. For example, it returns 500 for an already installed chaincode, a failed build and an
+//! unauthorized signer. The messages here come from Fabric 1.4.12, 2.5.16 and 3.1. They are matched as substrings, because nodes wrap
+//! errors in other errors.
 
-/// What a caller should do after an answer.
+/// How a caller should handle a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Verdict {
-    /// Nothing: what was asked for is already so.
+    /// No action is needed, because the requested state already holds.
     Done,
     /// Retry later, perhaps at another node, for a limited time.
     TryAgain,
-    /// What was asked about does not exist (yet): an answer to a query.
+    /// The queried object does not exist, or does not exist yet.
     Absent,
-    /// Report the error: it will not go away by itself.
+    /// Report the error, because retrying will not help.
     GiveUp,
 }
 
-/// What is known about an error of a peer or an orderer.
+/// A recognized error from a peer or an orderer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KnownError {
-    /// What to do.
+    /// How to handle the error.
     pub verdict: Verdict,
-    /// The cause and what to do, in plain words.
+    /// The cause and the fix, worded for users.
     pub explanation: &'static str,
 }
 
-/// Looks up an error by its text; `None` for an unknown one, for which the caller goes by the status code.
+/// Looks up an error by its message. Returns `None` if it is unknown, in which case the caller should use the status code.
 pub fn known_error(text: &str) -> Option<KnownError> {
     KNOWN_ERRORS
         .iter()
@@ -37,17 +37,16 @@ pub fn known_error(text: &str) -> Option<KnownError> {
         })
 }
 
-/// Whether an error means that a peer has the hash of some private data, but not the data.
+/// Returns whether an error means that a peer has the hash of some private data, but not the data.
 pub fn lacks_private_data(text: &str) -> bool {
     text.contains("private data matching public hash version is not available")
 }
 
-/// What to do about a status of Fabric (`common.Status`) with its text. Such statuses come from
-/// orderers (broadcast, deliver) and from a peer's deliver.
+/// Returns how to handle a Fabric `common.Status` and its message. The Broadcast and Deliver services return these statuses.
 pub fn verdict(status: i32, text: &str) -> Verdict {
     let by_status = match status {
         200 => Verdict::Done,
-        // 404 is what an orderer says of a channel that it is about to start.
+        // An orderer returns 404 for a channel that it is about to start.
         404 | 503 => Verdict::TryAgain,
         _ => Verdict::GiveUp,
     };
@@ -57,10 +56,10 @@ pub fn verdict(status: i32, text: &str) -> Verdict {
     known_error(text).map_or(by_status, |known| known.verdict)
 }
 
-/// Fragments that all occur in the text of an error, and what it means. The first match counts, so the more specific ones
-/// come before the general ones.
+/// The known errors. An entry matches if the message contains all of its fragments. The first match wins, so specific entries come
+/// before general entries.
 const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
-    // Already so.
+    // The requested state already holds.
     (
         &["chaincode already successfully installed"],
         Verdict::Done,
@@ -117,7 +116,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
         Verdict::Done,
         "the transaction is already in a block",
     ),
-    // Not there.
+    // The queried object does not exist.
     (
         &["namespace ", " is not defined"],
         Verdict::Absent,
@@ -153,7 +152,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
         Verdict::Absent,
         "the transaction is not in any block on this peer yet",
     ),
-    // Later.
+    // Errors that depend on the current state of a node or chaincode. Most are temporary.
     (
         &["no Raft leader"],
         Verdict::TryAgain,
@@ -274,7 +273,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
         Verdict::GiveUp,
         "the chaincode definition requires initialization; call its init function first",
     ),
-    // Rights and clocks.
+    // Permissions and clock skew.
     (
         &["creator org unknown"],
         Verdict::GiveUp,
@@ -320,7 +319,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
         Verdict::GiveUp,
         "the node requires mutual TLS: the request must include the hash of the client's TLS certificate",
     ),
-    // The channel and what it allows.
+    // Channel membership and channel config.
     (
         &["channel '", "' not found"],
         Verdict::GiveUp,
@@ -364,7 +363,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
         Verdict::GiveUp,
         "the message exceeds this node's gRPC size limit (100 MB by default)",
     ),
-    // Packages.
+    // Chaincode packages.
     (
         &["read-only file system"],
         Verdict::GiveUp,
@@ -385,7 +384,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
         Verdict::GiveUp,
         "the peer cannot build the package; check that the peer has a builder for the package type",
     ),
-    // The network.
+    // Network errors.
     (
         &["connection refused"],
         Verdict::TryAgain,
@@ -412,7 +411,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
 mod tests {
     use super::*;
 
-    /// Texts as nodes wrote them, or as their sources put them together.
+    /// The messages were captured from real nodes, or assembled from Fabric's source code.
     #[test]
     fn texts_of_the_field_are_understood_although_they_are_wrapped() {
         for (text, verdict) in [

@@ -1,8 +1,7 @@
-//! gRPC over HTTP/2 as bytes: paths, headers and framing of messages, and the status of a call.
+//! The gRPC wire format: paths, headers, message framing and call status. The host handles HTTP/2.
 //!
-//! A body is a sequence of messages, each behind a byte that says whether it is compressed and its
-//! length as four bytes, the highest first. Unary calls carry one, streams several. The status comes in trailers,
-//! or in the headers when there is no body. HTTP/2 itself is the host's part.
+//! A body is a sequence of messages. Each is prefixed with a one-byte compression flag and a four-byte big-endian length. A unary call
+//! carries one message, and a stream carries several. The status is in the trailers, or in the headers if there is no body.
 
 mod frame;
 mod status;
@@ -12,44 +11,42 @@ mod tests;
 pub use frame::{FrameError, Frames, all_messages, frame, single_message, split_frames};
 pub use status::{CallError, Code, check};
 
-/// Method of every call.
+/// The HTTP method of every gRPC call.
 pub const HTTP_METHOD: &str = "POST";
 
-/// Headers of every request. Without `te` some servers and proxies drop the trailers.
+/// The headers of every request. Without `te`, some servers and proxies drop the trailers.
 pub const HEADERS: [(&str, &str); 2] = [("content-type", "application/grpc"), ("te", "trailers")];
 
-/// Largest message that a peer or an orderer takes and sends by default, in bytes.
+/// The default limit, in bytes, on messages that peers and orderers send and receive.
 pub const MAX_MESSAGE: usize = 100 * 1024 * 1024;
 
-/// The calls of Fabric that are used here.
+/// The Fabric gRPC methods that this project calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Method {
-    /// A [`SignedProposal`](fabric_proto::peer::SignedProposal) to a peer, for a
+    /// Sends a [`SignedProposal`](fabric_proto::peer::SignedProposal) to a peer, which returns a
     /// [`ProposalResponse`](fabric_proto::peer::ProposalResponse).
     ProcessProposal,
-    /// Envelopes to an orderer, each for a
-    /// [`BroadcastResponse`](fabric_proto::peer::BroadcastResponse).
+    /// Sends envelopes to an orderer, which returns a [`BroadcastResponse`](fabric_proto::peer::BroadcastResponse) for each.
     Broadcast,
-    /// A seek envelope to an orderer, for several
-    /// [`OrdererDeliverResponse`](fabric_proto::peer::OrdererDeliverResponse).
+    /// Requests blocks from an orderer, as a stream of [`OrdererDeliverResponse`](fabric_proto::peer::OrdererDeliverResponse).
     OrdererDeliver,
-    /// A seek envelope to a peer, for several
-    /// [`DeliverResponse`](fabric_proto::peer::DeliverResponse) with whole blocks.
+    /// Requests full blocks from a peer, as a stream of [`DeliverResponse`](fabric_proto::peer::DeliverResponse).
     PeerDeliver,
-    /// The same for filtered blocks, which any member of the channel may see.
+    /// Requests filtered blocks from a peer. Any member of the channel may read them.
     DeliverFiltered,
-    /// A [`SubmitRequest`](fabric_proto::peer::SubmitRequest) to a peer, which forwards it to the orderers.
+    /// Sends a [`SubmitRequest`](fabric_proto::peer::SubmitRequest) to a peer, which forwards it to the orderers.
     GatewaySubmit,
-    /// An [`EndorseRequest`](fabric_proto::peer::EndorseRequest) to a peer, which collects the endorsements.
+    /// Sends an [`EndorseRequest`](fabric_proto::peer::EndorseRequest) to a peer, which collects the endorsements.
     GatewayEndorse,
-    /// A signed [`Request`](fabric_proto::discovery::Request) to a peer. It needs a TLS client certificate.
+    /// Sends a signed [`Request`](fabric_proto::discovery::Request) to a peer. The call needs a TLS client certificate.
     Discover,
-    /// A seek envelope to a peer, for several [`PrivateDeliverResponse`](fabric_proto::rwset::PrivateDeliverResponse).
+    /// Requests blocks and their private data from a peer, as a stream of
+    /// [`PrivateDeliverResponse`](fabric_proto::rwset::PrivateDeliverResponse).
     DeliverWithPrivateData,
 }
 
 impl Method {
-    /// Path of the request.
+    /// Returns the HTTP path of the method.
     pub fn path(self) -> &'static str {
         match self {
             Self::ProcessProposal => "/protos.Endorser/ProcessProposal",
@@ -64,7 +61,7 @@ impl Method {
         }
     }
 
-    /// Whether an answer can have more than one message, and may go on until the client ends it.
+    /// Returns whether the response is a stream, which may continue until the client closes it.
     pub fn streams(self) -> bool {
         !matches!(
             self,

@@ -1,13 +1,11 @@
-//! Proposals, transactions, chaincode packages and the calls that carry them.
+//! Fabric proposals, transactions and chaincode packages, and the calls that carry them.
 //!
-//! Pure functions from bytes to bytes: the operations of the stack send what is made here as requests
-//! of HTTP through a host, and give back what arrives. Nothing here reads a clock or a random
-//! generator: nonces and times are handed in, so the same input always gives the same bytes.
+//! All functions are pure. They build request bodies and parse responses, and the stack's operations send the HTTP requests through the
+//! host. The caller supplies nonces and times, so the same input always produces the same bytes.
 //!
-//! A change of a channel's state goes through [`proposal`], [`endorsement`], [`transaction`],
-//! [`broadcast`], [`deliver`] and [`commit`], in this order; a query ends after the first two.
-//! [`failure`] knows which errors of Fabric's nodes are temporary. [`definition`] decides the next step of the chaincode
-//! lifecycle, so that the next run finishes one that stopped half-way.
+//! A transaction passes through [`proposal`], [`endorsement`], [`transaction`], [`broadcast`], [`deliver`] and [`commit`], in that
+//! order. A query only uses the first two. [`failure`] identifies the temporary errors of Fabric nodes. [`definition`] determines the
+//! next step of the chaincode lifecycle, so that a new run can resume an interrupted run.
 
 pub mod broadcast;
 pub mod commit;

@@ -1,8 +1,7 @@
-//! What the Prometheus metrics of orderers and peers tell about the health of channels.
+//! Reads the health of channels from the Prometheus metrics of orderers and peers.
 //!
-//! A Fabric node is "healthy" when its process serves; whether it takes part in the consensus, who
-//! leads and how high the ledger is stand only in `/metrics`. Reads the text format 0.0.4 as far as
-//! plain samples go: comments, histograms and metrics of others are passed over.
+//! A Fabric node reports itself healthy as soon as its process serves requests. Only `/metrics` shows consensus membership, leadership
+//! and ledger height. The parser reads plain samples in text format 0.0.4, and ignores comments, histograms and unrelated metrics.
 //!
 //! The parser is hand-written because `prometheus-parse` skips invalid lines, so an error page would look like a node
 //! without channels.
@@ -13,23 +12,23 @@ use thiserror::Error;
 
 use crate::participation::{Relation, State};
 
-/// A line that is no sample.
+/// The error for a line that is not a valid sample.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("line {line} of the metrics is not `name{{label=\"value\"}} number`: {text:?}")]
 pub struct MetricsError {
-    /// Number of the line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// Its beginning.
+    /// The start of the line.
     pub text: String,
 }
 
-/// The state of a node.
+/// The health metrics of one node.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Metrics {
-    /// By name of the channel.
+    /// The state of each channel, by name.
     pub channels: BTreeMap<String, Channel>,
-    /// Requests that wait in the pool of a BFT orderer, over all channels that it does not tell
-    /// apart. More than 0 and not falling while other orderers have 0: it is stuck, restart it.
+    /// The number of pending requests in a BFT orderer's pool, if the metric has no channel label. If it stays above 0 while the other
+    /// orderers report 0, the orderer is stuck and needs a restart.
     pub pool: Option<u64>,
 }
 
@@ -37,38 +36,39 @@ pub struct Metrics {
 /// listed under its type, such as `CONFIG`.
 pub type TransactionCounts = BTreeMap<String, BTreeMap<String, u64>>;
 
-/// The state of one channel on a node. What a node does not report is absent.
+/// The state of one channel on a node. A field is `None` if the node does not report that metric.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Channel {
-    /// What an orderer is in the channel (`participation_consensus_relation`).
+    /// The orderer's role in the channel (`participation_consensus_relation`).
     pub relation: Option<Relation>,
-    /// What the channel does on an orderer (`participation_status`).
+    /// The status of the channel on the orderer (`participation_status`).
     pub status: Option<State>,
-    /// Raft orderers that the leader can reach, itself included.
+    /// The number of Raft orderers that the leader can reach, including itself.
     pub raft_active_nodes: Option<u64>,
-    /// Orderers of the consensus.
+    /// The number of consenters.
     pub cluster_size: Option<u64>,
-    /// Whether this orderer leads.
+    /// Whether this orderer is the leader.
     pub is_leader: Option<bool>,
-    /// Number of the newest block that an orderer wrote.
+    /// The number of the latest block that the orderer committed.
     pub committed_block: Option<u64>,
-    /// Number of the consenter that leads, with BFT.
+    /// The consenter ID of the BFT leader.
     pub bft_leader: Option<u64>,
-    /// Number of the leader of the current BFT view. Unlike `bft_leader`, it also changes while no block is made.
+    /// The consenter ID of the current BFT view's leader. Unlike `bft_leader`, it also changes while no blocks are produced.
     pub bft_view_leader: Option<u64>,
-    /// Number of blocks (`ledger_blockchain_height`).
+    /// The number of blocks in the ledger (`ledger_blockchain_height`).
     pub height: Option<u64>,
-    /// Other peers that a peer knows of in the channel.
+    /// The number of other peers that this peer has discovered in the channel.
     pub peers_known: Option<u64>,
-    /// Requests that wait in the pool of a BFT orderer.
+    /// The number of pending requests in a BFT orderer's pool.
     pub pool: Option<u64>,
     /// The transactions that a peer has committed since it started (`ledger_transaction_count`).
     pub transactions: TransactionCounts,
 }
 
 impl Channel {
-    /// The gate between two restarts of Raft orderers: a consenter, running, and all nodes active.
-    /// Ask all orderers that remain: each reports what it sees.
+    /// Returns whether this orderer is an active consenter and sees all Raft nodes as active.
+    ///
+    /// This is the health check between restarts. Check every remaining orderer, because each reports only its own view.
     pub fn all_raft_nodes_active(&self) -> bool {
         self.takes_part()
             && self
@@ -76,17 +76,14 @@ impl Channel {
                 .is_some_and(|size| size > 0 && self.raft_active_nodes == Some(size))
     }
 
-    /// Whether an orderer is a consenter of the running channel. A follower where a consenter is
-    /// expected has a TLS key that is not in the channel's configuration.
+    /// Returns whether the orderer is an active consenter of the channel. If an expected consenter is a follower instead, its TLS key
+    /// is missing from the channel config.
     pub fn takes_part(&self) -> bool {
         self.relation == Some(Relation::Consenter) && self.status == Some(State::Active)
     }
 }
 
-/// Reads the body of `/metrics`.
-///
-/// # Errors
-/// A line that is neither sample nor comment, as when a page of HTML arrives instead.
+/// Parses the body of `/metrics`. Fails on a line that is neither a sample nor a comment, such as HTML from an error page.
 pub fn read(text: &str) -> Result<Metrics, MetricsError> {
     let mut metrics = Metrics::default();
     for (at, line) in text.lines().enumerate() {
@@ -179,7 +176,7 @@ impl Metrics {
     }
 }
 
-/// A gauge's value as a whole number; gauges are floats, `1.5e+01` included.
+/// Converts a gauge value to an integer, if it is one. Gauges are floats, and may be written as `1.5e+01`.
 fn whole_number(value: f64) -> Option<u64> {
     const MAX: f64 = 9_007_199_254_740_992.0;
     #[expect(
@@ -210,7 +207,7 @@ fn sample(line: &str) -> Option<Sample<'_>> {
     };
     if let Some(time) = words.next() {
         let digits = time.strip_prefix('-').unwrap_or(time);
-        if digits.is_empty() || !digits.bytes().all(|it| it.is_ascii_digit()) {
+        if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return None;
         }
     }
@@ -221,7 +218,7 @@ fn sample(line: &str) -> Option<Sample<'_>> {
     })
 }
 
-/// Reads labels up to the brace that ends them; returns them and the rest of the line.
+/// Parses labels up to the closing brace. Returns the labels and the rest of the line.
 fn read_labels(text: &str) -> Option<(Labels<'_>, &str)> {
     let mut labels = Labels::new();
     let mut rest = text.trim_start();
@@ -332,7 +329,7 @@ grpc_comm_conn_opened 7 1395066363000
         ] {
             assert!(read(text).is_err(), "{text}");
         }
-        // Cut anywhere, even within a character.
+        // A truncated body must not cause a panic.
         for end in 0..RAFT.len() {
             let _ = read(&RAFT[..end]);
         }

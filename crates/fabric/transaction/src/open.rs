@@ -1,7 +1,8 @@
-//! Decodes proposals and transactions that others made, and checks them as far as that needs no knowledge of the channel.
+//! Decodes proposals and transactions from other parties, and runs the checks that need no channel config.
 //!
-//! Afterwards the id is that of nonce and creator, all parts name the same chaincode, and there is no private input.
-//! Signatures are the caller's to verify: [`combine_endorsements`](crate::endorsement::agree) does it for endorsements.
+//! The checks ensure that the ID matches the nonce and creator, that all parts name the same chaincode, and that there is no transient
+//! data. The caller must verify the signatures. For endorsements, use
+//! [`combine_endorsements`](crate::endorsement::combine_endorsements).
 
 use fabric_proto::Message;
 use fabric_proto::common::{
@@ -16,59 +17,59 @@ use thiserror::Error;
 
 use crate::proposal::{PreparedProposal, tx_id};
 
-/// Why bytes are no proposal and no transaction.
+/// An error from decoding a proposal or a transaction.
 #[derive(Debug, Error)]
 pub enum OpenError {
-    /// A layer cannot be decoded.
+    /// A nested message cannot be decoded.
     #[error("its {what} cannot be decoded")]
     Decode {
-        /// Name of the message.
+        /// The name of the message type.
         what: &'static str,
-        /// What prost says.
+        /// The decoding error.
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
-    /// A layer is not there.
+    /// A required part is missing.
     #[error("it has no {0}")]
     Missing(&'static str),
-    /// It is something else.
+    /// The header type is not an endorser transaction.
     #[error("its header has type {0}, expected 3 (ENDORSER_TRANSACTION)")]
     Type(i32),
-    /// The id was changed, or the creator.
+    /// The transaction ID does not match the nonce and creator.
     #[error("its ID is {found}, expected {expected} (the hash of its nonce and creator)")]
     Id {
-        /// The id in the header.
+        /// The ID in the header.
         found: String,
-        /// The hash.
+        /// The hash of the nonce and creator.
         expected: String,
     },
-    /// The header says something else than the input.
+    /// The header and the input name different chaincodes.
     #[error("its header specifies chaincode `{header}`, but its input specifies `{input}`")]
     Chaincode {
-        /// In the header.
+        /// The chaincode named in the header.
         header: String,
-        /// In the input.
+        /// The chaincode named in the input.
         input: String,
     },
-    /// Private input would be read by everybody who holds the file.
+    /// The proposal has transient data, which anyone with the file could read.
     #[error("it contains private data (a transient map), which must not be stored in a file")]
     Private,
-    /// Transactions have one action.
+    /// The transaction does not have exactly one action.
     #[error("it has {0} actions, expected 1")]
     Actions(usize),
-    /// Its parts are of two proposals.
+    /// The action and the header belong to different proposals.
     #[error("its action and its header belong to different proposals")]
     Action,
 }
 
-/// A call as it stands in a proposal.
+/// The chaincode invocation in a proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invocation {
-    /// Name of the chaincode.
+    /// The name of the chaincode.
     pub chaincode: String,
-    /// Function and arguments.
+    /// The function name, followed by its arguments.
     pub args: Vec<Vec<u8>>,
-    /// Whether it is the call that initialises a chaincode.
+    /// Whether this call initializes the chaincode.
     pub is_init: bool,
 }
 
@@ -77,10 +78,7 @@ fn decode<T: Message + Default>(what: &'static str, bytes: &[u8]) -> Result<T, O
 }
 
 impl PreparedProposal {
-    /// Decodes a signed proposal.
-    ///
-    /// # Errors
-    /// A layer that is missing or broken, and parts that do not fit each other.
+    /// Decodes a signed proposal. Fails if a part is missing or malformed, or if the parts are inconsistent.
     pub fn open(signed: &SignedProposal) -> Result<Self, OpenError> {
         let proposal: Proposal = decode("Proposal", &signed.proposal_bytes)?;
         let header: Header = decode("Header", &proposal.header)?;
@@ -129,10 +127,7 @@ impl PreparedProposal {
         Ok(prepared)
     }
 
-    /// The call in it.
-    ///
-    /// # Errors
-    /// An input that is none.
+    /// Decodes the chaincode invocation. Fails if the input is malformed.
     pub fn invocation(&self) -> Result<Invocation, OpenError> {
         let spec: ChaincodeInvocationSpec = decode("ChaincodeInvocationSpec", &self.input)?;
         let spec = spec
@@ -146,30 +141,22 @@ impl PreparedProposal {
         })
     }
 
-    /// Encoded identity of who made it.
-    ///
-    /// # Errors
-    /// A header that is none.
+    /// Returns the encoded identity of the proposal's creator. Fails if the header is malformed.
     pub fn creator(&self) -> Result<Vec<u8>, OpenError> {
         let header: SignatureHeader = decode("SignatureHeader", &self.header.signature_header)?;
         Ok(header.creator)
     }
 
-    /// When it was made.
-    ///
-    /// # Errors
-    /// A header that is none, or that has no time.
+    /// Returns the time when the proposal was created. Fails if the header is malformed or has no timestamp.
     pub fn time(&self) -> Result<Timestamp, OpenError> {
         let header: ChannelHeader = decode("ChannelHeader", &self.header.channel_header)?;
         header.timestamp.ok_or(OpenError::Missing("timestamp"))
     }
 }
 
-/// Decodes the envelope of a transaction: its proposal, without the creator's signature, and the endorsers' responses that it
-/// was made of, one for each endorsement.
+/// Decodes a transaction envelope into its proposal and one response per endorsement. The proposal lacks the creator's signature.
 ///
-/// # Errors
-/// As [`PreparedProposal::open`].
+/// Fails in the same cases as [`PreparedProposal::open`].
 pub fn transaction(
     envelope: &Envelope,
 ) -> Result<(PreparedProposal, Vec<ProposalResponse>), OpenError> {
@@ -294,7 +281,7 @@ mod tests {
 
     #[test]
     fn parts_that_do_not_fit_are_refused() {
-        // Private input is in a proposal, and in no file.
+        // A proposal may carry transient data, but a proposal file must not.
         let private = PreparedProposal::open(&prepared(true).signed).unwrap_err();
         assert!(matches!(private, OpenError::Private), "{private}");
         let changed = |change: &dyn Fn(&mut ChannelHeader)| {
@@ -311,11 +298,11 @@ mod tests {
             })
         };
         assert!(changed(&|_| ()).is_ok());
-        let id = changed(&|it| it.tx_id = "00".to_owned());
+        let id = changed(&|header| header.tx_id = "00".to_owned());
         assert!(matches!(id, Err(OpenError::Id { .. })), "{id:?}");
-        let kind = changed(&|it| it.r#type = 1);
+        let kind = changed(&|header| header.r#type = 1);
         assert!(matches!(kind, Err(OpenError::Type(1))), "{kind:?}");
-        let other = changed(&|it| it.extension.clear());
+        let other = changed(&|header| header.extension.clear());
         assert!(
             matches!(other, Err(OpenError::Chaincode { .. })),
             "{other:?}"

@@ -1,11 +1,11 @@
-//! Chaincode packages of the lifecycle since 2.0.
+//! Builds and reads chaincode packages for the lifecycle of Fabric 2.0 and later.
 //!
-//! A package is a gzip tar with exactly two files at its top, `metadata.json` and `code.tar.gz`; the
-//! id is the label and the SHA-256 of all its bytes, so whoever packs the same code must make the
-//! same bytes. What is packed here has fixed owners, modes, times and order, and is stored instead of
-//! compressed: the bytes follow from the two file formats alone, not from the version of a compressor.
-//! What is read is bounded in size, entries and names, and refused in words that say what a peer
-//! would refuse (`core/chaincode/persistence/chaincode_package.go`, the ccaas builder).
+//! A package is a gzipped tar archive with two top-level files, `metadata.json` and `code.tar.gz`. Its ID consists of the label and the
+//! SHA-256 hash of the archive, so packaging must be reproducible. The builder uses fixed owners, modes, times and file order. It does
+//! not compress, so the bytes do not depend on the version of a compressor.
+//!
+//! The reader limits the size, the number of entries and the length of names. Its errors explain what a peer would reject, following
+//! Fabric's `core/chaincode/persistence/chaincode_package.go` and the ccaas builder.
 
 mod code;
 mod error;
@@ -26,23 +26,23 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
-/// Name of the file in a package that says its type and label.
+/// The name of the file that holds a package's type and label.
 pub const METADATA: &str = "metadata.json";
-/// Name of the file in a package that holds the code: itself a gzip tar.
+/// The name of the file that holds a package's code, as a nested gzipped tar archive.
 pub const CODE: &str = "code.tar.gz";
 
 /// A package that is ready to be installed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Package {
-    /// The label, as users see it in `queryinstalled`.
+    /// The label, as shown by `queryinstalled`.
     pub label: String,
-    /// `<label>:<lowercase hex SHA-256 of the bytes>`.
+    /// The package ID: `<label>:<lowercase hex SHA-256 of the bytes>`.
     pub id: String,
-    /// The bytes to install: a gzip tar.
+    /// The gzipped tar archive to install.
     pub bytes: Vec<u8>,
 }
 
-/// The order of keys is that of Fabric's own tools.
+/// The content of `metadata.json`, with its keys in the same order as in Fabric's tools.
 #[derive(Serialize)]
 struct Metadata<'a> {
     #[serde(rename = "type")]
@@ -52,11 +52,10 @@ struct Metadata<'a> {
     label: &'a str,
 }
 
-/// Packs `code` under `label`, with the indexes for `CouchDB` beside it.
+/// Builds a package from a label, code and `CouchDB` indexes.
 ///
-/// # Errors
-/// A label, address, digest or index that a peer or its builder would refuse, and indexes beside an
-/// archive of the caller's, which would have to be unpacked for them.
+/// Fails if a peer or its builder would reject the label, address, digest or an index. Also fails if indexes are combined with a
+/// prebuilt archive, because adding them would require unpacking it.
 pub fn build(label: &str, code: &Code, indexes: &[Index]) -> Result<Package, PackageError> {
     check_label(label)?;
     code.check(label)?;
@@ -75,11 +74,9 @@ pub fn build(label: &str, code: &Code, indexes: &[Index]) -> Result<Package, Pac
     })
 }
 
-/// Packs sources for [`Code::Archive`] and for chaincodes of 1.x: the paths as the language wants them
-/// (`src/...`), in their order, with fixed owners, modes and times.
+/// Archives source files for [`Code::Archive`] or for a Fabric 1.x chaincode, in path order and with fixed owners, modes and times.
 ///
-/// # Errors
-/// A path that is absolute, leads out of the archive or is too long.
+/// The paths must follow the language's layout, such as `src/...`. Fails if a path is absolute, escapes the archive, or is too long.
 pub fn archive(files: &BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>, PackageError> {
     let mut list: Vec<(&str, &[u8])> = Vec::new();
     for (path, content) in files {
@@ -89,15 +86,12 @@ pub fn archive(files: &BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>, PackageErro
     Ok(gzip::store(&tar::write(&list)?))
 }
 
-/// The id that a peer gives to the package `bytes` with this label.
+/// Returns the ID that a peer assigns to the package `bytes` with this label.
 pub fn package_id(label: &str, bytes: &[u8]) -> String {
     format!("{label}:{}", hex::encode(Sha256::digest(bytes)))
 }
 
-/// Checks the label of a package: `^[A-Za-z0-9][A-Za-z0-9_.+-]*$`.
-///
-/// # Errors
-/// [`PackageError::Label`].
+/// Checks that a package label matches `^[A-Za-z0-9][A-Za-z0-9_.+-]*$`.
 pub fn check_label(label: &str) -> Result<(), PackageError> {
     let mut characters = label.chars();
     let first = characters.next().is_some_and(|c| c.is_ascii_alphanumeric());

@@ -1,52 +1,50 @@
-//! The HTTP interface through which an orderer joins and leaves channels (since 2.3).
+//! The channel participation API, through which an orderer joins and leaves channels. Added in Fabric 2.3.
 //!
-//! Requests as paths and bytes, answers as types. A join carries block 0 as the one file of a form;
-//! check the block first: some broken ones kill an orderer for good. The interface has no TLS when it
-//! listens on loopback only, and else wants a client certificate.
+//! This module builds request paths and bodies, and parses responses. A join uploads block 0 as the only file in a multipart form.
+//! Validate the block first, because some malformed blocks crash an orderer permanently.
+//!
+//! The API runs without TLS if it only listens on loopback. Otherwise it requires a client certificate.
 
 use serde::Deserialize;
 use thiserror::Error;
 
 use crate::failure::Verdict;
 
-/// Path of all channels: GET lists them, POST joins one.
+/// The path of the channel collection. GET lists the channels, and POST joins a channel.
 pub const CHANNELS: &str = "/participation/v1/channels";
-/// Largest body that an orderer takes unless `ORDERER_CHANNELPARTICIPATION_MAXREQUESTBODYSIZE` says otherwise.
+/// The default limit on the size of a request body. `ORDERER_CHANNELPARTICIPATION_MAXREQUESTBODYSIZE` overrides it.
 pub const MAX_BODY: usize = 1024 * 1024;
-/// Name of the form's one part.
+/// The name of the form field that holds the block.
 const PART: &str = "config-block";
 
-/// A request that cannot be made.
+/// An error from building a request.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum RequestError {
-    /// Names of channels go into paths.
+    /// The channel name is invalid, and is unsafe to use in a path.
     #[error(
         "invalid channel name {0:?}: expected at most 249 lowercase letters, digits, dots and dashes, starting with a letter"
     )]
     Channel(String),
-    /// What parts a form.
+    /// The multipart boundary is invalid.
     #[error(
         "invalid multipart boundary {0:?}: expected 1 to 70 letters, digits, dashes or underscores"
     )]
     Boundary(String),
-    /// It would end the part too early.
+    /// The block contains the boundary, which would end the form part early.
     #[error("the block contains the multipart boundary {0:?}; use a different boundary")]
     BoundaryInBlock(String),
 }
 
-/// Body and content type of a join.
+/// The body and content type of a join request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinRequest {
-    /// Value of the header `content-type`.
+    /// The value of the `content-type` header.
     pub content_type: String,
-    /// The form.
+    /// The multipart form.
     pub body: Vec<u8>,
 }
 
-/// Path of one channel: GET tells its state, DELETE leaves it.
-///
-/// # Errors
-/// A name that no channel may have.
+/// Returns the path of a channel, or fails if the name is invalid. GET returns the channel's state, and DELETE leaves the channel.
 pub fn channel_path(channel: &str) -> Result<String, RequestError> {
     let first = channel.starts_with(|c: char| c.is_ascii_lowercase());
     let rest = channel
@@ -59,10 +57,9 @@ pub fn channel_path(channel: &str) -> Result<String, RequestError> {
     }
 }
 
-/// The form that joins an orderer to the channel of `block` (RFC 7578, one file part).
+/// Builds the multipart form (RFC 7578) that joins an orderer to the channel of `block`.
 ///
-/// # Errors
-/// A boundary that is malformed or occurs in the block; random ones do not.
+/// Fails if the boundary is malformed or occurs in the block. Use a random boundary to avoid this.
 pub fn join_request(block: &[u8], boundary: &str) -> Result<JoinRequest, RequestError> {
     let plain = boundary
         .bytes()
@@ -86,111 +83,111 @@ pub fn join_request(block: &[u8], boundary: &str) -> Result<JoinRequest, Request
     })
 }
 
-/// What an orderer is in a channel.
+/// An orderer's role in a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Relation {
-    /// It takes part in the consensus.
+    /// The orderer takes part in consensus.
     Consenter,
-    /// It only fetches blocks: also the sign of a TLS key that is not in the channel's consenters.
+    /// The orderer only replicates blocks. This also happens if its TLS key is missing from the channel's consenter set.
     Follower,
-    /// It follows the configuration only (system channels).
+    /// The orderer only tracks the config. This occurs with a system channel.
     ConfigTracker,
-    /// The consensus does not tell (solo, kafka), or anything newer than this.
+    /// The consensus type has no roles (`solo` and `kafka`), or the role is from a newer Fabric release.
     #[serde(other)]
     Other,
 }
 
-/// What a channel does on an orderer.
+/// The status of a channel on an orderer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It runs.
+    /// The channel is running.
     Active,
-    /// It fetches the blocks up to the one that it joined with.
+    /// The orderer is fetching the blocks up to the block that it joined with.
     Onboarding,
-    /// It does not run: an orderer that was taken out of the consenters.
+    /// The channel is not running, because the orderer was removed from the consenter set.
     Inactive,
-    /// It could not be removed.
+    /// The orderer failed to remove the channel.
     Failed,
-    /// Anything newer than this.
+    /// A status from a newer Fabric release.
     #[serde(other)]
     Unknown,
 }
 
-/// A channel on an orderer.
+/// The state of one channel on an orderer.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Channel {
-    /// Its name.
+    /// The name of the channel.
     pub name: String,
-    /// What the orderer is in it.
+    /// The orderer's role in the channel.
     #[serde(rename = "consensusRelation")]
     pub relation: Relation,
-    /// What it does.
+    /// The status of the channel on this orderer.
     pub status: State,
-    /// Number of blocks.
+    /// The number of blocks in the ledger.
     pub height: u64,
 }
 
 impl Channel {
-    /// Whether the orderer takes part: joined, running and a consenter. It says nothing about a leader.
+    /// Returns whether the channel is running and the orderer is a consenter. This does not imply that the channel has a leader.
     pub fn is_active_consenter(&self) -> bool {
         self.relation == Relation::Consenter && self.status == State::Active
     }
 }
 
-/// The channels of an orderer.
+/// The channels that an orderer has joined.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Channels {
-    /// The system channel of an orderer that was started with a genesis block; up to 2.5.
+    /// The system channel, if the orderer was started with a genesis block. Only Fabric 2.5 and earlier support this.
     pub system: Option<String>,
-    /// The others, sorted.
+    /// The application channels, sorted by name.
     pub channels: Vec<String>,
 }
 
-/// An orderer's refusal.
+/// An error response from the channel participation API.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ParticipationError {
-    /// 400: the block, or what it configures, is not valid.
+    /// 400: the block or its config is invalid.
     #[error("the orderer rejected the block: {0}")]
     Invalid(String),
-    /// 403: it has application channels and shall join a system channel.
+    /// 403: the orderer has application channels, so it cannot join a system channel.
     #[error("the orderer is not allowed to join the channel: {0}")]
     Forbidden(String),
-    /// 404: it has not joined the channel.
+    /// 404: the orderer has not joined the channel.
     #[error("the orderer has not joined the channel: {0}")]
     NotFound(String),
-    /// 405: it has joined the channel already.
+    /// 405: the orderer has already joined the channel.
     #[error("the orderer has already joined the channel: {0}")]
     Exists(String),
-    /// 405: it has a system channel, through which channels are made.
+    /// 405: the orderer has a system channel, so channels must be created through that channel.
     #[error("the orderer has a system channel: {0}")]
     SystemChannel(String),
     /// 409: the channel is being removed.
     #[error("the orderer is still removing the channel: {0}")]
     PendingRemoval(String),
-    /// 500: what was there of the channel could not be removed.
+    /// 500: the orderer failed to remove the channel's remaining data.
     #[error("the orderer failed: {0}")]
     Failed(String),
-    /// 503: the interface is off, or something in front of the orderer has no orderer.
+    /// 503: the API is disabled, or a proxy cannot reach the orderer.
     #[error("the orderer's channel participation API is unavailable: {0}")]
     Unavailable(String),
-    /// Anything else.
+    /// Any other response.
     #[error("the orderer returned HTTP {status}: {text}")]
     Other {
-        /// Status of HTTP.
+        /// The HTTP status code.
         status: u16,
-        /// Text of the error, or the beginning of the body.
+        /// The error message, or the start of the body.
         text: String,
     },
-    /// A status that promises an answer, without the answer.
+    /// The status indicates success, but the body is not the expected JSON.
     #[error("the orderer's response is not the expected JSON: {0}")]
     Malformed(String),
 }
 
 impl ParticipationError {
-    /// What to do about it. Verify after [`Verdict::Done`] that the channel is the same one: the
-    /// orderer compares names only.
+    /// Returns how the caller should handle the error. After [`Verdict::Done`], verify that the orderer has the intended channel,
+    /// because the orderer only compares names.
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Exists(_) => Verdict::Done,
@@ -207,26 +204,17 @@ impl ParticipationError {
     }
 }
 
-/// Reads the answer to a join: 201, or a refusal.
-///
-/// # Errors
-/// The refusal.
+/// Parses the response to a join request. Fails unless the status is 201.
 pub fn read_join(status: u16, body: &[u8]) -> Result<Channel, ParticipationError> {
     read(status, 201, body)
 }
 
-/// Reads the answer to GET of one channel.
-///
-/// # Errors
-/// [`ParticipationError::NotFound`] when the orderer has not joined it; others.
+/// Parses the response to a GET of one channel. Fails with [`ParticipationError::NotFound`] if the orderer has not joined it.
 pub fn read_channel(status: u16, body: &[u8]) -> Result<Channel, ParticipationError> {
     read(status, 200, body)
 }
 
-/// Reads the answer to GET of all channels.
-///
-/// # Errors
-/// A refusal, such as 503 when the interface is off.
+/// Parses the response to a GET of all channels. Fails on an error status, such as 503 if the API is disabled.
 pub fn read_list(status: u16, body: &[u8]) -> Result<Channels, ParticipationError> {
     #[derive(Deserialize)]
     struct Short {
@@ -255,10 +243,7 @@ pub fn read_list(status: u16, body: &[u8]) -> Result<Channels, ParticipationErro
     })
 }
 
-/// Reads the answer to DELETE of a channel: 204, or a refusal.
-///
-/// # Errors
-/// The refusal.
+/// Parses the response to a DELETE of a channel. Fails unless the status is 204.
 pub fn read_removal(status: u16, body: &[u8]) -> Result<(), ParticipationError> {
     if status == 204 {
         Ok(())
@@ -283,7 +268,7 @@ fn refusal(status: u16, body: &[u8]) -> ParticipationError {
     struct Refusal {
         error: String,
     }
-    // A proxy answers with a page instead.
+    // A proxy may return an HTML page instead of JSON.
     let text = serde_json::from_slice(body).map_or_else(
         |_| String::from_utf8_lossy(body).chars().take(200).collect(),
         |refusal: Refusal| refusal.error,

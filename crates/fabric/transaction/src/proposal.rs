@@ -1,8 +1,10 @@
-//! Proposals: calls of chaincodes, of users and of the system, signed by a client.
+//! Builds signed proposals, which call user or system chaincodes.
 //!
-//! Built as Fabric's own client builds them: version and epoch 0, type 3, but type 1 where that
-//! client joins a peer to a channel. The transaction's id is SHA-256 over nonce and creator; a peer
-//! checks it, and that the signer is known in the channel, or to itself when no channel is named.
+//! Proposals match the output of Fabric's own client. The version and epoch are 0. The header type is 3 (endorser transaction), except
+//! that a channel join uses type 1 (config).
+//!
+//! The transaction ID is the SHA-256 hash of the nonce and creator, and peers verify it. Peers also verify the signer against the
+//! channel's MSPs, or against their local MSP if the proposal names no channel.
 
 pub mod arguments;
 pub mod legacy;
@@ -26,30 +28,30 @@ use thiserror::Error;
 use crate::failure::{self, Verdict};
 use crate::grpc::{self, FrameError};
 
-/// Length of a nonce, by convention.
+/// The conventional length of a nonce, in bytes.
 pub const NONCE: usize = 24;
 
-/// A call of a chaincode.
+/// A call to a chaincode.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// Name of the channel; empty for calls that concern the peer alone, which are not endorsed.
+    /// The name of the channel. Empty for calls that only concern the peer, which are not endorsed.
     pub channel: String,
-    /// Name of the chaincode.
+    /// The name of the chaincode.
     pub chaincode: String,
-    /// Function and arguments.
+    /// The function name, followed by its arguments.
     pub args: Vec<Vec<u8>>,
-    /// Private input.
+    /// The transient data, which is private input for the chaincode.
     pub transient: BTreeMap<String, Vec<u8>>,
-    /// The call that initialises a chaincode with `init_required`.
+    /// Whether this call initializes a chaincode that has `init_required` set.
     pub is_init: bool,
-    /// The type that Fabric's own client writes here; peers ignore it.
+    /// The chaincode type that Fabric's own client sends for this call. Peers ignore it.
     pub kind: ChaincodeType,
-    /// Type in the channel header.
+    /// The type in the channel header.
     pub header: HeaderType,
 }
 
 impl Call {
-    /// A call of a user's chaincode, for a transaction or a query.
+    /// Creates a call to a user chaincode, for either a transaction or a query.
     pub fn new(channel: &str, chaincode: &str, args: Vec<Vec<u8>>) -> Self {
         Self {
             channel: channel.to_owned(),
@@ -63,25 +65,26 @@ impl Call {
     }
 }
 
-/// Nonce and time of a message, which make it unique. The caller provides them, since nothing here has a clock.
+/// The nonce and time that make a message unique. The caller supplies them, because this crate has no clock or random number generator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stamp {
-    /// Random bytes, never used twice.
+    /// Random bytes that must never be reused.
     pub nonce: [u8; NONCE],
-    /// Now. Deliveries, and proposals from 3.1 on, are refused when it is 15 minutes off.
+    /// The current time. Nodes reject Deliver requests if it is off by more than 15 minutes. Since Fabric 3.1, they also reject
+    /// proposals.
     pub time: Timestamp,
-    /// SHA-256 of the client's TLS certificate in DER; needed with mutual TLS for deliver only.
+    /// The SHA-256 hash of the client's DER-encoded TLS certificate. Only Deliver requests over mutual TLS need it.
     pub tls_cert_hash: Option<[u8; 32]>,
 }
 
-/// A proposal that is ready to be sent, to any number of peers.
+/// A signed proposal that can be sent to any number of peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PreparedProposal {
-    /// Id of the transaction that may come of it.
+    /// The ID that the resulting transaction will have.
     pub tx_id: String,
-    /// Name of the channel; empty for none.
+    /// The name of the channel, or empty if the call names no channel.
     pub channel: String,
-    /// The two headers, as they are signed.
+    /// The channel header and signature header, exactly as they were signed.
     pub header: Header,
     /// Encoded [`ChaincodeInvocationSpec`].
     pub input: Vec<u8>,
@@ -90,12 +93,12 @@ pub struct PreparedProposal {
 }
 
 impl PreparedProposal {
-    /// Body of the request to `Endorser/ProcessProposal`.
+    /// Returns the request body for `Endorser/ProcessProposal`.
     pub fn body(&self) -> Vec<u8> {
         grpc::frame(&self.signed.encode_to_vec())
     }
 
-    /// The payload as it goes into a transaction: without the transient map.
+    /// Returns the payload without its transient map, as it appears in a transaction.
     pub fn public_payload(&self) -> Vec<u8> {
         ChaincodeProposalPayload {
             input: self.input.clone(),
@@ -104,7 +107,7 @@ impl PreparedProposal {
         .encode_to_vec()
     }
 
-    /// The hash that each endorser puts into its answer.
+    /// Returns the proposal hash that each endorser includes in its response.
     pub fn hash(&self) -> [u8; 32] {
         Sha256::new()
             .chain_update(&self.header.channel_header)
@@ -115,7 +118,7 @@ impl PreparedProposal {
     }
 }
 
-/// Id of the transaction that `creator` makes with `nonce`.
+/// Computes the transaction ID from a nonce and a creator.
 pub fn tx_id(nonce: &[u8], creator: &[u8]) -> String {
     hex::encode(
         Sha256::new()
@@ -125,7 +128,7 @@ pub fn tx_id(nonce: &[u8], creator: &[u8]) -> String {
     )
 }
 
-/// Builds and signs the proposal of a call.
+/// Builds and signs the proposal for a call.
 pub fn prepare(call: &Call, signer: &dyn Signer, stamp: &Stamp) -> PreparedProposal {
     let creator = signer.creator();
     let tx_id = tx_id(&stamp.nonce, &creator);
@@ -189,33 +192,33 @@ pub fn prepare(call: &Call, signer: &dyn Signer, stamp: &Stamp) -> PreparedPropo
     }
 }
 
-/// Why an answer to a proposal gives no result.
+/// An error from reading a proposal response.
 #[derive(Debug, Error)]
 pub enum AnswerError {
-    /// The body is not one message of gRPC.
+    /// The body is not exactly one gRPC message.
     #[error("the peer's proposal response is malformed")]
     Frame(#[source] FrameError),
     /// The message cannot be decoded.
     #[error("cannot decode the peer's {what}")]
     Decode {
-        /// Name of the message.
+        /// The name of the message type.
         what: &'static str,
-        /// What prost says.
+        /// The decoding error.
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
-    /// The answer has no response in it.
+    /// The message has no `response` field.
     #[error(
         "the proposal response has no `response` field; check that the address belongs to a peer"
     )]
     Empty,
-    /// The peer or the chaincode says no.
+    /// The peer or the chaincode rejected the proposal.
     #[error(transparent)]
     Refused(#[from] Refusal),
 }
 
 impl AnswerError {
-    /// What to do about it.
+    /// Returns how the caller should handle the error.
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Refused(refusal) => refusal.verdict(),
@@ -224,18 +227,19 @@ impl AnswerError {
     }
 }
 
-/// A peer or a chaincode says no.
+/// An error response from a peer or a chaincode.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("status {status}: {message}")]
 pub struct Refusal {
-    /// Usually 500; 404 for what the lifecycle does not know; chaincodes may use any from 400.
+    /// The status code, usually 500. The lifecycle returns 404 for unknown objects, and chaincodes may use any code of 400 or higher.
     pub status: i32,
-    /// The text.
+    /// The error message.
     pub message: String,
 }
 
 impl Refusal {
-    /// What to do about it. Only the text tells: a peer has no status for "try again".
+    /// Returns how the caller should handle the error. This relies on the message, because peers have no status code for temporary
+    /// errors.
     pub fn verdict(&self) -> Verdict {
         failure::known_error(&self.message).map_or(
             if self.status == 404 {
@@ -247,25 +251,20 @@ impl Refusal {
         )
     }
 
-    /// The cause in plain words, where it is known.
+    /// Returns an explanation for users, if the error is a known one.
     pub fn explanation(&self) -> Option<&'static str> {
         failure::known_error(&self.message).map(|known| known.explanation)
     }
 }
 
-/// Decodes the body of an answer; check the status of the call first.
-///
-/// # Errors
-/// A body that is not one such message.
+/// Decodes a response body. Check the gRPC status of the call first.
 pub fn read_answer(body: &[u8]) -> Result<ProposalResponse, AnswerError> {
     let message = grpc::single_message(body, grpc::MAX_MESSAGE).map_err(AnswerError::Frame)?;
     decode("ProposalResponse", message)
 }
 
-/// The response of an answer, if it is a success: status 200 to 399, or the 0 that 1.x gives for a join.
-///
-/// # Errors
-/// The refusal.
+/// Returns the chaincode's response if its status is a success, and fails otherwise. Success is 200 to 399, or the 0 that Fabric 1.x
+/// returns for a join.
 pub fn success(answer: &ProposalResponse) -> Result<&Response, AnswerError> {
     let response = answer.response.as_ref().ok_or(AnswerError::Empty)?;
     if response.status == 0 || (200..400).contains(&response.status) {
@@ -278,10 +277,7 @@ pub fn success(answer: &ProposalResponse) -> Result<&Response, AnswerError> {
     }
 }
 
-/// The result of a query or of a call of the lifecycle, as a message.
-///
-/// # Errors
-/// A refusal, or a result that is no such message.
+/// Decodes the result of a query or lifecycle call as `T`. Fails if the call was rejected or the result is malformed.
 pub fn result<T: Message + Default>(answer: &ProposalResponse) -> Result<T, AnswerError> {
     decode("result", &success(answer)?.payload)
 }

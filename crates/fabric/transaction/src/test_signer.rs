@@ -1,4 +1,4 @@
-//! A signer for tests, with keys that everybody knows.
+//! A signer for tests, with publicly known keys.
 
 use fabric_proto::common::Timestamp;
 use fabric_proto::msp::SerializedIdentity;
@@ -8,7 +8,7 @@ use p256::ecdsa::{Signature, SigningKey};
 
 use crate::proposal::Stamp;
 
-/// Signs with a key made of one byte.
+/// A signer whose private key is one byte, repeated 32 times.
 pub(crate) struct TestSigner {
     key: SigningKey,
     number: u8,

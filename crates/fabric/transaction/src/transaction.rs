@@ -1,4 +1,4 @@
-//! Puts a proposal and its endorsements together into an envelope for the orderers.
+//! Assembles a proposal and its endorsements into a transaction envelope for the orderers.
 
 #[cfg(test)]
 mod tests;
@@ -13,21 +13,20 @@ use thiserror::Error;
 use crate::endorsement::Endorsed;
 use crate::proposal::PreparedProposal;
 
-/// Why no transaction can be made.
+/// An error from assembling a transaction.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum TransactionError {
-    /// Peers refuse a transaction that another identity signed than the proposal.
+    /// The signer is not the proposal's creator, so peers would reject the transaction.
     #[error("transaction {0} and its proposal have different signers")]
     Signer(String),
-    /// A call without a channel cannot be ordered.
+    /// The proposal names no channel, so it cannot be ordered.
     #[error("proposal {0} has no channel, so its result cannot be submitted as a transaction")]
     NoChannel(String),
 }
 
-/// Makes the signed envelope of a transaction. Private input stays out of it.
+/// Builds the signed envelope of a transaction, without the transient data.
 ///
-/// # Errors
-/// Another signer than the proposal's, or a proposal without a channel.
+/// Fails if the signer is not the proposal's creator, or if the proposal names no channel.
 pub fn assemble(
     prepared: &PreparedProposal,
     endorsed: &Endorsed,

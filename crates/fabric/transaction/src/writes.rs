@@ -1,4 +1,4 @@
-//! Finds out where endorsed transactions write.
+//! Inspects the write sets of endorsed transactions.
 
 use fabric_proto::Message as _;
 use fabric_proto::common::{BlockMetadataIndex, Envelope};
@@ -27,7 +27,7 @@ fn written_collections(namespace: &NsReadWriteSet) -> impl Iterator<Item = &Stri
         .map(|collection| &collection.collection_name)
 }
 
-/// Whether a response is endorsed, writes nothing and emits no event.
+/// Returns whether a response is endorsed, writes nothing and emits no event.
 pub fn is_read_only(response: &ProposalResponse) -> bool {
     let only_reads = |namespace: &NsReadWriteSet| {
         let mut public = namespace.rwset.iter();
@@ -42,7 +42,7 @@ pub fn is_read_only(response: &ProposalResponse) -> bool {
         .is_some_and(|namespaces| namespaces.iter().all(only_reads))
 }
 
-/// The chaincode and the collection of each valid private write whose data did not come with the block.
+/// Returns the chaincode and collection of each valid private write whose data was not delivered with the block.
 pub fn missing_private_data(delivered: &BlockAndPrivateData) -> Vec<(String, String)> {
     let block = delivered.block.iter();
     let codes = block

@@ -1,7 +1,7 @@
-//! What comes next in the life of a chaincode, as a function of what was found.
+//! Determines the next step of the chaincode lifecycle from the observed state.
 //!
-//! The state is queried anew before each step and never remembered, so a run that stopped anywhere is
-//! finished by the next, and two runs at once do no harm.
+//! The caller queries the state before each step, and never caches it. So a new run resumes an interrupted run, and concurrent runs are
+//! safe.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,109 +10,109 @@ use thiserror::Error;
 
 use super::{Definition, Difference, InvalidDefinition};
 
-/// What an organisation has approved.
+/// An organization's approval of a chaincode definition.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Approved {
-    /// The definition, with its sequence.
+    /// The approved definition, including its sequence number.
     pub definition: Definition,
-    /// The package that it runs; none when it approved without code.
+    /// The ID of the approved package, or `None` if the organization approved without a package.
     pub package_id: Option<String>,
 }
 
-/// An organisation that the caller acts for.
+/// An organization that the caller acts for.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Organisation {
-    /// The package that its peers shall run; none when it shall approve without code.
+    /// The ID of the package that its peers should run, or `None` to approve without a package.
     pub package_id: Option<String>,
-    /// Peers that shall have the package, each with the ids that are installed on it.
+    /// The peers that need the package, each with the IDs of its installed packages.
     pub peers: BTreeMap<String, BTreeSet<String>>,
-    /// What it has approved at the sequence that [`target`] gives. Query that sequence, not 0: the
-    /// newest approval may be for a later sequence that was never committed.
+    /// The organization's approval for the sequence that [`target`] returns. Query that sequence instead of 0, because the latest
+    /// approval may be for a later sequence that was never committed.
     pub approved: Option<Approved>,
 }
 
-/// What was found on a channel about one chaincode.
+/// The observed state of one chaincode in a channel.
 #[derive(Clone, Debug, PartialEq)]
 pub struct State {
     /// The committed definition.
     pub committed: Option<Definition>,
-    /// The organisations that the caller acts for, by membership provider.
+    /// The organizations that the caller acts for, by MSP ID.
     pub organisations: BTreeMap<String, Organisation>,
-    /// All organisations of the channel, with whether each has approved the definition that
-    /// [`target`] gives: result of `CheckCommitReadiness`, or `approvals` of the committed one.
+    /// Whether each organization in the channel has approved the definition that [`target`] returns. This comes from
+    /// `CheckCommitReadiness`, or from the `approvals` of the committed definition.
     pub approvals: BTreeMap<String, bool>,
-    /// Whether the organisations that have approved, with all that the caller acts for, satisfy the
-    /// channel's policy about commits (`LifecycleEndorsement`): they are who can endorse one.
+    /// Whether enough organizations can endorse a commit to satisfy the channel's `LifecycleEndorsement` policy. This counts the
+    /// caller's organizations, and the others that have approved.
     pub can_commit: bool,
 }
 
-/// What to do next. Parts of one step may be done at the same time.
+/// The next step of the lifecycle. The actions within one step can run concurrently.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
-    /// Install packages: organisation, peer and id of the package.
+    /// Install packages. Each entry holds an organization, a peer and a package ID.
     Install(Vec<(String, String, String)>),
-    /// Approve the definition, each organisation with its package.
+    /// Approve the definition for each organization, with that organization's package.
     Approve {
-        /// The definition with its sequence.
+        /// The definition, including its sequence number.
         definition: Box<Definition>,
-        /// Organisation and id of its package, if it runs one.
+        /// Each organization, with its package ID if it runs the chaincode.
         organisations: Vec<(String, Option<String>)>,
     },
-    /// Commit the definition, endorsed by a peer of each of these organisations.
+    /// Commit the definition, with an endorsement from one peer of each organization in `endorsers`.
     Commit {
-        /// The definition with its sequence.
+        /// The definition, including its sequence number.
         definition: Box<Definition>,
-        /// The organisations of the caller, which have approved.
+        /// The caller's organizations, all of which have approved.
         endorsers: Vec<String>,
-        /// Organisations of others that have approved: when those of the caller are not enough for the channel's policy,
-        /// some of these must endorse too.
+        /// The other organizations that have approved. Some of them must also endorse if `endorsers` does not satisfy the channel's
+        /// policy.
         other_approvers: Vec<String>,
     },
-    /// Others must act first.
+    /// Wait for other organizations to approve.
     Wait(Waiting),
-    /// Everything is as requested. A definition with `init_required` may still need its first call, which no query shows.
+    /// The chaincode matches the request. With `init_required`, it may still need its init call, which no query can detect.
     Done,
 }
 
-/// What others must do.
+/// The approvals that a commit is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiting {
-    /// Organisations that have not approved the definition.
+    /// The organizations that have not approved the definition.
     pub missing: Vec<String>,
-    /// How many have approved.
+    /// The number of organizations that have approved.
     pub approved: usize,
-    /// How many there are.
+    /// The total number of organizations.
     pub all: usize,
 }
 
-/// Why a requested definition cannot be committed.
+/// The reason why a requested definition cannot be committed.
 #[derive(Clone, Debug, Error, PartialEq)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum DefinitionError {
     /// The definition itself is not valid.
     #[error(transparent)]
     Invalid(#[from] InvalidDefinition),
-    /// A later one is committed.
+    /// A later sequence is already committed.
     #[error(
         "sequence {requested} of chaincode {name}: sequence {committed} is already committed; expected {} (or 0 for the next one)", .committed + 1
     )]
     Old {
         name: String,
         requested: i64,
-        /// The one that is committed.
+        /// The committed sequence number.
         committed: i64,
     },
-    /// Sequences have no gaps.
+    /// The requested sequence skips a number.
     #[error(
         "sequence {requested} of chaincode {name}: expected {expected}, because sequence numbers must be consecutive"
     )]
     Gap {
         name: String,
         requested: i64,
-        /// The next one.
+        /// The next sequence number.
         expected: i64,
     },
-    /// This sequence is taken by other content.
+    /// The sequence is already committed with different content.
     #[error(
         "sequence {sequence} of chaincode {name} is already committed with a different {}: expected sequence {}",
         .differences.iter().map(|d| d.part).collect::<Vec<_>>().join(", "), .sequence + 1
@@ -120,15 +120,15 @@ pub enum DefinitionError {
     Taken {
         name: String,
         sequence: i64,
-        /// In what they differ.
+        /// The fields that differ.
         differences: Vec<Difference>,
     },
 }
 
-/// The requested definition with its sequence: that of the committed one when nothing differs, else the next.
+/// Returns the requested definition with its sequence number resolved. Sequence 0 resolves to the committed sequence if nothing
+/// differs, and to the next sequence otherwise.
 ///
-/// # Errors
-/// A definition that is not valid, or whose own sequence does not fit what is committed.
+/// Fails if the definition is invalid, or if it conflicts with the committed definition.
 pub fn target(
     wanted: &Definition,
     committed: Option<&Definition>,
@@ -175,14 +175,14 @@ pub fn target(
     })
 }
 
-/// Which peers lack the package of their organisation: organisation, peer and id of the package.
+/// Returns the organization, peer and package ID for each peer that lacks its organization's package.
 pub fn missing_installs(
-    organisations: &BTreeMap<String, Organisation>,
+    organizations: &BTreeMap<String, Organisation>,
 ) -> Vec<(String, String, String)> {
     let mut missing_installs = Vec::new();
-    for (name, organisation) in organisations {
-        for (peer, installed) in &organisation.peers {
-            if let Some(package) = &organisation.package_id
+    for (name, organization) in organizations {
+        for (peer, installed) in &organization.peers {
+            if let Some(package) = &organization.package_id
                 && !installed.contains(package)
             {
                 missing_installs.push((name.clone(), peer.clone(), package.clone()));
@@ -192,10 +192,7 @@ pub fn missing_installs(
     missing_installs
 }
 
-/// The next step towards `wanted`.
-///
-/// # Errors
-/// As [`target`].
+/// Returns the next step toward `wanted`. Fails in the same cases as [`target`].
 pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError> {
     let definition = target(wanted, state.committed.as_ref())?;
 
@@ -204,17 +201,17 @@ pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError>
         return Ok(Step::Install(missing_installs));
     }
 
-    let has_approved = |organisation: &Organisation| {
-        organisation.approved.as_ref().is_some_and(|approved| {
-            approved.package_id == organisation.package_id
+    let has_approved = |organization: &Organisation| {
+        organization.approved.as_ref().is_some_and(|approved| {
+            approved.package_id == organization.package_id
                 && approved.definition.differences(&definition).is_empty()
         })
     };
     let approvals: Vec<_> = state
         .organisations
         .iter()
-        .filter(|(_, organisation)| !has_approved(organisation))
-        .map(|(name, organisation)| (name.clone(), organisation.package_id.clone()))
+        .filter(|(_, organization)| !has_approved(organization))
+        .map(|(name, organization)| (name.clone(), organization.package_id.clone()))
         .collect();
     if !approvals.is_empty() {
         return Ok(Step::Approve {
@@ -226,7 +223,7 @@ pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError>
         return Ok(Step::Done);
     }
 
-    // What the caller's own peers say of their approvals is newer than what one peer says of all.
+    // For the caller's organizations, trust their own peers. Their answers are more recent than one peer's list of all approvals.
     let all: BTreeSet<&String> = state
         .approvals
         .keys()
@@ -239,7 +236,7 @@ pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError>
         })
         .map(|name| (*name).clone())
         .collect();
-    // A peer endorses a commit only when its own organisation has approved.
+    // A peer endorses a commit only if its own organization has approved.
     if !state.can_commit {
         return Ok(Step::Wait(Waiting {
             approved: all.len() - missing.len(),
@@ -258,21 +255,21 @@ pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError>
     })
 }
 
-/// What to do next about a chaincode of 1.x.
+/// The next step of the Fabric 1.x chaincode lifecycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LegacyStep {
-    /// Install it on the peers that do not have it.
+    /// Install the chaincode on the peers that lack it.
     Install,
-    /// Instantiate it.
+    /// Instantiate the chaincode.
     Deploy,
-    /// Move it to the requested version.
+    /// Upgrade the chaincode to the requested version.
     Upgrade,
-    /// Everything is as requested.
+    /// The chaincode matches the request.
     Done,
 }
 
-/// The next step towards `version` of a chaincode of 1.x: what is instantiated, and whether all peers
-/// have the requested version installed.
+/// Returns the next step toward `version` of a Fabric 1.x chaincode. `installed_everywhere` is true if all peers have that version
+/// installed.
 pub fn next_legacy(
     version: &str,
     installed_everywhere: bool,

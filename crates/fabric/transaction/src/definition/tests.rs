@@ -32,9 +32,9 @@ fn collection(name: &str, blocks: u64) -> CollectionConfig {
     }
 }
 
-/// Two organisations with a peer each, of a channel of `all`; nothing done.
+/// Returns an initial state in which the caller has two organizations with one peer each. `all` lists the channel's organizations.
 fn fresh(all: &[&str]) -> State {
-    let organisation = Organisation {
+    let organization = Organisation {
         package_id: Some(PACKAGE.to_owned()),
         peers: BTreeMap::from([("peer0".to_owned(), BTreeSet::new())]),
         approved: None,
@@ -42,20 +42,20 @@ fn fresh(all: &[&str]) -> State {
     State {
         committed: None,
         organisations: ["Org1MSP", "Org2MSP"]
-            .map(|name| (name.to_owned(), organisation.clone()))
+            .map(|name| (name.to_owned(), organization.clone()))
             .into(),
         approvals: all.iter().map(|name| ((*name).to_owned(), false)).collect(),
         can_commit: true,
     }
 }
 
-/// Does what a step says, as a network would.
+/// Applies a step to the state, as a real network would.
 fn act(state: &mut State, step: &Step) {
     match step {
         Step::Install(missing_installs) => {
-            for (organisation, peer, package) in missing_installs {
-                let organisation = state.organisations.get_mut(organisation).unwrap();
-                organisation
+            for (organization, peer, package) in missing_installs {
+                let organization = state.organisations.get_mut(organization).unwrap();
+                organization
                     .peers
                     .get_mut(peer)
                     .unwrap()
@@ -67,7 +67,7 @@ fn act(state: &mut State, step: &Step) {
             organisations,
         } => {
             for (name, package_id) in organisations {
-                // A peer tells what it stores: sent and read back as messages.
+                // Round-trip the approval through the messages that a peer receives and returns.
                 let args = definition.approve_args(package_id.as_deref());
                 let result = QueryApprovedChaincodeDefinitionResult {
                     sequence: args.sequence,
@@ -79,8 +79,8 @@ fn act(state: &mut State, step: &Step) {
                     init_required: args.init_required,
                     source: args.source,
                 };
-                let organisation = state.organisations.get_mut(name).unwrap();
-                organisation.approved = Some(Definition::from_approved(&args.name, &result));
+                let organization = state.organisations.get_mut(name).unwrap();
+                organization.approved = Some(Definition::from_approved(&args.name, &result));
                 state.approvals.insert(name.clone(), true);
             }
         }
@@ -107,7 +107,7 @@ fn a_chaincode_is_installed_approved_committed_and_done() {
     let mut steps = Vec::new();
     loop {
         let step = next(&wanted, &state).unwrap();
-        // Asking again changes nothing.
+        // `next` is deterministic.
         assert_eq!(step, next(&wanted, &state).unwrap());
         if step == Step::Done {
             break;
@@ -138,7 +138,7 @@ fn a_chaincode_is_installed_approved_committed_and_done() {
         ]
     );
 
-    // A run that stopped half-way goes on where it was.
+    // An interrupted run resumes where it stopped.
     let mut half = fresh(&["Org1MSP", "Org2MSP"]);
     act(&mut half, &steps[0]);
     act(
@@ -154,14 +154,14 @@ fn a_chaincode_is_installed_approved_committed_and_done() {
     assert_eq!(organisations.len(), 1);
     assert_eq!(organisations[0].0, "Org1MSP");
 
-    // A change is the next sequence, and all approve anew; a new package alone is approved again.
+    // A changed definition gets the next sequence, and needs new approvals. A new package alone is approved under the same sequence.
     let change = Definition::new("kv", "2.0");
     let Step::Approve { definition, .. } = next(&change, &state).unwrap() else {
         panic!("not an approval")
     };
     assert_eq!(definition.sequence, 2);
-    for organisation in state.organisations.values_mut() {
-        organisation.package_id = Some("kv_2:be".to_owned());
+    for organization in state.organisations.values_mut() {
+        organization.package_id = Some("kv_2:be".to_owned());
     }
     let step = next(&wanted, &state).unwrap();
     assert!(matches!(step, Step::Install(_)));
@@ -193,7 +193,7 @@ fn others_are_waited_for() {
     state.can_commit = true;
     let alone = next(&wanted, &state).unwrap();
     assert!(matches!(&alone, Step::Commit { other_approvers, .. } if other_approvers.is_empty()));
-    // One more approval: who gave it may be asked to endorse.
+    // Another organization that has approved becomes a candidate endorser.
     state.approvals.insert("Org3MSP".to_owned(), true);
     let Step::Commit {
         endorsers,
@@ -208,11 +208,11 @@ fn others_are_waited_for() {
 }
 
 #[test]
-fn an_organisation_without_code_only_approves() {
+fn an_organization_without_code_only_approves() {
     let wanted = Definition::new("kv", "1.0");
     let mut state = fresh(&["Org1MSP", "Org2MSP"]);
-    for organisation in state.organisations.values_mut() {
-        organisation.package_id = None;
+    for organization in state.organisations.values_mut() {
+        organization.package_id = None;
     }
     let step = next(&wanted, &state).unwrap();
     assert!(matches!(&step, Step::Approve { .. }));
@@ -255,7 +255,7 @@ fn sequences_fit_what_is_committed() {
 #[test]
 fn what_a_peer_fills_in_is_no_difference() {
     let wanted = Definition::new("kv", "1.0");
-    // What a peer answers when it was approved with empty plugins and no policy.
+    // A peer returns these values for a definition that was approved with empty plugins and no policy.
     let mut parameter = vec![0x12, 0x20];
     parameter.extend(DEFAULT_POLICY.as_bytes());
     assert_eq!(wanted.endorsement.encode(), parameter);
@@ -346,7 +346,7 @@ fn collections_follow_the_rules_of_peers() {
     assert!(follows(&[collection("a_1", 6)]).is_err());
 }
 
-/// Who holds the data is a list of organisations: a rule that asks for several signatures is refused by every peer.
+/// A collection's member policy is a list of organizations. Peers reject a policy that requires more than one signature.
 #[test]
 fn members_of_a_collection_are_an_or() {
     let signed = || SignaturePolicy {
@@ -357,10 +357,11 @@ fn members_of_a_collection_are_an_or() {
     };
     let checked = |rule: SignaturePolicy| {
         let mut collection = collection("a", 0);
-        let Some(CollectionConfigKind::StaticCollectionConfig(it)) = &mut collection.payload else {
+        let Some(CollectionConfigKind::StaticCollectionConfig(config)) = &mut collection.payload
+        else {
             panic!("no payload")
         };
-        it.member_orgs_policy = Some(CollectionPolicyConfig {
+        config.member_orgs_policy = Some(CollectionPolicyConfig {
             payload: Some(CollectionPolicyKind::SignaturePolicy(
                 SignaturePolicyEnvelope {
                     rule: Some(rule),

@@ -1,69 +1,68 @@
-//! Framing of messages in a body.
+//! Encodes and decodes the message frames in a gRPC body.
 //!
 //! This is hand-written because gRPC libraries own the connection, and a plugin only receives the bytes of a body.
 
 use thiserror::Error;
 
-/// Length of what stands before each message.
+/// The length of the prefix before each message.
 const PREFIX: usize = 5;
 
-/// What is wrong with a body.
+/// An error from splitting a gRPC body into messages.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum FrameError {
-    /// Compression was not offered, so nothing may be compressed.
+    /// The message is compressed, although the client did not offer compression.
     #[error(
         "message {0} of the gRPC body is compressed, or the body is not gRPC: expected a compression flag of 0"
     )]
     Compressed(usize),
-    /// A length that nobody would hold in memory.
+    /// The message exceeds the size limit.
     #[error("message {number} of the gRPC body has {length} bytes: expected at most {limit}")]
     TooLarge {
-        /// Number of the message, from 0.
+        /// The index of the message, starting at 0.
         number: usize,
-        /// What its prefix says.
+        /// The length given in the message's prefix.
         length: usize,
         /// The caller's limit.
         limit: usize,
     },
-    /// The body ends within a message.
+    /// The body ends in the middle of a message.
     #[error(
         "the gRPC body is truncated in message {number}, after {rest} bytes including the prefix"
     )]
     Truncated {
-        /// Number of the message, from 0.
+        /// The index of the message, starting at 0.
         number: usize,
-        /// Bytes that are there.
+        /// The number of bytes received for this message, including the prefix.
         rest: usize,
     },
-    /// Another number of messages than a unary call has.
+    /// The body of a unary call does not contain exactly one message.
     #[error("the gRPC body has {0} messages: expected one")]
     Count(usize),
 }
 
-/// The whole messages of a part of a body, and what is left behind them.
+/// The complete messages in a partial body, and the remaining bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frames<'a> {
     /// The messages, in order.
     pub messages: Vec<&'a [u8]>,
-    /// The beginning of the next message: put it before what arrives next.
+    /// The start of the next message. Prepend it to the next chunk of the body.
     pub rest: &'a [u8],
 }
 
-/// Puts the prefix before a message. A body for a stream is several of these in a row.
+/// Adds the frame prefix to a message. The body of a stream is a sequence of such frames.
 pub fn frame(message: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(PREFIX + message.len());
     out.push(0);
-    // Longer messages cannot be in the memory of a guest.
+    // A WebAssembly guest cannot hold a longer message in memory.
     let length = u32::try_from(message.len()).unwrap_or(u32::MAX);
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(message);
     out
 }
 
-/// Takes as many messages off a body as are there; for streams, whose bodies arrive in parts.
+/// Splits off all complete messages from a body. Use this for streams, whose bodies arrive in chunks.
 ///
-/// # Errors
-/// A compressed message or one of more than `limit` bytes.
+/// Fails if a message is compressed or is longer than `limit` bytes.
 pub fn split_frames(body: &[u8], limit: usize) -> Result<Frames<'_>, FrameError> {
     let mut messages = Vec::new();
     let mut rest = body;
@@ -89,10 +88,7 @@ pub fn split_frames(body: &[u8], limit: usize) -> Result<Frames<'_>, FrameError>
     Ok(Frames { messages, rest })
 }
 
-/// All messages of a body that has ended.
-///
-/// # Errors
-/// As [`split_frames`], and when it ends within a message.
+/// Returns all messages of a complete body. Fails like [`split_frames`], and also if the last message is truncated.
 pub fn all_messages(body: &[u8], limit: usize) -> Result<Vec<&[u8]>, FrameError> {
     let Frames { messages, rest } = split_frames(body, limit)?;
     if rest.is_empty() {
@@ -105,10 +101,9 @@ pub fn all_messages(body: &[u8], limit: usize) -> Result<Vec<&[u8]>, FrameError>
     }
 }
 
-/// The one message of a unary call's body.
+/// Returns the message in the body of a unary call. Fails like [`all_messages`], and also unless there is exactly one message.
 ///
-/// # Errors
-/// As [`all_messages`], and when there are none or several. Check the call's status first: a failed call has none.
+/// Check the call's status first, because a failed call has no message.
 pub fn single_message(body: &[u8], limit: usize) -> Result<&[u8], FrameError> {
     match all_messages(body, limit)?.as_slice() {
         [message] => Ok(message),

@@ -1,51 +1,51 @@
-//! The status of a call: out of trailers or headers, into an error that says whether to try again.
+//! Reads the status of a gRPC call, and converts a failure to an error that indicates whether to retry.
 
 use thiserror::Error;
 
 use crate::failure::{Verdict, known_error};
 
-/// Codes of gRPC.
+/// The gRPC status codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Code {
-    /// Done.
+    /// The call succeeded.
     Ok = 0,
-    /// The client ended the call.
+    /// The client canceled the call.
     Cancelled = 1,
-    /// Any error: what a peer's own errors come as.
+    /// An unclassified error. Peers return their own errors with this code.
     Unknown = 2,
     /// The request is malformed.
     InvalidArgument = 3,
-    /// Too late.
+    /// The deadline expired before the call finished.
     DeadlineExceeded = 4,
-    /// Something was not found.
+    /// The requested entity was not found.
     NotFound = 5,
-    /// Something exists already.
+    /// The entity already exists.
     AlreadyExists = 6,
-    /// The client may not do this.
+    /// The client is not authorized.
     PermissionDenied = 7,
-    /// Too much at once, or a message too large.
+    /// The node has too many concurrent requests, or a message is too large.
     ResourceExhausted = 8,
-    /// Not in this state.
+    /// The node is not in the state that the call requires.
     FailedPrecondition = 9,
-    /// Lost against another call.
+    /// The call conflicted with a concurrent call.
     Aborted = 10,
-    /// Past the end.
+    /// The request is outside the valid range.
     OutOfRange = 11,
-    /// The node does not serve this: an orderer was asked for a peer's service, or the other way round.
+    /// The node does not provide the service, for example because a peer request was sent to an orderer.
     Unimplemented = 12,
-    /// The node failed.
+    /// The node had an internal error.
     Internal = 13,
-    /// The node cannot be reached, or not yet.
+    /// The node is unreachable, or is not ready yet.
     Unavailable = 14,
-    /// Data is broken.
+    /// Data was lost or corrupted.
     DataLoss = 15,
-    /// The client is unknown.
+    /// The client is not authenticated.
     Unauthenticated = 16,
 }
 
 impl Code {
-    /// The code of a number; numbers that do not exist are [`Code::Unknown`].
+    /// Converts a numeric code. An undefined number becomes [`Code::Unknown`].
     pub fn from_number(number: u32) -> Self {
         match number {
             0 => Self::Ok,
@@ -68,7 +68,7 @@ impl Code {
         }
     }
 
-    /// The code that stands for an answer of HTTP without a status of gRPC (gRPC's http-grpc-status-mapping).
+    /// Maps the HTTP status of a response that has no gRPC status, as specified in gRPC's `http-grpc-status-mapping`.
     fn from_http(status: u16) -> Self {
         match status {
             400 => Self::Internal,
@@ -80,7 +80,7 @@ impl Code {
         }
     }
 
-    /// The name in the documents of gRPC.
+    /// Returns the name used in the gRPC documentation.
     pub fn name(self) -> &'static str {
         match self {
             Self::Ok => "OK",
@@ -103,7 +103,7 @@ impl Code {
         }
     }
 
-    /// What to do when the text tells nothing.
+    /// Returns the verdict to use if the error message is not a known one.
     fn verdict(self) -> Verdict {
         match self {
             Self::Ok => Verdict::Done,
@@ -113,34 +113,31 @@ impl Code {
     }
 }
 
-/// A call that failed.
+/// The error from a failed gRPC call.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{}: {message}", code.name())]
 pub struct CallError {
-    /// The status.
+    /// The gRPC status code.
     pub code: Code,
-    /// What the node says, decoded; or what is wrong with the answer.
+    /// The node's decoded error message, or a description of an invalid response.
     pub message: String,
 }
 
 impl CallError {
-    /// Whether to try again.
+    /// Returns how the caller should handle the error.
     pub fn verdict(&self) -> Verdict {
         known_error(&self.message).map_or_else(|| self.code.verdict(), |known| known.verdict)
     }
 
-    /// The cause in plain words, where it is known.
+    /// Returns an explanation for users, if the error is a known one.
     pub fn explanation(&self) -> Option<&'static str> {
         known_error(&self.message).map(|known| known.explanation)
     }
 }
 
-/// Looks for the status of a call that has ended: in `trailers`, else in `headers`.
+/// Checks the status of a finished call. Reads `trailers` first and then `headers`, matching names case-insensitively.
 ///
-/// Names are compared without regard to case.
-///
-/// # Errors
-/// Any status but OK, an answer that is no gRPC, and one without a status, which a broken connection leaves behind.
+/// Fails if the status is not OK, or is missing because the response is not gRPC or the connection broke.
 pub fn check<N: AsRef<str>, V: AsRef<str>>(
     http_status: u16,
     headers: &[(N, V)],
@@ -174,7 +171,7 @@ pub fn check<N: AsRef<str>, V: AsRef<str>>(
     }
 }
 
-/// Undoes the percent encoding of `grpc-message`; what is not encoded properly stays as it is.
+/// Percent-decodes `grpc-message`. Invalid escapes are left unchanged.
 fn decode(text: &str) -> String {
     let hex = |byte: Option<&u8>| char::from(*byte?).to_digit(16);
     let bytes = text.as_bytes();

@@ -51,7 +51,7 @@ fn compressed_and_huge_messages_are_refused_before_they_arrive() {
             ..
         }
     ));
-    // An answer of HTML instead of gRPC.
+    // An HTML response instead of gRPC.
     assert!(split_frames(b"<html>", LIMIT).is_err());
 }
 

@@ -1,85 +1,85 @@
-//! What a package holds: where a chaincode server listens, an image, or an archive of sources.
+//! The contents of a package: the address of a chaincode server, an image reference, or a source archive.
 
 use chain_plugin_sdk::duration;
 use serde::{Deserialize, Serialize};
 
 use super::{PackageError, gzip, json, tar};
 
-/// The longest label of a package of type `k8s`.
+/// The maximum length of the label of a `k8s` package.
 pub const KUBERNETES_LABEL: usize = 63;
 
-/// Name of the file that says where a chaincode server listens.
+/// The name of the file with a chaincode server's connection settings.
 pub(super) const CONNECTION: &str = "connection.json";
-/// Name of the file that names an image.
+/// The name of the file with the image reference.
 pub(super) const IMAGE: &str = "image.json";
-/// The folder of which peers read the indexes.
+/// The directory from which peers read indexes.
 const STATE: &str = "META-INF/statedb/couchdb/";
 
 /// The code of a package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Code {
-    /// Type `ccaas`: the chaincode runs as a server of its own, and peers dial it.
+    /// The `ccaas` type. The chaincode runs as a standalone server, and peers connect to it.
     Service(Connection),
-    /// Type `k8s`: the peer's builder starts a pod of this image.
+    /// The `k8s` type. The peer's builder starts a pod from this image.
     Image(Image),
-    /// Any other type, with an archive that the caller made.
+    /// Any other type, with an archive that the caller provides.
     Archive {
-        /// `golang`, `java`, `node`, or what an external builder looks for.
+        /// The package type: `golang`, `java`, `node`, or a type that an external builder detects.
         kind: String,
-        /// Import path of Go code; else empty.
+        /// The import path for Go code. Empty for other languages.
         path: String,
-        /// `code.tar.gz`, as it is.
+        /// The bytes of `code.tar.gz`, which are used unchanged.
         archive: Vec<u8>,
     },
 }
 
-/// Where a chaincode server listens: `connection.json` of the ccaas builder.
+/// The connection settings of a chaincode server, stored as `connection.json` for the ccaas builder.
 ///
-/// The texts may hold templates such as `{{.peername}}`, which the builder fills on each peer. The
-/// key of a client lies readable in the package on every peer: prefer TLS without client keys.
+/// Strings may contain templates such as `{{.peername}}`, which the builder expands on each peer. Avoid client authentication, because
+/// the client key is readable in the package on every peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Connection {
-    /// `host:port`; the bare name of a Service lets one package serve all namespaces.
+    /// The server's `host:port`. With an unqualified Service name, one package works in every namespace.
     pub address: String,
-    /// A duration of Go, such as `10s`. Not optional: the builder hands an empty one on, which a
-    /// peer cannot parse.
+    /// The connection timeout, as a Go duration such as `10s`. It is required, because the builder passes an empty value to the peer,
+    /// which cannot parse it.
     #[serde(default)]
     pub dial_timeout: String,
-    /// Dial with TLS; needs `root_cert`.
+    /// Whether peers connect with TLS. Requires `root_cert`.
     #[serde(default)]
     pub tls_required: bool,
-    /// Present a certificate; needs `client_key` and `client_cert`.
+    /// Whether peers present a client certificate. Requires `client_key` and `client_cert`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub client_auth_required: bool,
-    /// PEM of the client's key.
+    /// The client's private key, as PEM.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub client_key: String,
-    /// PEM of the client's certificate.
+    /// The client's certificate, as PEM.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub client_cert: String,
-    /// PEM of the authority that signed the server's certificate.
+    /// The certificate of the CA that issued the server's certificate, as PEM.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub root_cert: String,
 }
 
-/// An image by its digest: `image.json` of the Kubernetes builder.
+/// An image pinned by digest, stored as `image.json` for the Kubernetes builder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Image {
-    /// Registry and repository, without a tag.
+    /// The registry and repository, without a tag.
     pub name: String,
-    /// `sha256:` and 64 lower-case hex digits.
+    /// The digest: `sha256:` followed by 64 lowercase hex digits.
     #[serde(default)]
     pub digest: String,
 }
 
-/// An index for `CouchDB` that peers make when a chaincode is defined.
+/// A `CouchDB` index that peers create when the chaincode is defined.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Index {
-    /// The collection of private data whose index it is; none for the public state.
+    /// The private data collection to index, or `None` for the public state.
     pub collection: Option<String>,
-    /// Name of the file, which ends in `.json`.
+    /// The file name, which ends in `.json`.
     pub name: String,
-    /// The definition: a JSON object with a key `index`.
+    /// The index definition, which is a JSON object with an `index` key.
     pub definition: Vec<u8>,
 }
 
@@ -92,7 +92,7 @@ fn is_false(value: &bool) -> bool {
 }
 
 impl Connection {
-    /// A connection without TLS and with 10 s to dial.
+    /// Creates connection settings without TLS, and with a 10-second timeout.
     pub fn plain(address: &str) -> Self {
         Self {
             address: address.to_owned(),
@@ -105,10 +105,8 @@ impl Connection {
         }
     }
 
-    /// Checks what the builder and the peer check, most of it only at the first call of the chaincode.
-    ///
-    /// # Errors
-    /// [`PackageError::Connection`] with the first field that is wrong.
+    /// Runs the checks of the builder and the peer, most of which Fabric defers until the chaincode's first call. The error names the
+    /// first invalid field.
     pub fn check(&self) -> Result<(), PackageError> {
         let bad = |field, value: &str, expected| {
             Err(PackageError::Connection {
@@ -154,10 +152,7 @@ impl Connection {
 }
 
 impl Image {
-    /// Checks name and digest.
-    ///
-    /// # Errors
-    /// [`PackageError::Image`].
+    /// Checks that the name and the digest are well formed.
     pub fn check(&self) -> Result<(), PackageError> {
         let bad = |field, value: &str, expected| {
             Err(PackageError::Image {
@@ -188,7 +183,7 @@ impl Image {
 }
 
 impl Index {
-    /// An index of which the definition is at hand as JSON.
+    /// Creates an index from a parsed JSON definition.
     pub fn new(collection: Option<&str>, name: &str, definition: &serde_json::Value) -> Self {
         Self {
             collection: collection.map(str::to_owned),
@@ -197,7 +192,7 @@ impl Index {
         }
     }
 
-    /// Path of the file in the archive of the code.
+    /// Returns the path of the index file in `code.tar.gz`.
     pub fn path(&self) -> String {
         match &self.collection {
             Some(collection) => format!("{STATE}collections/{collection}/indexes/{}", self.name),
@@ -205,11 +200,10 @@ impl Index {
         }
     }
 
-    /// Checks that a package can have it. What peers take of its content is checked by
-    /// [`check_index`](super::check_index): a package that is installed already stays as it is.
+    /// Checks the file name, the collection name and the basic shape of the definition.
     ///
-    /// # Errors
-    /// [`PackageError::Index`].
+    /// [`check_index`](super::check_index) applies the peer's stricter rules for the definition. It is separate so that packages that
+    /// are already installed stay valid.
     pub fn check(&self) -> Result<(), PackageError> {
         let bad = |reason| {
             Err(PackageError::Index {
@@ -239,7 +233,7 @@ impl Index {
         Ok(())
     }
 
-    /// The index that a file of an archive is, if it is one.
+    /// Converts a file in `code.tar.gz` to an index. Returns `None` if the path is not in an index directory.
     pub(super) fn from_file(path: &str, definition: &[u8]) -> Option<Self> {
         let rest = path.strip_prefix(STATE)?;
         let (collection, name) = match rest.strip_prefix("collections/") {
@@ -258,7 +252,7 @@ impl Index {
 }
 
 impl Code {
-    /// The type that `metadata.json` gets.
+    /// Returns the package type for `metadata.json`.
     pub fn kind(&self) -> &str {
         match self {
             Self::Service(_) => "ccaas",
@@ -286,7 +280,7 @@ impl Code {
         }
     }
 
-    /// The bytes of `code.tar.gz`.
+    /// Returns the bytes of `code.tar.gz`.
     pub(super) fn archive(&self, indexes: &[Index]) -> Result<Vec<u8>, PackageError> {
         let (name, content) = match self {
             Self::Service(connection) => (CONNECTION, json(connection)?),
@@ -294,7 +288,7 @@ impl Code {
             Self::Archive { archive, .. } if indexes.is_empty() => return Ok(archive.clone()),
             Self::Archive { .. } => return Err(PackageError::IndexesBesideArchive),
         };
-        // By path: the caller's order must not change the id of the package.
+        // Sort by path, so that the order of `indexes` does not affect the package ID.
         let mut sorted = std::collections::BTreeMap::new();
         for index in indexes {
             index.check()?;
@@ -312,7 +306,7 @@ impl Code {
     }
 }
 
-/// The builder for Kubernetes (0.15) takes no label but one of RFC 1035, as a Service's name is.
+/// Checks that a label is an RFC 1035 label, like a Service name. Version 0.15 of the Kubernetes builder requires this.
 pub(super) fn check_kubernetes_label(label: &str) -> Result<(), PackageError> {
     let bytes = label.as_bytes();
     let first = bytes.first().is_some_and(u8::is_ascii_lowercase);

@@ -1,135 +1,135 @@
-//! What can be wrong with a chaincode package.
+//! Errors from building and reading chaincode packages.
 
 use thiserror::Error;
 
-/// Why a package cannot be built or is not one that a peer would take.
+/// The reason why a package cannot be built, or why a peer would reject it.
 #[derive(Debug, Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum PackageError {
-    /// The label would be refused by every peer.
+    /// The label is invalid for any package type.
     #[error(
         "invalid package label {0:?}: expected a letter or digit, followed by letters, digits and `_.+-`"
     )]
     Label(String),
-    /// The label names Kubernetes objects, which allow less.
+    /// The label is invalid for a `k8s` package, which uses it in the names of Kubernetes objects.
     #[error(
         "invalid package label {0:?}: type k8s requires a DNS label of at most 63 lowercase letters, digits and `-` \
          that starts with a letter and does not end with `-`"
     )]
     KubernetesLabel(String),
-    /// A field of `connection.json`.
+    /// A field in `connection.json` is invalid.
     #[error("invalid {field} {value:?} in connection.json: expected {expected}")]
     Connection {
-        /// The key in the file.
+        /// The JSON key of the invalid field.
         field: &'static str,
         value: String,
-        /// What a peer or its builder wants.
+        /// A description of the value that the peer or its builder expects.
         expected: &'static str,
     },
-    /// A field of `image.json`.
+    /// A field in `image.json` is invalid.
     #[error("invalid {field} {value:?} in image.json: expected {expected}")]
     Image {
-        /// The key in the file.
+        /// The JSON key of the invalid field.
         field: &'static str,
         value: String,
-        /// What the builder wants.
+        /// A description of the value that the builder expects.
         expected: &'static str,
     },
-    /// A file below `META-INF` that no peer reads, or that it refuses.
+    /// Peers would ignore or reject an index file under `META-INF`.
     #[error("index {name:?}: {reason}")]
     Index {
-        /// Path in the archive of the code.
+        /// The path in `code.tar.gz`.
         name: String,
         reason: &'static str,
     },
-    /// Two files of one name.
+    /// Two files have the same name.
     #[error("file {0:?} appears twice in the archive")]
     Duplicate(String),
-    /// Indexes cannot be put into an archive that the caller has packed.
+    /// Indexes cannot be added to a prebuilt archive.
     #[error(
         "cannot add indexes to a prebuilt code archive; put them in the archive under META-INF/statedb/couchdb/indexes"
     )]
     IndexesBesideArchive,
-    /// A name too long for the tar format or, when read, for a file system.
+    /// A name is too long for the tar format when writing, or for a file system when reading.
     #[error(
         "file name {0:?} is too long: expected at most 100 bytes, or 255 bytes if it can be split at a slash"
     )]
     Name(String),
-    /// JSON could not be written.
+    /// A file cannot be encoded as JSON.
     #[error("cannot encode a package file as JSON")]
     Write(#[source] serde_json::Error),
 
-    /// Not gzip, or broken.
+    /// The data is not a valid gzip stream.
     #[error("{part} is not a valid gzip stream: {reason}")]
     Gzip {
-        /// The package or its `code.tar.gz`.
+        /// The affected archive: the package or its `code.tar.gz`.
         part: &'static str,
         reason: std::io::Error,
     },
-    /// It unpacks to more than the caller allows.
+    /// The unpacked size exceeds the caller's limit.
     #[error("{part} unpacks to more than {limit} bytes")]
     TooLarge {
-        /// The package or its `code.tar.gz`.
+        /// The affected archive: the package or its `code.tar.gz`.
         part: &'static str,
         limit: usize,
     },
-    /// Not a tar archive, or broken.
+    /// The data is not a valid tar archive.
     #[error("{part} is not a valid tar archive: {reason}")]
     Tar {
-        /// The package or its `code.tar.gz`.
+        /// The affected archive: the package or its `code.tar.gz`.
         part: &'static str,
         reason: std::io::Error,
     },
-    /// More entries than the caller allows.
+    /// The number of entries exceeds the caller's limit.
     #[error("{part} has more than {limit} entries")]
     TooMany {
-        /// The package or its `code.tar.gz`.
+        /// The affected archive: the package or its `code.tar.gz`.
         part: &'static str,
         limit: usize,
     },
-    /// An absolute name, one with `..`, or an empty one.
+    /// An entry name is empty, is absolute, or contains `..`.
     #[error("{part}: entry name {name:?} is absolute, is empty or points outside the archive")]
     Path {
-        /// The package or its `code.tar.gz`.
+        /// The affected archive: the package or its `code.tar.gz`.
         part: &'static str,
         name: String,
     },
-    /// A folder, a link, a device, or the global header that `git archive` writes.
+    /// An entry has a disallowed type, such as a directory, link, device, or the global header that `git archive` writes.
     #[error("{part}: entry {name:?} is {kind}, which peers reject: expected {expected}")]
     Entry {
-        /// The package or its `code.tar.gz`.
+        /// The affected archive: the package or its `code.tar.gz`.
         part: &'static str,
         name: String,
         kind: &'static str,
-        /// What may stand there.
+        /// The allowed entry types.
         expected: &'static str,
     },
-    /// One of the two files is not there.
+    /// `metadata.json` or `code.tar.gz` is missing.
     #[error(
         "the package has no file {missing:?} (found {found}); names must match exactly, without `./`, as created by \
          `tar -czf package.tgz metadata.json code.tar.gz`"
     )]
     Missing {
         missing: &'static str,
-        /// What is there instead.
+        /// The names of the entries that were found.
         found: String,
     },
-    /// The builder's file is not in the code.
+    /// `code.tar.gz` lacks the file that the builder needs.
     #[error("code.tar.gz in the {kind} package has no file {missing:?} (found {found})")]
     MissingInCode {
         kind: &'static str,
         missing: &'static str,
-        /// What is there instead.
+        /// The names of the entries that were found.
         found: String,
     },
-    /// A file that is no JSON object, or has a field of another type.
+    /// A file is not a JSON object, or has a field of the wrong type.
     #[error("{file} does not contain the expected JSON object")]
     Json {
         file: &'static str,
         #[source]
         source: serde_json::Error,
     },
-    /// `metadata.json` without a type.
+    /// `metadata.json` has no type.
     #[error("metadata.json has no type: expected ccaas, k8s, golang, java, node or external")]
     Type,
 }

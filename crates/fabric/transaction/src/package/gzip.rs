@@ -9,10 +9,11 @@ use flate2::bufread::GzDecoder;
 
 use super::PackageError;
 
-/// A stored block's length is 16 bits.
+/// The maximum length of a stored block, whose length field has 16 bits.
 const STORED: usize = 65535;
 
-/// Wraps `data` without compressing it: no time, no name, unknown system, stored blocks (RFC 1951, 3.2.4).
+/// Wraps `data` in gzip without compression, using stored blocks (RFC 1951, 3.2.4). The header has no time, file name or operating
+/// system.
 pub(super) fn store(data: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(data.len() + data.len() / STORED * 5 + 32);
     out.extend_from_slice(&[0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255]);
@@ -33,7 +34,7 @@ pub(super) fn store(data: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The length modulo 2^32, as the trailer holds it.
+/// Returns the length modulo 2^32, for the `ISIZE` field of the trailer.
 fn isize_field(length: usize) -> u32 {
     u32::try_from(length as u64 & 0xffff_ffff).unwrap_or_default()
 }

@@ -1,36 +1,36 @@
-//! Checks the definition of an index for `CouchDB` by the rules of Fabric's own tools (`internal/ccmetadata/validators.go`).
+//! Validates `CouchDB` index definitions by the rules in Fabric's `internal/ccmetadata/validators.go`.
 //!
-//! A peer of 1.4 refuses the chaincode otherwise. A later one commits it, writes a line into its log, and has no index: queries
-//! are slow, or fail when they sort.
+//! A Fabric 1.4 peer rejects a chaincode with an invalid index. Later peers commit the chaincode, log a message and skip the index.
+//! Queries are then slow, and sorted queries fail.
 
 use serde_json::{Map, Value};
 use thiserror::Error;
 
-/// Why a peer refuses the definition of an index.
+/// The reason why a peer rejects an index definition.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum IndexFault {
-    /// It cannot be parsed.
+    /// The definition is not valid JSON.
     #[error("invalid JSON: {reason} at line {line}, column {column}")]
     Syntax {
-        /// What the parser says.
+        /// The parser's error message.
         reason: String,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// The column, from 1.
+        /// The column number, starting at 1.
         column: usize,
     },
-    /// A part of it is not what a peer takes.
+    /// The definition has an invalid key or value.
     #[error("{}{expected}", if pointer.is_empty() { String::new() } else { format!("{pointer}: ") })]
     Content {
-        /// JSON pointer to the part.
+        /// The JSON pointer to the invalid part.
         pointer: String,
-        /// What a peer takes there.
+        /// A description of what the peer expects.
         expected: String,
     },
 }
 
 impl IndexFault {
-    /// JSON pointer to the part that is wrong; empty for the whole.
+    /// Returns the JSON pointer to the invalid part. It is empty if the error concerns the whole definition.
     pub fn pointer(&self) -> &str {
         match self {
             Self::Syntax { .. } => "",
@@ -46,10 +46,7 @@ fn fault(pointer: &str, expected: impl Into<String>) -> IndexFault {
     }
 }
 
-/// Checks the text of a definition.
-///
-/// # Errors
-/// The first fault.
+/// Validates the JSON text of an index definition, and returns the first error.
 pub fn check(definition: &[u8]) -> Result<(), IndexFault> {
     let parsed: Result<Value, _> = serde_json::from_slice(definition);
     let value = parsed.map_err(|error| {
@@ -88,7 +85,7 @@ fn pointer(key: &str) -> String {
     format!("/{}", plugin_yaml::json_pointer::escape(key))
 }
 
-/// Checks what stands under `index`.
+/// Checks the object under the `index` key.
 fn check_content(index: &Map<String, Value>) -> Result<(), IndexFault> {
     for (key, value) in index {
         let at = format!("/index{}", pointer(key));
@@ -109,7 +106,7 @@ fn check_content(index: &Map<String, Value>) -> Result<(), IndexFault> {
     Ok(())
 }
 
-/// A field is a name, or a name with the order in which it is sorted.
+/// Checks one entry of `fields`. It must be a field name, or an object that maps names to `asc` or `desc`.
 fn check_field(field: &Value, at: &str) -> Result<(), IndexFault> {
     let Value::Object(sorted) = field else {
         return if field.is_string() {

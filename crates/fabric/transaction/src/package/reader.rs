@@ -1,4 +1,4 @@
-//! Reads a package that somebody else made, with bounds, and reports what a peer would refuse.
+//! Reads untrusted packages within size limits, and reports anything that a peer would reject.
 
 use std::collections::BTreeSet;
 
@@ -11,20 +11,20 @@ use super::{
     tar,
 };
 
-/// Longest path that the file system of a peer takes, where its builders unpack the code.
+/// The maximum path length on a peer's file system, where builders unpack the code.
 const MAX_NAME: usize = 4096;
 
-/// How large a package may be.
+/// The size limits for reading a package.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Bytes that the package, and the code in it, may each unpack to.
+    /// The maximum unpacked size in bytes. It applies separately to the package and to its `code.tar.gz`.
     pub unpacked: usize,
-    /// Entries that the package, and the code in it, may each have.
+    /// The maximum number of entries. It applies separately to the package and to its `code.tar.gz`.
     pub entries: usize,
 }
 
 impl Default for Limits {
-    /// 100 MiB, the size that a message to a peer may have, and 10000 entries.
+    /// Allows 10,000 entries and 100 MiB, which is a peer's message size limit.
     fn default() -> Self {
         Self {
             unpacked: 100 * 1024 * 1024,
@@ -33,27 +33,24 @@ impl Default for Limits {
     }
 }
 
-/// What is in a package.
+/// The contents of a package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contents {
-    /// Id that peers give to it.
+    /// The ID that peers assign to the package.
     pub id: String,
-    /// Its label.
+    /// The package label.
     pub label: String,
-    /// Its code. The type is kept as it is written, except in the two that are understood here.
+    /// The code. For types other than `ccaas` and `k8s`, the type keeps its original spelling.
     pub code: Code,
-    /// The indexes in it, by path.
+    /// The indexes, sorted by path.
     pub indexes: Vec<Index>,
-    /// Names and sizes of the files in the code, by name.
+    /// The name and size of each file in `code.tar.gz`, sorted by name.
     pub files: Vec<(String, usize)>,
-    /// Files beside the two that count: peers pass over them with a warning.
+    /// Any extra top-level files. Peers ignore them with a warning.
     pub ignored: Vec<String>,
 }
 
-/// Reads the package `bytes`.
-///
-/// # Errors
-/// What a peer or the builder of its type would refuse, and what exceeds `limits`.
+/// Reads a package. Fails if it exceeds `limits`, or if a peer or the builder for its type would reject it.
 pub fn read(bytes: &[u8], limits: &Limits) -> Result<Contents, PackageError> {
     const PACKAGE: &str = "the package";
     let unpacked = gzip::unpack(PACKAGE, bytes, limits.unpacked)?;
@@ -64,7 +61,7 @@ pub fn read(bytes: &[u8], limits: &Limits) -> Result<Contents, PackageError> {
     for entry in entries {
         check_path(PACKAGE, &entry.name)?;
         check_kind(PACKAGE, &entry, &[Kind::Regular], "only regular files")?;
-        // The last one of a name counts, as on a peer.
+        // As on a peer, the last entry with a given name wins.
         match entry.name.as_str() {
             METADATA => metadata = Some(entry.data),
             CODE => archive = Some(entry.data),
@@ -131,7 +128,7 @@ pub fn read(bytes: &[u8], limits: &Limits) -> Result<Contents, PackageError> {
     })
 }
 
-/// A text of `metadata.json`; Go does not mind the case of keys.
+/// Returns a string field of `metadata.json`. Keys match case-insensitively, as in Go.
 fn text(metadata: &Map<String, Value>, key: &str) -> String {
     metadata
         .iter()
@@ -148,7 +145,7 @@ fn from_json<T: serde::de::DeserializeOwned>(
     serde_json::from_slice(bytes).map_err(|source| PackageError::Json { file, source })
 }
 
-/// A file of the code; unlike the package itself it is unpacked on a file system, where `./` is nothing.
+/// Finds a file in `code.tar.gz`. A leading `./` is ignored, because peers unpack this archive to a file system.
 fn file<'a>(
     entries: &[Entry<'a>],
     kind: &'static str,
@@ -169,7 +166,7 @@ fn file<'a>(
         })
 }
 
-/// The first names, for a message.
+/// Lists the first few entry names for an error message.
 fn names(entries: &[Entry<'_>]) -> String {
     const SHOWN: usize = 5;
     let names: BTreeSet<&str> = entries.iter().map(|entry| entry.name.as_str()).collect();

@@ -9,22 +9,21 @@ use tar::{Archive, EntryType};
 
 use super::PackageError;
 
-/// Size of a header and of the grid that data lies on.
+/// The tar block size. A header fills one block, and data is padded to whole blocks.
 const BLOCK: usize = 512;
 
-/// What an entry is, as far as a peer cares.
+/// The entry types that a peer distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Regular,
     Folder,
     Link,
-    /// A device, a pipe, or one of a kind that is not known.
+    /// A device, a pipe, or an unknown type.
     Other,
-    /// The header for all that follows, which `git archive` writes.
+    /// A pax global header, which `git archive` writes.
     Global,
 }
 
-/// One entry of an archive.
 #[derive(Clone, Debug)]
 pub(super) struct Entry<'a> {
     pub(super) name: String,
@@ -32,7 +31,7 @@ pub(super) struct Entry<'a> {
     pub(super) data: &'a [u8],
 }
 
-/// Writes regular files, in the order given: mode 0644, owner 0, time 0.
+/// Writes regular files in the given order, with mode 0644, owner 0 and modification time 0.
 pub(super) fn write(files: &[(&str, &[u8])]) -> Result<Vec<u8>, PackageError> {
     let mut out = Vec::new();
     for (name, data) in files {
@@ -58,7 +57,7 @@ fn header(name: &str, size: usize) -> Result<[u8; BLOCK], PackageError> {
     put(116, b"0000000");
     put(124, format!("{size:011o}").as_bytes());
     put(136, b"00000000000");
-    // The checksum is taken over a field of spaces.
+    // The checksum is computed with the checksum field set to spaces.
     put(148, b"        ");
     put(156, b"0");
     put(257, b"ustar\x0000");
@@ -76,7 +75,7 @@ fn header(name: &str, size: usize) -> Result<[u8; BLOCK], PackageError> {
     Ok(block)
 }
 
-/// Parts a name into prefix and name at the first slash that lets both fit.
+/// Splits a path into the ustar prefix and name fields, at the first slash where both parts fit.
 fn split(name: &str) -> Option<(&str, &str)> {
     if name.len() <= 100 {
         return Some(("", name));

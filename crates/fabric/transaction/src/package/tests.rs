@@ -17,7 +17,7 @@ fn index(name: &str) -> Index {
     }
 }
 
-/// A package of any entries: name, type and content.
+/// Builds a gzipped tar archive from arbitrary entries, each given as a name, a type flag and content.
 fn pack(entries: &[(&str, u8, &[u8])]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for (name, kind, content) in entries {
@@ -80,7 +80,7 @@ fn own_bytes_never_change() {
 #[test]
 fn the_layout_is_that_of_the_two_formats() {
     let bytes = kv().bytes;
-    // No time, no flags, one stored block that is the last one.
+    // The gzip header has no time or flags, and is followed by a single, final stored block.
     assert_eq!(bytes[..10], [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255]);
     assert_eq!(bytes[10..15], [1, 0, 0x14, 0xff, 0xeb]);
     let header = &bytes[15..15 + 512];
@@ -142,7 +142,7 @@ fn an_image_needs_a_digest_and_a_label_for_kubernetes() {
     for digest in ["", "latest", "sha256:0a", &good.to_uppercase(), &good[7..]] {
         assert!(build("kv", &image(digest), &[]).is_err(), "{digest}");
     }
-    // The builder refuses what a peer takes: seen with `kv_1.0`.
+    // The Kubernetes builder rejects some labels that peers accept. This was observed with `kv_1.0`.
     for label in [
         "kv_1.0",
         "kv.1",
@@ -308,7 +308,7 @@ fn bombs_and_crowds_are_bounded() {
         read(&kv().bytes, &one),
         Err(PackageError::TooMany { limit: 1, .. })
     ));
-    // 64 MiB of zeros in 64 KiB.
+    // A decompression bomb: 64 MiB of zeros, compressed to about 64 KiB.
     let zeros = deflate(&vec![0; 64 << 20]);
     let mut bomb = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
     bomb.extend(&zeros);
@@ -317,7 +317,7 @@ fn bombs_and_crowds_are_bounded() {
         gzip::unpack("x", &bomb, 1 << 20),
         Err(PackageError::TooLarge { .. })
     ));
-    // A name for an entry that never comes, again and again.
+    // Repeated long-name headers that are never followed by an entry.
     let endless: Vec<(&str, u8, &[u8])> = vec![("././@LongLink", b'L', b"name\0"); 40];
     let endless = gzip::unpack("x", &pack(&endless), 1 << 20).unwrap();
     assert!(matches!(
@@ -341,7 +341,7 @@ fn gzip_is_read_in_all_its_forms() {
         b"a"
     );
     assert!(unpack(&[gzip::store(b"a"), vec![7; 9]].concat()).is_err());
-    // All optional fields of the header, and compressed data.
+    // A stream with all optional header fields and compressed data.
     let mut all = vec![0x1f, 0x8b, 8, 0x1e, 1, 2, 3, 4, 2, 3, 2, 0, 9, 9];
     all.extend(b"name\0comment\0");
     let header_checksum = crc32fast::hash(&all).to_le_bytes();
@@ -397,7 +397,7 @@ fn no_damage_makes_the_reader_panic() {
             let _ = read(&damaged, &Limits::default());
         }
     }
-    // Below gzip's checksum.
+    // Corrupt the tar data directly, so that the gzip checksum does not catch the damage.
     let tar = gzip::unpack("x", &kv().bytes, 1 << 20).unwrap();
     for at in 0..512 {
         for byte in [0, 0x80, 0xff, b'7', b' '] {

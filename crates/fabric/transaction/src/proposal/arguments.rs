@@ -1,8 +1,7 @@
-//! Arguments and private input as users of Fabric's command line write them: the texts of `peer chaincode -c` and
-//! `--transient`.
+//! Parses chaincode arguments and transient data in the formats of `peer chaincode -c` and `--transient`.
 //!
-//! Arguments are texts and go to the chaincode as their UTF-8 bytes; whoever needs other bytes hands
-//! them to [`Call`](super::Call) directly. Private input is base64.
+//! Arguments are strings, which the chaincode receives as UTF-8. To pass other bytes, build a [`Call`](super::Call) directly. Transient
+//! values are base64.
 
 use std::collections::BTreeMap;
 
@@ -11,38 +10,35 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 use thiserror::Error;
 
-/// A text that Fabric's client would refuse.
+/// An error for input that Fabric's own client would also reject.
 #[derive(Debug, Error)]
 pub enum ArgumentError {
-    /// Not a JSON object.
+    /// The input is not a JSON object.
     #[error("{what}: expected a JSON object")]
     Json {
-        /// Which of the two.
+        /// The input that failed: the arguments or the transient map.
         what: &'static str,
-        /// What the parser says.
+        /// The JSON parse error.
         #[source]
         source: serde_json::Error,
     },
-    /// Other keys than there are.
+    /// The object has unknown keys, or lacks `Args`.
     #[error(
         "chaincode arguments: expected only the key Args, or the keys Function and Args; found {0:?}"
     )]
     Keys(Vec<String>),
-    /// A value of another type.
+    /// A value has the wrong type.
     #[error("chaincode arguments, {0}: expected {1}")]
     Type(&'static str, &'static str),
-    /// A private value that is not base64.
+    /// A transient value is not valid base64.
     #[error("transient map, {key:?}: expected a base64 string")]
     Base64 {
-        /// Its key.
+        /// The key of the invalid value.
         key: String,
     },
 }
 
-/// Reads `{"Args":["f","a"]}` or `{"Function":"f","Args":["a"]}`; keys in any case.
-///
-/// # Errors
-/// Anything else.
+/// Parses `{"Args":["f","a"]}` or `{"Function":"f","Args":["a"]}`. Keys are case-insensitive.
 pub fn args(text: &str) -> Result<Vec<Vec<u8>>, ArgumentError> {
     let what = "chaincode arguments";
     let object: Map<String, Value> =
@@ -82,10 +78,7 @@ fn keys(object: &Map<String, Value>) -> ArgumentError {
     ArgumentError::Keys(object.keys().cloned().collect())
 }
 
-/// Reads `{"key":"<base64>"}`.
-///
-/// # Errors
-/// Anything else.
+/// Parses a transient map of the form `{"key":"<base64>"}`.
 pub fn transient(text: &str) -> Result<BTreeMap<String, Vec<u8>>, ArgumentError> {
     let what = "transient map";
     let object: BTreeMap<String, String> =

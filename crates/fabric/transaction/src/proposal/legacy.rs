@@ -1,7 +1,7 @@
-//! Calls of `lscc`, the system chaincode for chaincodes up to 1.4 (gone in 3.0).
+//! Calls to `lscc`, the system chaincode for the Fabric 1.x lifecycle. It was removed in Fabric 3.0.
 //!
-//! Install concerns a peer, deploy and upgrade ("instantiate") are transactions on a channel, once
-//! for all its organisations.
+//! An install applies to one peer. A deploy (instantiate) or an upgrade is a single channel transaction that applies to all
+//! organizations.
 
 use fabric_proto::Message;
 use fabric_proto::peer::{
@@ -12,16 +12,16 @@ use fabric_proto::policies::SignaturePolicyEnvelope;
 
 use super::Call;
 
-/// A chaincode of 1.x.
+/// A Fabric 1.x chaincode.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LegacyChaincode {
-    /// Name on the channel.
+    /// The name of the chaincode.
     pub name: String,
-    /// Version; part of the name of the installed package.
+    /// The version, which is part of the installed package's name.
     pub version: String,
-    /// Import path of the code, below `src` of the archive.
+    /// The import path of the code, relative to `src` in the archive.
     pub path: String,
-    /// Language.
+    /// The language of the source code.
     pub language: ChaincodeType,
 }
 
@@ -52,21 +52,22 @@ fn call(channel: &str, args: Vec<Vec<u8>>) -> Call {
     Call::new(channel, "lscc", args)
 }
 
-/// Installs code, a gzip tar with its sources below `src/<path>`, on a peer. The result is `OK`.
+/// Builds a call that installs code on a peer, which responds with `OK`.
 ///
-/// All peers must get the same bytes: they compare hashes when they endorse.
+/// `code` is a gzipped tar archive with the sources under `src/<path>`. All peers must receive the same bytes, because they compare
+/// hashes when they endorse.
 pub fn install(chaincode: &LegacyChaincode, code: &[u8]) -> Call {
     call("", vec![b"install".to_vec(), chaincode.spec(&[], code)])
 }
 
-/// What a chaincode of 1.x is instantiated with.
+/// The settings for instantiating a Fabric 1.x chaincode.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Instantiation {
-    /// Arguments of `Init`.
+    /// The arguments of `Init`.
     pub args: Vec<Vec<u8>>,
-    /// Who must endorse; any member when absent.
+    /// The endorsement policy. If absent, any member can endorse.
     pub policy: Option<SignaturePolicyEnvelope>,
-    /// Collections of private data.
+    /// The private data collections.
     pub collections: Option<CollectionConfigPackage>,
 }
 
@@ -85,35 +86,37 @@ fn instantiate(
         b"escc".to_vec(),
         b"vscc".to_vec(),
     ];
-    // A seventh argument, even an empty one, is refused by channels without private data.
+    // Channels without private data support reject a seventh argument, even if it is empty.
     args.extend(with.collections.as_ref().map(Message::encode_to_vec));
     call(channel, args)
 }
 
-/// Instantiates a chaincode on a channel. A transaction; its result is a
+/// Builds a transaction that instantiates a chaincode on a channel. The result is a
 /// [`ChaincodeData`](fabric_proto::peer::ChaincodeData).
 pub fn deploy(channel: &str, chaincode: &LegacyChaincode, with: &Instantiation) -> Call {
     instantiate("deploy", channel, chaincode, with)
 }
 
-/// Moves a chaincode on a channel to another version. A transaction as [`deploy`].
+/// Builds a transaction that upgrades a chaincode to another version. The result is the same as for [`deploy`].
 pub fn upgrade(channel: &str, chaincode: &LegacyChaincode, with: &Instantiation) -> Call {
     instantiate("upgrade", channel, chaincode, with)
 }
 
-/// Asks for an instantiated chaincode: a [`ChaincodeData`](fabric_proto::peer::ChaincodeData), or
-/// status 500 with a text for which [`failure`](crate::failure) says `Absent`.
+/// Builds a query for an instantiated chaincode. The result is a [`ChaincodeData`](fabric_proto::peer::ChaincodeData).
+///
+/// If the chaincode is not instantiated, the peer returns a 500 error that [`failure`](crate::failure) classifies as `Absent`.
 pub fn chaincode_data(channel: &str, name: &str) -> Call {
     let args = [&b"getccdata"[..], channel.as_bytes(), name.as_bytes()];
     call(channel, args.iter().map(|arg| arg.to_vec()).collect())
 }
 
-/// Lists what is instantiated: a [`ChaincodeQueryResponse`](fabric_proto::peer::ChaincodeQueryResponse).
+/// Builds a query for all instantiated chaincodes. The result is a
+/// [`ChaincodeQueryResponse`](fabric_proto::peer::ChaincodeQueryResponse).
 pub fn instantiated(channel: &str) -> Call {
     call(channel, vec![b"getchaincodes".to_vec()])
 }
 
-/// Lists what is installed on a peer: a
+/// Builds a query for the chaincodes installed on a peer. The result is a
 /// [`ChaincodeQueryResponse`](fabric_proto::peer::ChaincodeQueryResponse).
 pub fn installed() -> Call {
     call("", vec![b"getinstalledchaincodes".to_vec()])

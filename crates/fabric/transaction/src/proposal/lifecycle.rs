@@ -1,9 +1,10 @@
-//! Calls of `_lifecycle`, the system chaincode for chaincodes since 2.0.
+//! Calls to `_lifecycle`, the system chaincode for the lifecycle of Fabric 2.0 and later.
 //!
-//! Each takes the name of a function and one encoded message. Installing and what is installed
-//! concern the peer and name no channel; the rest concerns a channel. Approve and commit are
-//! transactions: endorsed, ordered and waited for like any other. An approval is endorsed by one
-//! peer of the own organisation, a commit by peers of as many organisations as the policy wants.
+//! Each call consists of a function name and one encoded message. Calls that install or query packages apply to one peer, and name no
+//! channel. All other calls apply to a channel.
+//!
+//! Approvals and commits are ordinary transactions, which are endorsed, ordered and committed. An approval needs an endorsement from
+//! one peer of the approving organization. A commit needs endorsements from as many organizations as the channel's policy requires.
 
 use fabric_proto::Message;
 use fabric_proto::peer::{
@@ -14,7 +15,7 @@ use fabric_proto::peer::{
 
 use super::Call;
 
-/// Name of the system chaincode.
+/// The name of the system chaincode.
 pub const NAME: &str = "_lifecycle";
 
 fn call(channel: &str, function: &str, argument: &impl Message) -> Call {
@@ -25,7 +26,7 @@ fn call(channel: &str, function: &str, argument: &impl Message) -> Call {
     }
 }
 
-/// Installs a package on a peer: an
+/// Builds a call that installs a package on a peer. The result is an
 /// [`InstallChaincodeResult`](fabric_proto::peer::InstallChaincodeResult).
 pub fn install(package: &[u8]) -> Call {
     let argument = InstallChaincodeArgs {
@@ -34,7 +35,7 @@ pub fn install(package: &[u8]) -> Call {
     call("", "InstallChaincode", &argument)
 }
 
-/// Lists what is installed on a peer: a
+/// Builds a query for the packages installed on a peer. The result is a
 /// [`QueryInstalledChaincodesResult`](fabric_proto::peer::QueryInstalledChaincodesResult).
 pub fn installed() -> Call {
     call(
@@ -44,9 +45,9 @@ pub fn installed() -> Call {
     )
 }
 
-/// Asks for one installed package: an
-/// [`InstalledChaincode`](fabric_proto::peer::InstalledChaincode), or status 500 with a text for which
-/// [`failure`](crate::failure) says `Absent`.
+/// Builds a query for one installed package. The result is an [`InstalledChaincode`](fabric_proto::peer::InstalledChaincode).
+///
+/// If the package is not installed, the peer returns a 500 error that [`failure`](crate::failure) classifies as `Absent`.
 pub fn installed_package(package_id: &str) -> Call {
     let argument = QueryInstalledChaincodeArgs {
         package_id: package_id.to_owned(),
@@ -54,24 +55,24 @@ pub fn installed_package(package_id: &str) -> Call {
     call("", "QueryInstalledChaincode", &argument)
 }
 
-/// Approves a definition for the organisation of the peer that is asked. A transaction; its result is empty.
+/// Builds a transaction that approves a definition for the endorsing peer's organization. The result is empty.
 pub fn approve(channel: &str, definition: &ApproveChaincodeDefinitionForMyOrgArgs) -> Call {
     call(channel, "ApproveChaincodeDefinitionForMyOrg", definition)
 }
 
-/// Asks who has approved a definition, before it is committed: a
+/// Builds a query for the organizations that have approved an uncommitted definition. The result is a
 /// [`CheckCommitReadinessResult`](fabric_proto::peer::CheckCommitReadinessResult).
 pub fn readiness(channel: &str, definition: &CheckCommitReadinessArgs) -> Call {
     call(channel, "CheckCommitReadiness", definition)
 }
 
-/// Commits a definition. A transaction; its result is empty.
+/// Builds a transaction that commits a definition. The result is empty.
 pub fn commit(channel: &str, definition: &CommitChaincodeDefinitionArgs) -> Call {
     call(channel, "CommitChaincodeDefinition", definition)
 }
 
-/// Asks for the committed definition of a chaincode: a
-/// [`QueryChaincodeDefinitionResult`](fabric_proto::peer::QueryChaincodeDefinitionResult), or status 404.
+/// Builds a query for the committed definition of a chaincode. The result is a
+/// [`QueryChaincodeDefinitionResult`](fabric_proto::peer::QueryChaincodeDefinitionResult), or status 404 if there is no definition.
 pub fn committed(channel: &str, name: &str) -> Call {
     let argument = QueryChaincodeDefinitionArgs {
         name: name.to_owned(),
@@ -79,9 +80,11 @@ pub fn committed(channel: &str, name: &str) -> Call {
     call(channel, "QueryChaincodeDefinition", &argument)
 }
 
-/// Asks what the organisation of the peer has approved, at a sequence or (0) the newest: a
-/// [`QueryApprovedChaincodeDefinitionResult`](fabric_proto::peer::QueryApprovedChaincodeDefinitionResult),
-/// or status 500 with a text for which [`failure`](crate::failure) says `Absent`. Since 2.2.
+/// Builds a query for the definition that the peer's organization has approved. Sequence 0 selects the latest approval. The result is a
+/// [`QueryApprovedChaincodeDefinitionResult`](fabric_proto::peer::QueryApprovedChaincodeDefinitionResult).
+///
+/// Without an approval, the peer returns a 500 error that [`failure`](crate::failure) classifies as `Absent`. Requires Fabric 2.2 or
+/// later.
 pub fn approved(channel: &str, name: &str, sequence: i64) -> Call {
     let argument = QueryApprovedChaincodeDefinitionArgs {
         name: name.to_owned(),
@@ -90,8 +93,8 @@ pub fn approved(channel: &str, name: &str, sequence: i64) -> Call {
     call(channel, "QueryApprovedChaincodeDefinition", &argument)
 }
 
-/// Lists the committed definitions in random order: a
-/// [`QueryChaincodeDefinitionsResult`](fabric_proto::peer::QueryChaincodeDefinitionsResult).
+/// Builds a query for all committed definitions. The result is a
+/// [`QueryChaincodeDefinitionsResult`](fabric_proto::peer::QueryChaincodeDefinitionsResult), in random order.
 pub fn definitions(channel: &str) -> Call {
     call(channel, "QueryChaincodeDefinitions", &())
 }

@@ -1,7 +1,7 @@
-//! Calls of the system chaincodes `cscc` (channels of a peer) and `qscc` (its ledgers).
+//! Calls to the system chaincodes `cscc`, which manages a peer's channels, and `qscc`, which queries its ledgers.
 //!
-//! They name no channel in the header, as Fabric's own client does: a peer then checks the signer
-//! against its own organisation, and the rights on the channel by the argument.
+//! As with Fabric's own client, the header names no channel. The peer therefore verifies the signer against its local MSP, and checks
+//! permissions on the channel named in the arguments.
 
 use fabric_proto::common::HeaderType;
 
@@ -11,37 +11,38 @@ fn call(chaincode: &str, args: &[&[u8]]) -> Call {
     Call::new("", chaincode, args.iter().map(|arg| arg.to_vec()).collect())
 }
 
-/// Joins the peer to the channel of block 0. The signer is an administrator of the peer's
-/// organisation; the result is empty.
+/// Builds a call that joins the peer to a channel, given its genesis block. The signer must be an administrator of the peer's
+/// organization. The result is empty.
 pub fn join_channel(block: &[u8]) -> Call {
     Call {
-        // Fabric's own client uses this type, although the call configures nothing.
+        // Fabric's own client uses this header type, although the call is not a config transaction.
         header: HeaderType::Config,
         ..call("cscc", &[b"JoinChain", block])
     }
 }
 
-/// Starts to import the ledger snapshot in a folder of the peer. The signer is an administrator of the peer's organization.
+/// Builds a call that starts importing a ledger snapshot from a directory on the peer. The signer must be an administrator of the
+/// peer's organization.
 pub fn join_by_snapshot(folder: &str) -> Call {
     call("cscc", &[b"JoinChainBySnapshot", folder.as_bytes()])
 }
 
-/// Gets a [`JoinBySnapshotStatus`](fabric_proto::peer::JoinBySnapshotStatus).
+/// Builds a query for the peer's [`JoinBySnapshotStatus`](fabric_proto::peer::JoinBySnapshotStatus).
 pub fn snapshot_status() -> Call {
     call("cscc", &[b"JoinBySnapshotStatus"])
 }
 
-/// Gets the [`Config`](fabric_proto::configuration::Config) of a channel, also from a peer without its config block.
+/// Builds a query for a channel's [`Config`](fabric_proto::configuration::Config). It works even if the peer lacks the config block.
 pub fn channel_config(channel: &str) -> Call {
     call("cscc", &[b"GetChannelConfig", channel.as_bytes()])
 }
 
-/// Lists the channels of the peer: a [`ChannelQueryResponse`](fabric_proto::peer::ChannelQueryResponse).
+/// Builds a query for the peer's channels. The result is a [`ChannelQueryResponse`](fabric_proto::peer::ChannelQueryResponse).
 pub fn channels() -> Call {
     call("cscc", &[b"GetChannels"])
 }
 
-/// Gets the newest configuration block of a channel: a [`Block`](fabric_proto::common::Block).
+/// Builds a query for a channel's latest config [`Block`](fabric_proto::common::Block).
 pub fn config_block(channel: &str) -> Call {
     Call {
         header: HeaderType::Config,
@@ -49,12 +50,12 @@ pub fn config_block(channel: &str) -> Call {
     }
 }
 
-/// Gets height and newest hash of a channel: a [`BlockchainInfo`](fabric_proto::peer::BlockchainInfo).
+/// Builds a query for a channel's height and latest block hash. The result is a [`BlockchainInfo`](fabric_proto::peer::BlockchainInfo).
 pub fn chain_info(channel: &str) -> Call {
     call("qscc", &[b"GetChainInfo", channel.as_bytes()])
 }
 
-/// Gets a transaction with its validation code, for a run that lost its stream of events: a
+/// Builds a query for a transaction and its validation code, for use after an event stream has broken. The result is a
 /// [`ProcessedTransaction`](fabric_proto::peer::ProcessedTransaction).
 pub fn transaction(channel: &str, tx_id: &str) -> Call {
     call(
@@ -63,7 +64,7 @@ pub fn transaction(channel: &str, tx_id: &str) -> Call {
     )
 }
 
-/// Gets a block by its number: a [`Block`](fabric_proto::common::Block).
+/// Builds a query for the [`Block`](fabric_proto::common::Block) with the given number.
 pub fn block(channel: &str, number: u64) -> Call {
     call(
         "qscc",

@@ -9,7 +9,7 @@ use super::*;
 use crate::definition::Definition;
 use crate::test_signer::{TestSigner, stamp};
 
-/// What a peer takes a proposal apart into.
+/// The parts of a proposal, as a peer decodes them.
 struct Unpacked {
     channel: ChannelHeader,
     signature: SignatureHeader,
@@ -143,7 +143,7 @@ fn lifecycle_calls_take_a_function_and_a_message() {
         panic!("no package")
     };
     assert_eq!(package.package_id, "kv_1:ad");
-    // Source{unavailable{}}: an empty message that must be there.
+    // The empty message Source{unavailable{}} must be present in the encoding.
     let without = definition.approve_args(None).encode_to_vec();
     assert!(without.ends_with(&[0x4a, 2, 0x0a, 0]));
 

@@ -16,7 +16,7 @@ fn prepared() -> PreparedProposal {
     prepare(&call, &TestSigner::new(1), &stamp(1))
 }
 
-/// A peer's answer, with what it writes.
+/// Returns an endorsed response from a peer, with `results` as its read-write set.
 fn reply(prepared: &PreparedProposal, peer: u8, results: &[u8]) -> Reply {
     let signer = TestSigner::new(peer);
     let response = Response {
@@ -134,7 +134,7 @@ fn refusals_and_wrong_signatures_are_named() {
     let error = failure(&[good.clone(), unsigned]);
     assert!(matches!(error, EndorsementError::Unsigned { .. }));
 
-    // The signature covers the endorser: nobody can pass it off as another's.
+    // The signature covers the endorser's identity, so it cannot be attributed to another endorser.
     let mut stolen = reply(&prepared, 3, b"a");
     if let Some(endorsement) = &mut stolen.answer.endorsement {
         endorsement.endorser = TestSigner::new(4).creator();
