@@ -1,7 +1,6 @@
-//! Hashes of blocks, and the way from a block's bytes to the configuration inside.
+//! Computes block hashes, and decodes a block down to its channel config.
 //!
-//! Blocks come from files and nodes: every step is bounded and gives an error that says which layer
-//! was broken.
+//! Blocks come from files and nodes, so they are untrusted. Every decoding step is bounded, and its error names the invalid message.
 
 use fabric_proto::Message;
 use fabric_proto::common::{
@@ -12,48 +11,48 @@ use fabric_proto::configuration::{Config, ConfigEnvelope, ConfigGroup, ConfigUpd
 use fabric_proto::prost::DecodeError;
 use sha2::{Digest, Sha256};
 
-/// Largest block that is read, in bytes; Fabric's own limit on a message is 100 MiB.
+/// The maximum size of a block to decode, in bytes. It matches Fabric's message size limit of 100 MiB.
 pub const MAX_BLOCK: usize = 100 * 1024 * 1024;
 
-/// Why bytes are not a block of configuration.
+/// An error from decoding a config block or a config update.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum BlockError {
-    /// The input is too large.
+    /// The input exceeds [`MAX_BLOCK`].
     #[error("block has {len} bytes, expected at most {MAX_BLOCK}")]
     TooLarge { len: usize },
-    /// A layer does not decode.
+    /// A nested message cannot be decoded.
     #[error("cannot decode {layer}")]
     Decode {
-        /// Name of the message.
+        /// The name of the message type.
         layer: &'static str,
         #[source]
         source: DecodeError,
     },
-    /// A part that must be there is not.
+    /// A required part is missing.
     #[error("{layer} is missing")]
     Missing {
-        /// Name of the part.
+        /// The name of the missing part.
         layer: &'static str,
     },
-    /// The block has another number of transactions.
+    /// The block does not contain exactly one transaction.
     #[error("config block has {count} transactions, expected 1")]
     Transactions { count: usize },
-    /// Envelopes are nested deeper than any channel has them.
+    /// Envelopes are nested more deeply than in any valid block.
     #[error(
         "envelopes are nested too deeply: expected at most one config update inside a config envelope"
     )]
     Nested,
-    /// The payload is of another type.
+    /// The payload has an unexpected type.
     #[error("channel header has type {found}, expected {expected}")]
     Type {
-        /// The type found, see [`HeaderType`].
+        /// The actual type. See [`HeaderType`].
         found: i32,
         expected: i32,
     },
 }
 
-/// Decodes a layer, or says which one was broken.
+/// Decodes a nested message. `layer` names the message in the error.
 pub(crate) fn layer<M: Message + Default>(
     layer: &'static str,
     bytes: &[u8],
@@ -61,7 +60,7 @@ pub(crate) fn layer<M: Message + Default>(
     M::decode(bytes).map_err(|source| BlockError::Decode { layer, source })
 }
 
-/// SHA-256 over the concatenation of the transactions: `BlockHeader.data_hash`.
+/// Computes `BlockHeader.data_hash`, which is the SHA-256 hash of the concatenated transactions.
 pub fn block_data_hash(data: &BlockData) -> [u8; 32] {
     let mut hash = Sha256::new();
     for transaction in &data.data {
@@ -70,14 +69,15 @@ pub fn block_data_hash(data: &BlockData) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// Hash of a block, which the next block names and peers report as `currentBlockHash`: SHA-256 over
-/// DER of number, previous hash and data hash.
+/// Computes a block's hash, which is SHA-256 over the DER encoding of its number, previous hash and data hash.
+///
+/// The next block refers to this hash, and peers report it as `currentBlockHash`.
 pub fn block_header_hash(header: &BlockHeader) -> [u8; 32] {
     let mut number = header.number.to_be_bytes().to_vec();
     while number.len() > 1 && number.first() == Some(&0) {
         number.remove(0);
     }
-    // A leading one bit would make it negative.
+    // DER integers are signed, so add a zero byte if the highest bit is set.
     if number.first().is_some_and(|first| first & 0x80 != 0) {
         number.insert(0, 0);
     }
@@ -87,7 +87,7 @@ pub fn block_header_hash(header: &BlockHeader) -> [u8; 32] {
     Sha256::digest(der(0x30, &content)).into()
 }
 
-/// One element of DER.
+/// Encodes one DER element.
 fn der(tag: u8, content: &[u8]) -> Vec<u8> {
     let mut out = vec![tag];
     let len = content.len();
@@ -107,7 +107,7 @@ fn der(tag: u8, content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Lower-case hex of SHA-256 over nonce and creator: the identifier of a transaction.
+/// Computes a transaction ID, which is the SHA-256 hash of the nonce and creator in lowercase hex.
 pub fn transaction_id(nonce: &[u8], creator: &[u8]) -> String {
     let hash = Sha256::new()
         .chain_update(nonce)
@@ -116,16 +116,16 @@ pub fn transaction_id(nonce: &[u8], creator: &[u8]) -> String {
     hex::encode(hash)
 }
 
-/// An envelope, its layers decoded.
+/// An envelope with its headers decoded.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DecodedEnvelope {
-    /// What the payload is, and of which channel.
+    /// The header that identifies the payload's type and channel.
     pub channel_header: ChannelHeader,
-    /// Who made it; a default where the bytes are empty.
+    /// The creator and nonce. Has default values if the encoded header is empty.
     pub signature_header: SignatureHeader,
-    /// The message, encoded.
+    /// The encoded message in the payload.
     pub data: Vec<u8>,
-    /// Signature over the payload.
+    /// The signature over the payload.
     pub signature: Vec<u8>,
 }
 
@@ -141,7 +141,7 @@ impl DecodedEnvelope {
     }
 }
 
-/// Decodes the layers of an envelope.
+/// Decodes the payload and headers of an envelope.
 pub fn open_envelope(envelope: &Envelope) -> Result<DecodedEnvelope, BlockError> {
     let payload: Payload = layer("Payload", &envelope.payload)?;
     let header: Header = payload
@@ -155,7 +155,7 @@ pub fn open_envelope(envelope: &Envelope) -> Result<DecodedEnvelope, BlockError>
     })
 }
 
-/// Decodes a block's outermost layer.
+/// Decodes a block, but not its transactions. Fails if the header or the data is missing.
 pub fn decode_block(bytes: &[u8]) -> Result<Block, BlockError> {
     if bytes.len() > MAX_BLOCK {
         return Err(BlockError::TooLarge { len: bytes.len() });
@@ -172,39 +172,39 @@ pub fn decode_block(bytes: &[u8]) -> Result<Block, BlockError> {
     Ok(block)
 }
 
-/// A block of configuration, with everything that a reader asks for.
+/// A config block with all its nested messages decoded.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConfigBlock {
-    /// The block.
+    /// The original block.
     pub block: Block,
-    /// Its single envelope.
+    /// The block's only envelope.
     pub envelope: DecodedEnvelope,
-    /// The configuration and the change that led to it.
+    /// The config, and the update that produced it.
     pub config_envelope: ConfigEnvelope,
-    /// The configuration.
+    /// The channel config.
     pub config: Config,
-    /// Root of the tree.
+    /// The root of the config tree.
     pub group: ConfigGroup,
 }
 
 impl ConfigBlock {
-    /// Name of the channel.
+    /// Returns the name of the channel.
     pub fn channel_id(&self) -> &str {
         &self.envelope.channel_header.channel_id
     }
 
-    /// Hash of the block, see [`block_header_hash`].
+    /// Returns the block's hash. See [`block_header_hash`].
     pub fn hash(&self) -> [u8; 32] {
         block_header_hash(&self.block.header.clone().unwrap_or_default())
     }
 }
 
-/// Decodes a block of configuration down to the tree.
+/// Decodes a config block, including its config tree.
 pub fn decode_config_block(bytes: &[u8]) -> Result<ConfigBlock, BlockError> {
     open_config_block(decode_block(bytes)?)
 }
 
-/// The same for a block that is decoded already.
+/// Like [`decode_config_block`], but starts from a decoded [`Block`].
 pub fn open_config_block(block: Block) -> Result<ConfigBlock, BlockError> {
     let data = block
         .data
@@ -234,7 +234,7 @@ pub fn open_config_block(block: Block) -> Result<ConfigBlock, BlockError> {
     })
 }
 
-/// Decodes the file of a change (`channel.tx`, an update to sign): an envelope around a
+/// Decodes a config update file, such as `channel.tx` or an update to be signed. The file is an envelope that contains a
 /// [`ConfigUpdateEnvelope`].
 pub fn decode_update_file(
     bytes: &[u8],

@@ -1,9 +1,10 @@
-//! Ready-made edits of a channel's tree, to be turned into a change with
-//! [`compute_update`](crate::update::compute_update).
+//! Common edits to a channel's config tree.
 //!
-//! Each edit works on a copy of the tree and leaves versions and modification policies alone. An
-//! edit that would change nothing, or that refers to something absent, is an error. Raft and BFT take
-//! one consenter more or less at a time: make one change for each.
+//! Apply the edits to a copy of the tree, and then create the config update with [`compute_update`](crate::update::compute_update).
+//! Edits do not change versions or modification policies. An edit fails if it refers to a missing element, or adds an organization or
+//! consenter that already exists.
+//!
+//! Raft and BFT allow only one consenter to be added or removed at a time, so use a separate update for each.
 
 use chain_plugin_sdk::duration;
 use fabric_proto::Message;
@@ -30,23 +31,23 @@ pub use bft::{
 pub use migration::{migrate_to_bft, migrate_to_raft};
 pub use raft::{add_raft_consenter, remove_raft_consenter, replace_raft_consenter};
 
-/// Why an edit cannot be made.
+/// An error from editing a config tree.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum EditError {
-    /// Something that the edit is about is not there.
+    /// The element to edit is missing.
     #[error("{path} is not in the configuration")]
     Absent {
-        /// Path of the group or value, or what it is.
+        /// The path or a description of the element.
         path: String,
     },
-    /// Something that the edit would add is there already.
+    /// The element to add already exists.
     #[error("{path} is already in the configuration")]
     Present {
-        /// Path of the group or value, or what it is.
+        /// The path or a description of the element.
         path: String,
     },
-    /// A value does not decode.
+    /// A value cannot be decoded.
     #[error("cannot decode value {path} as {kind}")]
     Decode {
         path: String,
@@ -54,28 +55,28 @@ pub enum EditError {
         #[source]
         source: DecodeError,
     },
-    /// The edit needs another kind of consensus.
+    /// The channel has the wrong consensus type for this edit.
     #[error("channel has consensus type `{found}`, expected `{expected}`")]
     Consensus {
         found: String,
-        /// The type that the edit is for.
+        /// The consensus type that the edit requires.
         expected: &'static str,
     },
-    /// A value is not one.
+    /// A value is invalid.
     #[error("{field} is `{found}`, expected {expected}")]
     Value {
-        /// What was to be set.
+        /// The name of the setting.
         field: &'static str,
-        /// To what.
+        /// The invalid value.
         found: String,
         expected: &'static str,
     },
-    /// An organisation cannot be built.
+    /// An organization's group cannot be built.
     #[error(transparent)]
     Tree(#[from] TreeError),
 }
 
-/// The key of the subgroup with this name or MSP ID.
+/// Returns the key of the subgroup with this name or MSP ID.
 fn key_of(parent: &ConfigGroup, name: &str) -> String {
     subgroup(parent, name)
         .map_or(name, |(key, _)| key)
@@ -95,7 +96,7 @@ fn group<'a>(root: &'a mut ConfigGroup, path: &[&str]) -> Result<&'a mut ConfigG
     Ok(here)
 }
 
-/// Puts a value in, keeping version and guard of the one that is there.
+/// Sets a value. An existing value keeps its version and modification policy.
 fn set(group: &mut ConfigGroup, name: &str, new: ConfigValue) {
     let slot = group.values.entry(name.to_owned()).or_insert(ConfigValue {
         value: Vec::new(),
@@ -145,7 +146,7 @@ fn remove_group(root: &mut ConfigGroup, parent: &str, name: &str) -> Result<(), 
     }
 }
 
-/// Adds an organisation with peers.
+/// Adds a peer organization to the `Application` group.
 pub fn add_application_organization(
     root: &mut ConfigGroup,
     release: Release,
@@ -155,7 +156,7 @@ pub fn add_application_organization(
     add_group(root, APPLICATION, &organization.name, new)
 }
 
-/// Removes an organisation's peers from the channel.
+/// Removes a peer organization from the `Application` group.
 pub fn remove_application_organization(
     root: &mut ConfigGroup,
     name: &str,
@@ -163,7 +164,7 @@ pub fn remove_application_organization(
     remove_group(root, APPLICATION, name)
 }
 
-/// Adds an organisation with orderers; its consenters are added one by one afterwards.
+/// Adds an organization to the `Orderer` group. Add its consenters afterward, one at a time.
 pub fn add_orderer_organization(
     root: &mut ConfigGroup,
     organization: &Organization,
@@ -172,12 +173,12 @@ pub fn add_orderer_organization(
     add_group(root, ORDERER, &organization.name, new)
 }
 
-/// Removes an organisation's orderers from the channel; remove its consenters before.
+/// Removes an organization from the `Orderer` group. Remove its consenters first.
 pub fn remove_orderer_organization(root: &mut ConfigGroup, name: &str) -> Result<(), EditError> {
     remove_group(root, ORDERER, name)
 }
 
-/// Sets the anchor peers of an organisation; none removes the value.
+/// Sets the anchor peers of an organization. An empty list removes the value.
 pub fn set_anchor_peers(
     root: &mut ConfigGroup,
     organization: &str,
@@ -192,17 +193,19 @@ pub fn set_anchor_peers(
     Ok(())
 }
 
-/// An address of an orderer, under the organisation that runs it.
+/// An orderer's address, and the organization that lists it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Endpoint<'a> {
-    /// Name of the organisation's group.
+    /// The name of the organization's group.
     pub organization: &'a str,
-    /// `host:port`.
+    /// The address, as `host:port`.
     pub address: &'a str,
 }
 
-/// The endpoint of an ordering organization without a consenter. Capability `V3_0` requires an endpoint. A Gateway skips an address
-/// that does not resolve, whereas it fails the transactions that it sends to an orderer without a vote.
+/// The endpoint for an ordering organization that has no consenter, because capability `V3_0` requires an endpoint.
+///
+/// A Gateway skips this address because it does not resolve. With the address of an orderer that is not a consenter, the Gateway would
+/// fail the transactions that it sends there.
 pub const PLACEHOLDER_ENDPOINT: &str = "no-orderer.invalid:7050";
 
 /// Adds an address to an orderer organization if the address is missing. It replaces [`PLACEHOLDER_ENDPOINT`].
@@ -216,7 +219,7 @@ pub fn add_endpoint(root: &mut ConfigGroup, endpoint: Endpoint) -> Result<(), Ed
     })
 }
 
-/// Removes an address from an orderer organisation.
+/// Removes an address from an orderer organization.
 pub fn remove_endpoint(root: &mut ConfigGroup, endpoint: Endpoint) -> Result<(), EditError> {
     change_endpoints(root, endpoint.organization, |all| {
         let before = all.len();
@@ -256,7 +259,7 @@ fn change_endpoints(
     Ok(())
 }
 
-/// Sets the longest wait for a block to fill.
+/// Sets the maximum time to wait for a block to fill.
 pub fn set_batch_timeout(root: &mut ConfigGroup, timeout: &str) -> Result<(), EditError> {
     if duration::parse(timeout).is_none_or(|length| length.is_zero()) {
         return Err(EditError::Value {
@@ -273,7 +276,7 @@ pub fn set_batch_timeout(root: &mut ConfigGroup, timeout: &str) -> Result<(), Ed
     Ok(())
 }
 
-/// Sets the sizes of blocks.
+/// Sets the size limits of blocks.
 pub fn set_batch_size(root: &mut ConfigGroup, size: BatchSize) -> Result<(), EditError> {
     let positive = size.max_message_count > 0
         && size.absolute_max_bytes > 0
@@ -305,15 +308,15 @@ pub fn set_batch_size(root: &mut ConfigGroup, size: BatchSize) -> Result<(), Edi
 /// A group that has capabilities.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
-    /// The root.
+    /// The root group.
     Channel,
-    /// The orderers.
+    /// The `Orderer` group.
     Orderer,
-    /// The peers.
+    /// The `Application` group.
     Application,
 }
 
-/// Sets the capabilities of a group. All nodes must know them before: others stop at the block.
+/// Sets the capabilities of a group. Upgrade all nodes first, because a node that lacks a capability halts at this block.
 pub fn set_capabilities(
     root: &mut ConfigGroup,
     level: Level,
@@ -328,7 +331,7 @@ pub fn set_capabilities(
     Ok(())
 }
 
-/// Turns maintenance on or off: with it on, only changes of configuration are taken.
+/// Turns maintenance mode on or off. In maintenance mode, orderers accept only config updates.
 pub fn set_maintenance(root: &mut ConfigGroup, on: bool) -> Result<(), EditError> {
     let path = format!("/{CHANNEL}/{ORDERER}");
     let group = group(root, &[ORDERER])?;

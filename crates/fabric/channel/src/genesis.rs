@@ -1,7 +1,7 @@
-//! Block 0 of a channel, exactly as `configtxgen` makes it.
+//! Builds a channel's genesis block (block 0), exactly as `configtxgen` does.
 //!
-//! All orderers and peers of a channel must get the same bytes of this block; nonce and time are in
-//! it, so they are handed in and the block can be made again from the same inputs.
+//! All orderers and peers in a channel must receive identical bytes. The block contains a nonce and a timestamp, so the caller supplies
+//! both to make the block reproducible.
 
 use fabric_proto::Message;
 use fabric_proto::common::{
@@ -15,24 +15,24 @@ use crate::block::{block_data_hash, transaction_id};
 use crate::model::{Channel, Release};
 use crate::tree::{TreeError, channel_group};
 
-/// Length of a nonce by convention.
+/// The conventional length of a nonce, in bytes.
 pub const NONCE_LEN: usize = 24;
 
-/// What makes two blocks with the same configuration different.
+/// The nonce and timestamp of a genesis block, which distinguish blocks that have the same config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seed {
-    /// Bytes that are never used twice; nobody checks that.
+    /// Bytes that should never be reused. Nodes do not check this.
     pub nonce: [u8; NONCE_LEN],
-    /// Seconds since 1970, the time of making; nobody checks that either.
+    /// The creation time, in Unix time. Nodes do not check it.
     pub timestamp: i64,
 }
 
-/// Form of the block's metadata; both work with either line of releases.
+/// The format of the block metadata. All releases accept both formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetadataFormat {
-    /// Five empty slots, as 1.4 has them.
+    /// Five empty slots, as in Fabric 1.4.
     V1_4,
-    /// The first slot points at block 0 as the last configuration, as 2.x and 3.x have it.
+    /// The first slot marks block 0 as the last config block, as in Fabric 2.x and 3.x.
     V2,
 }
 
@@ -45,10 +45,10 @@ impl From<Release> for MetadataFormat {
     }
 }
 
-/// The genesis block of a channel.
+/// Builds the genesis block of a channel.
 ///
-/// Fails if a policy is not one, if two organisations have one name, or if nothing is said of the
-/// orderers. Does not judge: see [`lint`](crate::lint) for that.
+/// Fails if a policy is invalid, two organizations have the same name, or the channel has no orderer section. Use [`lint`](crate::lint)
+/// to check whether the channel will work.
 pub fn genesis_block(channel: &Channel, seed: &Seed) -> Result<Block, TreeError> {
     if channel.orderer.is_none() {
         return Err(TreeError::NoOrderer {
@@ -59,7 +59,7 @@ pub fn genesis_block(channel: &Channel, seed: &Seed) -> Result<Block, TreeError>
     Ok(block_of(&channel.id, group, seed, channel.release.into()))
 }
 
-/// The genesis block over a tree that is already made.
+/// Builds a genesis block from an existing config tree.
 pub fn block_of(channel_id: &str, group: ConfigGroup, seed: &Seed, form: MetadataFormat) -> Block {
     let envelope = ConfigEnvelope {
         config: Some(Config {
@@ -110,7 +110,8 @@ pub fn block_of(channel_id: &str, group: ConfigGroup, seed: &Seed, form: Metadat
     }
 }
 
-/// Metadata of a genesis block. With fewer than five slots nodes of 2.x crash, and crash again at each start.
+/// Builds the metadata of a genesis block. It has five slots, because Fabric 2.x nodes crash on fewer, and crash again on every
+/// restart.
 pub fn metadata(form: MetadataFormat) -> BlockMetadata {
     let mut metadata = vec![Vec::new(); METADATA_SLOTS];
     if let (MetadataFormat::V2, Some(first)) = (form, metadata.first_mut()) {

@@ -1,8 +1,8 @@
-//! Blocks and envelopes as JSON, in the shape that `configtxlator` gives.
+//! Converts blocks and envelopes to JSON in the format of `configtxlator`.
 //!
-//! Bytes with a known content are decoded in place; other bytes are base64, and `null` when empty.
-//! 64-bit numbers are texts, enumerations are names. Release 3.x writes `""` for some empty bytes
-//! where this, like the releases before, writes `null`.
+//! Bytes that hold a known message are decoded in place. Other bytes become base64, or `null` if empty. 64-bit integers become strings,
+//! and enum values become names. Fabric 3.x writes `""` for some empty byte fields, whereas this module and earlier releases write
+//! `null`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -24,7 +24,7 @@ pub use policy::policy_json;
 pub use tree::group_json;
 pub use value::value_json;
 
-/// Base64, or `null` when empty.
+/// Encodes bytes as base64, or as `null` if they are empty.
 pub(crate) fn bytes(bytes: &[u8]) -> Value {
     if bytes.is_empty() {
         return Value::Null;
@@ -32,12 +32,12 @@ pub(crate) fn bytes(bytes: &[u8]) -> Value {
     Value::String(STANDARD.encode(bytes))
 }
 
-/// A 64-bit number, which JSON holds as text.
+/// Converts a 64-bit integer to a JSON string.
 pub(crate) fn u64_text(number: u64) -> Value {
     Value::String(number.to_string())
 }
 
-/// An object with one entry for each element of a map.
+/// Converts a map to a JSON object, using `of` to convert each value.
 pub(crate) fn map<'a, T: 'a>(
     entries: impl IntoIterator<Item = (&'a String, &'a T)>,
     mut of: impl FnMut(&'a str, &'a T) -> Result<Value, BlockError>,
@@ -49,7 +49,7 @@ pub(crate) fn map<'a, T: 'a>(
     Ok(Value::Object(object))
 }
 
-/// A block with all layers decoded.
+/// Converts a block to JSON, decoding all nested messages.
 pub fn block_json(block: &Block) -> Result<Value, BlockError> {
     let header = block.header.clone().unwrap_or_default();
     let data = block
@@ -75,11 +75,11 @@ pub fn block_json(block: &Block) -> Result<Value, BlockError> {
     }))
 }
 
-/// Envelopes within envelopes that are decoded: a block of configuration holds the change before it,
-/// and a change holds none. Each is bytes in bytes, which the decoder's own bound does not see.
+/// The maximum nesting depth of envelopes. A valid config block nests only one update. Nested envelopes are stored as bytes, so prost's
+/// recursion limit does not apply to them.
 const MAX_ENVELOPES: usize = 4;
 
-/// An envelope with all layers decoded; the message of a type without configuration stays base64.
+/// Converts an envelope to JSON. A config or config update is decoded, and any other payload stays base64.
 pub fn envelope_json(envelope: &Envelope) -> Result<Value, BlockError> {
     nested_json(envelope, 0)
 }
@@ -153,7 +153,7 @@ fn configuration_json(envelope: &ConfigEnvelope, depth: usize) -> Result<Value, 
     Ok(json!({"config": config, "last_update": last_update}))
 }
 
-/// A change with its signatures.
+/// Converts a config update and its signatures to JSON.
 pub fn update_envelope_json(envelope: &ConfigUpdateEnvelope) -> Result<Value, BlockError> {
     let signatures = envelope
         .signatures
@@ -170,7 +170,7 @@ pub fn update_envelope_json(envelope: &ConfigUpdateEnvelope) -> Result<Value, Bl
     Ok(json!({"config_update": update_json(&update)?, "signatures": signatures}))
 }
 
-/// A change.
+/// Converts a config update to JSON.
 pub fn update_json(update: &ConfigUpdate) -> Result<Value, BlockError> {
     let set = |group: &Option<_>| match group {
         Some(group) => group_json(group),
@@ -186,11 +186,11 @@ pub fn update_json(update: &ConfigUpdate) -> Result<Value, BlockError> {
     }))
 }
 
-/// A moment as RFC 3339 in UTC. Nanoseconds have 0, 3, 6 or 9 digits.
+/// Formats a timestamp as RFC 3339 in UTC, with 0, 3, 6 or 9 fractional digits.
 pub fn timestamp_text(timestamp: &Timestamp) -> String {
     let days = timestamp.seconds.div_euclid(86_400);
     let seconds = timestamp.seconds.rem_euclid(86_400);
-    // Days since 0000-03-01, in eras of 400 years (146097 days).
+    // Count days since 0000-03-01, and split them into 400-year eras of 146,097 days.
     let shifted = days.saturating_add(719_468);
     let era = shifted.div_euclid(146_097);
     let day_of_era = shifted.rem_euclid(146_097);

@@ -1,13 +1,12 @@
-//! Channel configuration of Hyperledger Fabric, as pure functions.
+//! Builds, reads, edits and checks Hyperledger Fabric channel configs.
 //!
-//! A channel is described by a [`model`], built into a tree and a [`genesis`] block, read back from
-//! a [`block`], shown as [`json`], changed by an [`edit`] that becomes an [`update`], and checked by
-//! a [`lint`] before a node sees it: a node that accepts a faulty block may never work again.
+//! A [`model`] describes a channel, and [`genesis`] builds its first block. [`block`] decodes a block, and [`json`] displays it. An
+//! [`edit`] changes the config, and [`update`] turns the change into a config update. Run [`lint`] before a node sees a config, because
+//! a node that accepts a faulty block may never recover.
 //!
-//! Nothing here reads a clock, a file or a random generator: nonces and times are handed in, maps
-//! are ordered, so the same input always gives the same bytes.
+//! All functions are pure. The caller supplies nonces and times, and maps are sorted, so the same input always produces the same bytes.
 
-// A map with values without fields is what the format has.
+// Fabric's schema has maps whose values are empty messages.
 #![allow(clippy::zero_sized_map_values)]
 pub use fabric_proto as proto;
 

@@ -1,7 +1,7 @@
-//! A check of a channel before a node sees it.
+//! Checks a channel config before any node sees it.
 //!
-//! Nodes refuse some faults, crash on others, and accept a third kind after which they never work again
-//! and log no reason. All three are found here, with the path of the element and a hint.
+//! Nodes reject some config errors, and crash on others. They also accept some errors and then stop working permanently, without
+//! logging a reason. The linter finds all three kinds, and reports the element's path and a hint.
 
 mod bft;
 mod block;
@@ -22,50 +22,50 @@ use crate::tree::{APPLICATION, CHANNEL, CONSORTIUMS, ORDERER};
 
 pub use block::check_channel_id;
 
-/// How bad a finding is.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Severity {
-    /// It works, but differs from what Fabric's own tools make.
+    /// The config works, but differs from the output of Fabric's own tools.
     Note,
-    /// It works now, but is fragile, or something that depends on it will not work.
+    /// The config works now, but is fragile, or a feature that depends on it will fail.
     Warning,
-    /// Nodes accept it, and then the channel, or a part of it, never works.
+    /// Nodes accept the config, but the channel or a part of it will never work.
     Broken,
-    /// Nodes refuse it, or crash on it.
+    /// Nodes reject the config, or crash on it.
     Refused,
 }
 
-/// A finding.
+/// A problem that the linter found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// Stable name of the rule, such as `endpoints-missing`.
+    /// The stable name of the rule, such as `endpoints-missing`.
     pub code: &'static str,
-    /// How bad it is.
+    /// How serious the problem is.
     pub severity: Severity,
-    /// Path of the element, such as `/Channel/Orderer/BatchTimeout`; `block` for its outer layers.
+    /// The path of the element, such as `/Channel/Orderer/BatchTimeout`, or `block` for a problem outside the config tree.
     pub path: String,
-    /// What is wrong and what follows.
+    /// The problem and its consequence.
     pub message: String,
-    /// What to do.
+    /// How to fix the problem.
     pub hint: String,
 }
 
-/// What the channel is for.
+/// The Fabric release and the time to check a channel against.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
     /// The oldest release among the nodes.
     pub release: Release,
-    /// Seconds since 1970 at which certificates must be valid; without it their time is not looked at.
+    /// The Unix time at which certificates must be valid. If `None`, validity periods are not checked.
     pub now: Option<i64>,
 }
 
 impl Target {
-    /// A target of nodes of one release, at any time.
+    /// Creates a target for a release, without checking validity periods.
     pub fn new(release: Release) -> Self {
         Self { release, now: None }
     }
 
-    /// The same at a time, in seconds since 1970.
+    /// Sets the Unix time at which certificates must be valid.
     #[must_use]
     pub fn at(self, now: i64) -> Self {
         Self {
@@ -75,12 +75,12 @@ impl Target {
     }
 }
 
-/// Findings so far, and what all rules look at.
+/// The input that all rules share, and the findings so far.
 struct Linter<'a> {
     root: &'a ConfigGroup,
     target: Target,
     found: Vec<Diagnostic>,
-    /// Certificates that consenters serve with, once those were looked at.
+    /// The consenters' TLS server certificates, collected while checking the consensus settings.
     servers: Vec<Certificate>,
 }
 
@@ -114,7 +114,7 @@ impl<'a> Linter<'a> {
         self.root.groups.get(CONSORTIUMS)
     }
 
-    /// Decodes a value; says so if it cannot. An absent one is the matter of the caller.
+    /// Decodes a value, and reports a finding if it is malformed. The caller must report a missing value.
     fn value<M: fabric_proto::Message + Default>(
         &mut self,
         group: &ConfigGroup,
@@ -152,7 +152,7 @@ fn finish(mut found: Vec<Diagnostic>) -> Vec<Diagnostic> {
     found
 }
 
-/// Checks the configuration of a channel; the worst findings first.
+/// Checks a channel config. Returns the findings with the most severe first.
 pub fn lint_config(channel_id: &str, root: &ConfigGroup, target: Target) -> Vec<Diagnostic> {
     let mut linter = Linter {
         root,
@@ -172,7 +172,7 @@ pub fn lint_config(channel_id: &str, root: &ConfigGroup, target: Target) -> Vec<
     finish(linter.found)
 }
 
-/// Checks a genesis block: its outer layers, and the configuration inside.
+/// Checks a genesis block, including its header, metadata and config.
 pub fn lint_block(block: &ConfigBlock, target: Target) -> Vec<Diagnostic> {
     let mut found = lint_config(block.channel_id(), &block.group, target);
     let mut linter = Linter {
@@ -186,7 +186,7 @@ pub fn lint_block(block: &ConfigBlock, target: Target) -> Vec<Diagnostic> {
     finish(found)
 }
 
-/// Whether nodes would refuse the channel, or it would not work.
+/// Returns whether any finding means that nodes would reject the channel, or that it would not work.
 pub fn is_faulty(findings: &[Diagnostic]) -> bool {
     findings.iter().any(|one| one.severity >= Severity::Broken)
 }

@@ -1,9 +1,8 @@
-//! The description of a channel in plain structures, from which its configuration is built.
+//! A high-level description of a channel, from which its config is built.
 //!
-//! Whatever a release has a default for (capabilities, policies, timings) may be left out. Policies
-//! are texts, see [`policy`](crate::policy); a text given here replaces the default of that name,
-//! and an empty text leaves the policy out. Certificates are whole PEM texts, last line break
-//! included, since they go into the block as they are.
+//! Capabilities, policies and timings are optional, and default to the values for the release. Policies are strings in the syntax of
+//! [`policy`](crate::policy). A policy replaces the default with the same name, and an empty string removes that default. Certificates
+//! must be complete PEM texts with the final newline, because they are copied into the block unchanged.
 
 mod defaults;
 mod orderer;
@@ -24,75 +23,74 @@ pub use organization::{
     AnchorPeer, Msp, NodeOus, Organization, OrganizationRole, OrganizationalUnit,
 };
 
-/// Policies by name, as texts.
+/// Policy strings, by policy name.
 pub type Policies = BTreeMap<String, String>;
 
-/// A line of releases; decides the defaults and the format of the block.
+/// A Fabric release line, which determines the defaults and the block format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Release {
-    /// 1.4.x: the last one whose channels only come from a system channel.
+    /// Fabric 1.4.x, which can only create channels through a system channel.
     #[serde(rename = "1.4")]
     V1_4,
-    /// 2.2.x.
+    /// Fabric 2.2.x.
     #[serde(rename = "2.2")]
     V2_2,
-    /// 2.5.x.
+    /// Fabric 2.5.x.
     #[serde(rename = "2.5")]
     V2_5,
-    /// 3.x: no solo, no Kafka, no system channel; has BFT.
+    /// Fabric 3.x, which adds BFT and drops solo, Kafka and the system channel.
     #[serde(rename = "3.1")]
     V3_1,
 }
 
-/// A channel.
+/// The description of a channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Channel {
-    /// Name of the channel, see [`check_channel_id`](crate::lint::check_channel_id).
+    /// The name of the channel. See [`check_channel_id`](crate::lint::check_channel_id) for the rules.
     pub id: String,
-    /// The oldest release among its nodes.
+    /// The oldest release among the channel's nodes.
     pub release: Release,
-    /// Organisations of the orderers and of the peers.
+    /// The orderer and peer organizations.
     #[serde(default)]
     pub organizations: Vec<Organization>,
-    /// How transactions are ordered; absent in the description of a `channel.tx`.
+    /// The ordering service settings. Absent in the description of a `channel.tx`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub orderer: Option<Orderer>,
-    /// Rules for the peers.
+    /// The settings of the `Application` group.
     #[serde(default)]
     pub application: Application,
-    /// Capabilities of the root group; absent for the default of the release.
+    /// The capabilities of the root group. If absent, the release's default applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capabilities: Option<Vec<String>>,
-    /// Policies of the root group that differ from [`channel_policies`].
+    /// The root group's policies that differ from [`channel_policies`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub policies: Policies,
-    /// Consortium that an application channel was made from (release 1.4, or a system channel).
+    /// The consortium that created this application channel. Only used in networks with a system channel, such as Fabric 1.4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consortium: Option<String>,
-    /// Consortiums, by name: a channel that has some is a system channel.
+    /// The consortiums, by name. A channel that has consortiums is a system channel.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub consortiums: BTreeMap<String, Vec<Organization>>,
 }
 
-/// Rules for the peers of a channel.
+/// The settings of a channel's `Application` group, which apply to peers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Application {
-    /// Capabilities; absent for the default of the release.
+    /// The application capabilities. If absent, the release's default applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capabilities: Option<Vec<String>>,
-    /// Policies that differ from [`application_policies`].
+    /// The policies that differ from [`application_policies`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub policies: Policies,
-    /// Access rules: path of a policy, by the name of the call, such as `peer/Propose`. What is not
-    /// named here follows the node's own defaults.
+    /// The policy path for each resource, keyed by a resource name such as `peer/Propose`. Unlisted resources use the node's defaults.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub acls: BTreeMap<String, String>,
 }
 
 impl Channel {
-    /// A channel with default policies and no organizations.
+    /// Creates a channel with default policies and no organizations.
     pub fn new(id: &str, release: Release) -> Self {
         Self {
             id: id.to_owned(),
@@ -107,19 +105,19 @@ impl Channel {
         }
     }
 
-    /// Whether this is a system channel: one that holds consortiums instead of peers.
+    /// Returns whether this is a system channel, which has consortiums.
     pub fn is_system(&self) -> bool {
         !self.consortiums.is_empty()
     }
 
-    /// Organisations whose peers take part.
+    /// Returns the organizations that run peers.
     pub fn application_organizations(&self) -> impl Iterator<Item = &Organization> {
         self.organizations
             .iter()
             .filter(|organization| organization.role.has_application())
     }
 
-    /// Organisations that run orderers.
+    /// Returns the organizations that run orderers.
     pub fn orderer_organizations(&self) -> impl Iterator<Item = &Organization> {
         self.organizations
             .iter()

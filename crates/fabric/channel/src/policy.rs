@@ -1,8 +1,8 @@
-//! Policies: texts, their encoded form, and which organisations can satisfy one.
+//! Parses and formats policies, and determines which organizations can satisfy them.
 //!
-//! Two kinds have a text. A signature policy is `AND(..)`, `OR(..)` or `OutOf(n, ..)` over
-//! principals such as `'Org1MSP.admin'`; an implicit one is `ANY`, `ALL` or `MAJORITY` and the name
-//! of a policy of the groups below. The grammar is that of Fabric's own policy texts.
+//! Two kinds of policy have a text form, in Fabric's own syntax. A signature policy applies `AND(..)`, `OR(..)` or `OutOf(n, ..)` to
+//! principals such as `'Org1MSP.admin'`. An implicit meta policy is `ANY`, `ALL` or `MAJORITY`, followed by the name of a policy in the
+//! child groups.
 //!
 //! The parser is hand-written because the grammar is specific to Fabric, whose implementation is in Go.
 
@@ -19,54 +19,54 @@ pub use evaluate::{
 pub use parse::{parse_implicit, parse_signature};
 pub use text::{implicit_text, principal_text, signature_text, to_text};
 
-/// Deepest nesting of a text.
+/// The maximum nesting depth of a policy string.
 pub const MAX_DEPTH: usize = 24;
 
-/// Longest text, in bytes.
+/// The maximum length of a policy string, in bytes.
 pub const MAX_TEXT: usize = 64 * 1024;
 
-/// Why a policy is not valid, or has no text.
+/// An error from parsing or formatting a policy.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum PolicyError {
-    /// The text breaks the grammar.
+    /// The text has a syntax error.
     #[error("policy `{text}` at byte {at}: expected {expected}")]
     Syntax {
-        /// The text, shortened.
+        /// The policy text, truncated if it is long.
         text: String,
         at: usize,
         expected: &'static str,
     },
-    /// More signatures are asked for than there can be.
+    /// The threshold of `OutOf` is negative or too large.
     #[error("policy `{text}`: expected a number from 0 to {max} before {count} rules, found {n}")]
     Threshold {
-        /// The text, shortened.
+        /// The policy text, truncated if it is long.
         text: String,
         n: i64,
-        /// Number of rules that follow.
+        /// The number of rules after the threshold.
         count: usize,
-        /// The largest number that Fabric takes there.
+        /// The largest threshold that Fabric accepts for this many rules.
         max: usize,
     },
-    /// An encoded policy does not decode.
+    /// An encoded policy cannot be decoded.
     #[error("cannot decode the policy as {kind}")]
     Decode {
         kind: &'static str,
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
-    /// An encoded policy has no rule, or refers to a principal that it does not name.
+    /// An encoded policy has no rule, or refers to an undefined principal.
     #[error("policy has {what}")]
     Malformed { what: &'static str },
-    /// The policy cannot be written as a text: it names a certificate, a unit or an unknown type.
+    /// The policy has no text form, because it uses a certificate, an organizational unit or an unknown type.
     #[error("policy cannot be written as text: {what}")]
     NoText {
-        /// What has none.
+        /// The part that has no text form.
         what: String,
     },
 }
 
-/// Reads a policy of either kind.
+/// Parses a signature policy or an implicit meta policy.
 ///
 /// ```
 /// use fabric_channel::policy;
@@ -82,7 +82,7 @@ pub fn parse(text: &str) -> Result<Policy, PolicyError> {
     parse_signature(text).map(|policy| Policy::from_signature(&policy))
 }
 
-/// The beginning of a text, for messages.
+/// Truncates text to 80 characters for an error message.
 fn shortened(text: &str) -> String {
     if text.chars().count() <= 80 {
         return text.to_owned();

@@ -1,8 +1,7 @@
-//! From the tree of a channel back to a [`Channel`].
+//! Converts a config tree back to a [`Channel`].
 //!
-//! What equals the default of the release is left out, so that a channel that was made
-//! from a short description reads back as a short one. Versions and modification policies are not
-//! part of a description and are lost.
+//! Settings that equal the release's defaults are omitted, so a minimal description round-trips unchanged. Versions and modification
+//! policies are dropped, because a [`Channel`] does not represent them.
 
 use std::collections::BTreeMap;
 
@@ -24,11 +23,11 @@ use crate::tree::{APPLICATION, CHANNEL, CONSORTIUMS, ORDERER, bft_block_validati
 
 mod consensus;
 
-/// Why a tree cannot be read as a [`Channel`].
+/// An error from converting a config tree to a [`Channel`].
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ReadError {
-    /// A value does not decode.
+    /// A value cannot be decoded.
     #[error("cannot decode value {path} as {kind}")]
     Decode {
         path: String,
@@ -36,31 +35,31 @@ pub enum ReadError {
         #[source]
         source: DecodeError,
     },
-    /// A value that must be there is not.
+    /// A required value is missing.
     #[error("value {path} is missing")]
     Missing { path: String },
-    /// A value holds something that a [`Channel`] cannot express.
+    /// A value has content that a [`Channel`] cannot represent.
     #[error("value {path}: {found}, expected {expected}")]
     Unknown {
         path: String,
         found: String,
         expected: &'static str,
     },
-    /// A policy has no text.
+    /// A policy has no text form.
     #[error("cannot read policy {path}")]
     Policy {
         path: String,
         #[source]
         source: PolicyError,
     },
-    /// An organisation differs between the groups that it stands in.
+    /// An organization has different definitions in the `Orderer` and `Application` groups.
     #[error(
         "the {what} of organization `{name}` differs between the Orderer and Application groups"
     )]
     Differs { name: String, what: &'static str },
 }
 
-/// Decodes a value of `group`; none if it is not there.
+/// Decodes a value in `group`, or returns `None` if it is missing.
 pub(crate) fn optional<M: Message + Default>(
     group: &ConfigGroup,
     path: &str,
@@ -79,7 +78,7 @@ pub(crate) fn optional<M: Message + Default>(
         })
 }
 
-/// Decodes a value of `group` that must be there.
+/// Decodes a required value in `group`.
 fn required<M: Message + Default>(
     group: &ConfigGroup,
     path: &str,
@@ -91,7 +90,7 @@ fn required<M: Message + Default>(
     })
 }
 
-/// The policies of a group that differ from the defaults; a missing one is an empty text.
+/// Returns the policies that differ from the defaults. A default policy that is missing from `found` becomes an empty string.
 fn policies(
     path: &str,
     found: &BTreeMap<String, ConfigPolicy>,
@@ -140,7 +139,7 @@ pub fn organization_group<'a>(
     subgroup(root.groups.get(section)?, name).map(|(_, group)| group)
 }
 
-/// Names of the capabilities of a group.
+/// Returns the names of a group's capabilities.
 pub fn capability_names(group: &ConfigGroup) -> Vec<String> {
     group
         .values
@@ -155,7 +154,7 @@ fn own_capabilities(group: &ConfigGroup, default: &str) -> Option<Vec<String>> {
     (names != [default]).then_some(names)
 }
 
-/// The oldest release that supports all capabilities of a channel.
+/// Returns the oldest release that supports all of a channel's capabilities.
 pub fn release_of(root: &ConfigGroup) -> Release {
     let names = |group: Option<&ConfigGroup>| group.map(capability_names).unwrap_or_default();
     let channel = names(Some(root));
@@ -176,10 +175,9 @@ pub fn release_of(root: &ConfigGroup) -> Release {
     }
 }
 
-/// The description of a channel with this tree.
+/// Converts a config tree to a channel description.
 ///
-/// Building it again gives the same tree, but for versions and modification policies, and for values
-/// that no description can have (those of another name than Fabric's).
+/// Building the description reproduces the tree, except for versions, modification policies, and values that Fabric does not define.
 pub fn channel_model(id: &str, root: &ConfigGroup) -> Result<Channel, ReadError> {
     let path = format!("/{CHANNEL}");
     let release = release_of(root);
@@ -255,7 +253,7 @@ fn peer_organization(
     Ok(found)
 }
 
-/// Adds an organisation with peers; one that also has orderers becomes one with both.
+/// Adds a peer organization to `organizations`. If it is already listed as an orderer organization, merges the two entries.
 fn join(
     organizations: &mut Vec<Organization>,
     found: Organization,
@@ -277,7 +275,7 @@ fn join(
     if known.msp_id != found.msp_id || known.msp != found.msp {
         return Err(differs("MSP"));
     }
-    // The description has one set of policies for both groups.
+    // An `Organization` has a single set of policies, which must work for both groups.
     let other = root
         .groups
         .get(ORDERER)
@@ -302,7 +300,7 @@ fn join(
     Ok(())
 }
 
-/// What every organisation's group says; policies are left for the caller.
+/// Reads an organization's group, except for its policies. The caller fills those in.
 fn organization(
     path: &str,
     name: &str,
@@ -348,7 +346,7 @@ fn organization(
     })
 }
 
-/// A port, from the wider number that the message has.
+/// Narrows a protobuf integer to a port number, and fails if it is out of range.
 fn port<T>(number: T, path: &str) -> Result<u16, ReadError>
 where
     T: Copy + std::fmt::Display + TryInto<u16>,

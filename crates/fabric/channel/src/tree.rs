@@ -1,7 +1,7 @@
-//! From a [`Channel`] to the tree of its configuration.
+//! Builds the config tree for a [`Channel`].
 //!
-//! Keys, values and modification policies are those that `configtxgen` writes; everything is
-//! changed by `Admins` of its own group, but what belongs to the orderers.
+//! Keys, values and modification policies match the output of `configtxgen`. Each element is controlled by the `Admins` policy of its
+//! own group. Elements that belong to the ordering service are controlled by the orderer admins instead.
 
 use std::collections::BTreeMap;
 
@@ -24,24 +24,24 @@ mod orderer;
 pub use msp::{msp_config, msp_model};
 pub use orderer::{bft_block_validation, bft_mapping, bft_quorum, consensus_values, raft_metadata};
 
-/// Name of the root group in paths.
+/// The name of the root group in paths.
 pub const CHANNEL: &str = "Channel";
-/// Key of the group of the orderers.
+/// The key of the group that holds the ordering service's config.
 pub const ORDERER: &str = "Orderer";
-/// Key of the group of the peers.
+/// The key of the group that holds the peers' config.
 pub const APPLICATION: &str = "Application";
-/// Key of the group of the consortiums.
+/// The key of the group that holds a system channel's consortiums.
 pub const CONSORTIUMS: &str = "Consortiums";
-/// The usual modification policy.
+/// The default modification policy.
 pub const ADMINS: &str = "Admins";
-/// Modification policy of what belongs to the orderers but stands elsewhere.
+/// The modification policy for elements that belong to the ordering service but are outside the `Orderer` group.
 pub const ORDERER_ADMINS: &str = "/Channel/Orderer/Admins";
 
-/// Why a channel cannot be built.
+/// An error from building a config tree.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum TreeError {
-    /// The text of a policy is not valid.
+    /// A policy string is invalid.
     #[error("policy {path}/{name} is not valid")]
     Policy {
         path: String,
@@ -49,15 +49,15 @@ pub enum TreeError {
         #[source]
         source: PolicyError,
     },
-    /// Two organisations would get the same group.
+    /// Two organizations in a group have the same name.
     #[error("group {path} has two organizations named `{name}`; names must be unique")]
     Duplicate { path: String, name: String },
-    /// The channel says nothing about orderers.
+    /// The channel has no orderer section.
     #[error("channel `{channel}` has no orderer section, which a genesis block requires")]
     NoOrderer { channel: String },
 }
 
-/// A value that `mod_policy` guards.
+/// Encodes `message` as a config value with the given modification policy.
 pub fn value<M: Message>(message: &M, mod_policy: &str) -> ConfigValue {
     ConfigValue {
         value: message.encode_to_vec(),
@@ -66,7 +66,7 @@ pub fn value<M: Message>(message: &M, mod_policy: &str) -> ConfigValue {
     }
 }
 
-/// A policy that `Admins` guard.
+/// Wraps `policy` as a config policy whose modification policy is `Admins`.
 pub fn guarded(policy: Policy) -> ConfigPolicy {
     ConfigPolicy {
         version: 0,
@@ -75,7 +75,7 @@ pub fn guarded(policy: Policy) -> ConfigPolicy {
     }
 }
 
-/// Policies of a group: the defaults, and what differs from them.
+/// Builds a group's policies from the defaults and the overrides in `own`.
 fn policies(
     path: &str,
     defaults: Policies,
@@ -96,7 +96,7 @@ fn policies(
         .collect()
 }
 
-/// Value `Capabilities`.
+/// Builds a `Capabilities` value.
 pub fn capabilities<S: AsRef<str>>(names: &[S]) -> ConfigValue {
     let message = Capabilities {
         capabilities: names
@@ -112,7 +112,7 @@ fn insert_capabilities(group: &mut ConfigGroup, given: Option<&Vec<String>>, def
         Some(names) => names.clone(),
         None => vec![default.to_owned()],
     };
-    // No names, no value: that is how a channel without capabilities looks.
+    // A group without capabilities omits the value entirely.
     if !names.is_empty() {
         group
             .values
@@ -120,7 +120,7 @@ fn insert_capabilities(group: &mut ConfigGroup, given: Option<&Vec<String>>, def
     }
 }
 
-/// Value `Endpoints` or `OrdererAddresses`.
+/// Builds an `Endpoints` or `OrdererAddresses` value.
 pub fn addresses(all: &[String], mod_policy: &str) -> ConfigValue {
     let message = OrdererAddresses {
         addresses: all.to_vec(),
@@ -128,7 +128,7 @@ pub fn addresses(all: &[String], mod_policy: &str) -> ConfigValue {
     value(&message, mod_policy)
 }
 
-/// Value `AnchorPeers`.
+/// Builds an `AnchorPeers` value.
 pub fn anchor_peers(all: &[model::AnchorPeer]) -> ConfigValue {
     let message = AnchorPeers {
         anchor_peers: all
@@ -149,11 +149,11 @@ fn empty_group() -> ConfigGroup {
     }
 }
 
-/// Group of an organisation under `Orderer`.
+/// Builds an organization's group under `Orderer`.
 pub fn orderer_organization(organization: &Organization) -> Result<ConfigGroup, TreeError> {
     let path = format!("/{CHANNEL}/{ORDERER}/{}", organization.name);
     let mut own = organization.policies.clone();
-    // Endorsement is a matter of peers.
+    // The Endorsement policy only applies to peers.
     own.remove("Endorsement");
     let mut group = empty_group();
     group.policies = policies(&path, orderer_organization_policies(organization), &own)?;
@@ -169,7 +169,7 @@ pub fn orderer_organization(organization: &Organization) -> Result<ConfigGroup, 
     Ok(group)
 }
 
-/// Group of an organisation under `Application`.
+/// Builds an organization's group under `Application`.
 pub fn application_organization(
     release: Release,
     organization: &Organization,
@@ -185,7 +185,7 @@ pub fn application_organization(
     Ok(group)
 }
 
-/// Group of an organisation in a consortium: as under `Application`, without anchor peers.
+/// Builds an organization's group in a consortium. It matches the group under `Application`, but has no anchor peers.
 fn consortium_organization(
     release: Release,
     organization: &Organization,
@@ -218,7 +218,7 @@ fn insert(
     }
 }
 
-/// Group `Application` of a channel.
+/// Builds the `Application` group of a channel.
 pub fn application_group(channel: &Channel) -> Result<ConfigGroup, TreeError> {
     let path = format!("/{CHANNEL}/{APPLICATION}");
     let application = &channel.application;
@@ -259,7 +259,7 @@ fn consortiums_group(channel: &Channel) -> Result<ConfigGroup, TreeError> {
     let by_orderers = |group: &mut ConfigGroup| ORDERER_ADMINS.clone_into(&mut group.mod_policy);
     let mut group = empty_group();
     by_orderers(&mut group);
-    // Anyone satisfies it: there is no group below that could be asked.
+    // This policy needs no signatures. The child groups have no Admins policy to delegate to.
     let anyone = ConfigPolicy {
         mod_policy: ORDERER_ADMINS.to_owned(),
         ..guarded(parse_own(CONSORTIUMS, "Admins", "OutOf(0)")?)
@@ -295,8 +295,10 @@ fn parse_own(path: &str, name: &str, text: &str) -> Result<Policy, TreeError> {
     })
 }
 
-/// The whole tree of a channel; without group `Orderer` when the channel says nothing of orderers,
-/// and without `Application` in a system channel that no organisation's peers are in.
+/// Builds the complete config tree of a channel.
+///
+/// Omits the `Orderer` group if the channel has no orderer section. Omits the `Application` group from a system channel that has no
+/// peer organizations.
 pub fn channel_group(channel: &Channel) -> Result<ConfigGroup, TreeError> {
     let mut root = empty_group();
     root.policies = policies(

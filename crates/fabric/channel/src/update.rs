@@ -1,9 +1,10 @@
-//! Changes to the configuration of a channel: made, signed, wrapped, merged, reviewed and applied.
+//! Creates, signs, merges, reviews and applies channel config updates.
 //!
-//! A change names what it relies on (read set) and what it sets (write set), both by versions. Each
-//! organisation signs the same bytes; the one that submits signs the envelope around them, which
-//! only counts as a member's right to write. So files of several organisations can be merged, and
-//! the bytes of the change must never be encoded again on the way.
+//! An update has a read set, which lists the versions that it depends on, and a write set, which holds the changes. Every organization
+//! signs the same bytes, so separately signed files can be merged. For the same reason, an update must never be re-encoded.
+//!
+//! The submitter also signs the enclosing envelope. That signature only proves permission to write to the channel, and does not approve
+//! the update.
 
 mod create;
 mod diff;
@@ -22,66 +23,66 @@ pub use diff::compute_update;
 pub use review::{Change, Review, UnsatisfiedPolicy, missing, missing_organizations, review};
 pub use sign::{merge, sign_update, signers, submission_envelope};
 
-/// Why a change cannot be made, signed or applied.
+/// An error from creating, signing or applying a config update.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum UpdateError {
-    /// Nothing differs.
+    /// The update changes nothing.
     #[error("the update does not change the configuration of channel `{channel}`")]
     NoDifference { channel: String },
-    /// The description of the channel lacks a part that this change needs.
+    /// The channel description lacks a part that the update needs.
     #[error("channel `{channel}` has no {what}")]
     Incomplete { channel: String, what: String },
-    /// A part of the tree cannot be built.
+    /// A part of the config tree cannot be built.
     #[error(transparent)]
     Tree(#[from] TreeError),
-    /// A message does not decode.
+    /// A message cannot be decoded.
     #[error(transparent)]
     Block(#[from] BlockError),
-    /// Files to merge hold different changes.
+    /// The files to merge contain different updates.
     #[error(
         "file {index} contains a different update than the first file; all files must sign the same update"
     )]
     Different {
-        /// Which file, from 0.
+        /// The index of the first file that differs, starting at 0.
         index: usize,
     },
-    /// There is nothing to merge.
+    /// There are no files to merge.
     #[error("no files to merge, expected at least one")]
     Nothing,
-    /// A version does not follow the configuration.
+    /// An element's version is inconsistent with the current config.
     #[error("{element} has version {found} in the {set} set, expected {expected}")]
     Version {
         element: String,
-        /// `read` or `write`.
+        /// The affected set: `read` or `write`.
         set: &'static str,
         found: u64,
         expected: String,
     },
-    /// The read set names what is not there.
+    /// The read set refers to an element that does not exist.
     #[error("{element} is in the read set but not in the configuration")]
     Absent { element: String },
-    /// The write set adds an element to a group whose version it does not raise.
+    /// The write set adds an element to a group without incrementing the group's version.
     #[error("{element} is new, but the version of its group was not incremented")]
     Unlisted { element: String },
-    /// An element is written as it is, without being read.
+    /// An unchanged element is in the write set, but not in the read set.
     #[error(
         "{element} is in the write set with an unchanged version, but is missing from the read set"
     )]
     Unread { element: String },
-    /// What is written has no modification policy.
+    /// A new or changed element has no modification policy.
     #[error("{element} is in the write set without a modification policy")]
     Unguarded { element: String },
-    /// The read or write set is absent.
+    /// The read set or the write set is missing.
     #[error("the update of channel `{channel}` has no {set} set")]
     NoSet {
         channel: String,
-        /// `read` or `write`.
+        /// The missing set: `read` or `write`.
         set: &'static str,
     },
 }
 
-/// A change that nobody has signed.
+/// Wraps an update in an envelope that has no signatures yet.
 pub fn unsigned(update: &ConfigUpdate) -> ConfigUpdateEnvelope {
     ConfigUpdateEnvelope {
         config_update: update.encode_to_vec(),
@@ -89,9 +90,9 @@ pub fn unsigned(update: &ConfigUpdate) -> ConfigUpdateEnvelope {
     }
 }
 
-/// The file form of a change (`channel.tx`): an envelope without creator and signature.
+/// Wraps an update in the file format of `channel.tx`, which is an envelope without a creator or signature.
 ///
-/// The time is the maker's choice; anchor updates of 1.4 have none.
+/// The timestamp is optional. Anchor peer updates in Fabric 1.4 have none.
 pub fn update_file(
     channel_id: &str,
     envelope: &ConfigUpdateEnvelope,
@@ -103,8 +104,7 @@ pub fn update_file(
     }
 }
 
-/// Payload around a change. Neither version nor transaction identifier is set, as Fabric's own
-/// command does it.
+/// Builds the payload for an update. Like Fabric's own CLI, this sets no version or transaction ID.
 fn payload(
     channel_id: &str,
     envelope: &ConfigUpdateEnvelope,

@@ -23,7 +23,7 @@ fn hashes_of_block_0_are_those_that_peers_report() {
         hash_of(vectors::SOLO),
         "OSMPEKWe3ws+1/y300BQB9KPWhu6VEtOEIgqIi5MpYE="
     );
-    // Only the decoded form of this block is at hand.
+    // The fixture for this block only exists as JSON.
     let created = vectors::created_json();
     let header = BlockHeader {
         number: 0,
@@ -112,9 +112,9 @@ fn every_vector_decodes_to_what_the_tool_shows() {
 fn a_decoded_block_encodes_to_an_equal_one() {
     for (name, bytes) in vectors::BLOCKS {
         let block = decode_config_block(bytes).unwrap();
-        // Outside of the tree there is no map, so these bytes must be the same.
+        // The outer block contains no maps, so its encoding must be identical.
         assert!(block.block.encode_to_vec() == bytes, "{name}");
-        // Go orders maps at random: as long, and equal once decoded.
+        // Go writes map entries in random order, so compare only the length and the decoded value.
         let again = block.config_envelope.encode_to_vec();
         if name == "scratch" {
             assert!(again == block.envelope.data);
@@ -139,7 +139,7 @@ fn a_truncated_block_is_an_error() {
     for (name, bytes) in vectors::BLOCKS {
         for end in (0..bytes.len()).step_by(7) {
             let cut = decode_config_block(&bytes[..end]);
-            // Behind the data only metadata follow, and a block without them is still read.
+            // Only metadata follows the data, and a block without metadata still decodes.
             let whole = decode_block(bytes).unwrap();
             let needed = bytes.len() - whole.metadata.unwrap().encoded_len() - 2;
             assert!(cut.is_err() || end >= needed, "{name} cut at {end}");

@@ -1,4 +1,4 @@
-//! Consenters of BFT: one more or one less, with the policy by which their signatures make a block final.
+//! Edits the BFT consenter set, and keeps the block validation policy in sync with it.
 
 use fabric_proto::Message;
 use fabric_proto::configuration::{
@@ -9,7 +9,7 @@ use super::{EditError, Endpoint, add_endpoint, decode, group, remove_endpoint, s
 use crate::model::BftConsenter;
 use crate::tree::{ADMINS, CHANNEL, ORDERER, bft_block_validation, bft_mapping, guarded, value};
 
-/// Name of the policy that must name the very consenters, in their order: orderers refuse any other.
+/// The name of the block validation policy. Orderers require it to list exactly the consenters, in the same order.
 const VALIDATION: &str = "BlockValidation";
 
 fn model(one: &Consenter) -> BftConsenter {
@@ -25,7 +25,7 @@ fn model(one: &Consenter) -> BftConsenter {
     }
 }
 
-/// Changes the consenters, and makes the policy anew.
+/// Applies `change` to the consenters, and regenerates the block validation policy.
 fn change_bft(
     root: &mut ConfigGroup,
     change: impl FnOnce(&mut Vec<Consenter>) -> Result<(), EditError>,
@@ -55,8 +55,7 @@ fn change_bft(
     Ok(())
 }
 
-/// Moves a consenter of BFT to another address, with the TLS certificates that it has there. Its number and the identity that
-/// signs blocks stay.
+/// Changes a BFT consenter's address and TLS certificates. Its ID and signing identity stay the same.
 pub fn move_bft_consenter(
     root: &mut ConfigGroup,
     host: &str,
@@ -86,7 +85,7 @@ pub fn move_bft_consenter(
     })
 }
 
-/// Changes the timing and sizes of BFT.
+/// Applies `change` to the BFT options.
 pub fn change_bft_options(
     root: &mut ConfigGroup,
     change: impl FnOnce(&mut smartbft::Options),
@@ -118,11 +117,10 @@ fn is_at(consenter: &Consenter, host: &str, port: u16) -> bool {
     consenter.host == host && consenter.port == u32::from(port)
 }
 
-/// Adds a consenter to BFT, and the address of its orderer if one is given. When its number is taken it gets the next one
-/// after all.
+/// Adds a BFT consenter, and its endpoint if one is given. If the ID is 0 or already in use, the consenter gets the highest ID plus
+/// one.
 ///
-/// Add one at a time and wait until it has caught up: a second one that is not there yet can cost
-/// the quorum.
+/// Add one consenter at a time, and wait until it has caught up. Adding a second consenter too early can break quorum.
 pub fn add_bft_consenter(
     root: &mut ConfigGroup,
     consenter: &BftConsenter,
@@ -146,7 +144,7 @@ pub fn add_bft_consenter(
     endpoint.map_or(Ok(()), |endpoint| add_endpoint(root, endpoint))
 }
 
-/// Removes a consenter from BFT, and the address of its orderer if one is given.
+/// Removes a BFT consenter, and its endpoint if one is given.
 pub fn remove_bft_consenter(
     root: &mut ConfigGroup,
     host: &str,

@@ -1,5 +1,5 @@
-//! From one consensus to the next: from Kafka to Raft, and from Raft to BFT with consenters and the policy of blocks in one
-//! update.
+//! Migrates a channel from Kafka to Raft, or from Raft to BFT. The BFT migration sets the consenters and the block validation policy in
+//! one update.
 
 use fabric_proto::configuration::{ConfigGroup, ConfigPolicy, ConsensusState, ConsensusType};
 
@@ -7,7 +7,8 @@ use super::{EditError, decode, group, set};
 use crate::model::{BftConsenter, BftOptions, Consensus, RaftConsenter, RaftOptions};
 use crate::tree::{CHANNEL, ORDERER, bft_block_validation, consensus_values, guarded};
 
-/// The group of the orderers, if they agree by `expected` and are in maintenance: orderers take no other consensus else.
+/// Returns the `Orderer` group. Fails unless the consensus type is `expected` and the channel is in maintenance mode, which orderers
+/// require for a migration.
 fn in_maintenance<'a>(
     root: &'a mut ConfigGroup,
     expected: &'static str,
@@ -31,8 +32,10 @@ fn in_maintenance<'a>(
     Ok(group)
 }
 
-/// Makes Raft of a channel that Kafka orders and that is in maintenance. Orderers begin with it at their next start, and until
-/// then the configuration must stay as it is. The value with the brokers stays: later releases still read it.
+/// Migrates a channel from Kafka to Raft. The channel must be in maintenance mode.
+///
+/// Orderers switch to Raft when they restart, and the config must not change before then. The `KafkaBrokers` value is kept, because
+/// later releases still read it.
 pub fn migrate_to_raft(
     root: &mut ConfigGroup,
     consenters: Vec<RaftConsenter>,
@@ -49,10 +52,12 @@ pub fn migrate_to_raft(
     Ok(())
 }
 
-/// Makes BFT of a Raft channel that is in maintenance. Orderers take no other way: the consenters must be those of Raft, by
-/// host, port and TLS certificates, and each organisation that orders must have addresses.
+/// Migrates a channel from Raft to BFT. The channel must be in maintenance mode.
 ///
-/// From the next block on a quorum of the consenters must have signed: `BlockValidation` is made anew.
+/// Orderers require the consenters to have the same hosts, ports and TLS certificates as in Raft. Every ordering organization must have
+/// endpoints.
+///
+/// This also regenerates `BlockValidation`, so every later block needs signatures from a quorum of consenters.
 pub fn migrate_to_bft(
     root: &mut ConfigGroup,
     consenters: Vec<BftConsenter>,

@@ -1,4 +1,4 @@
-//! Consenters of Raft: one more, one less, or one in the place of another.
+//! Adds, removes and replaces Raft consenters.
 
 use fabric_proto::Message;
 use fabric_proto::configuration::{ConfigGroup, ConsensusType, etcdraft};
@@ -7,7 +7,7 @@ use super::{EditError, Endpoint, add_endpoint, decode, group, remove_endpoint, s
 use crate::model::{RaftConsenter, RaftOptions};
 use crate::tree::{ADMINS, CHANNEL, ORDERER, raft_metadata, value};
 
-/// Changes the metadata of Raft.
+/// Applies `change` to the Raft metadata.
 fn change_raft(
     root: &mut ConfigGroup,
     change: impl FnOnce(&mut etcdraft::ConfigMetadata) -> Result<(), EditError>,
@@ -45,10 +45,9 @@ fn encoded(consenter: &RaftConsenter) -> Option<etcdraft::Consenter> {
         .pop()
 }
 
-/// Adds a consenter to Raft, and the address of its orderer if one is given.
+/// Adds a Raft consenter, and its endpoint if one is given.
 ///
-/// Add one at a time and wait until it has caught up: a second one that is not there yet can cost
-/// the majority.
+/// Add one consenter at a time, and wait until it has caught up. Adding a second consenter too early can break quorum.
 pub fn add_raft_consenter(
     root: &mut ConfigGroup,
     consenter: &RaftConsenter,
@@ -67,7 +66,7 @@ pub fn add_raft_consenter(
     endpoint.map_or(Ok(()), |endpoint| add_endpoint(root, endpoint))
 }
 
-/// Removes a consenter from Raft, and the address of its orderer if one is given.
+/// Removes a Raft consenter, and its endpoint if one is given.
 pub fn remove_raft_consenter(
     root: &mut ConfigGroup,
     host: &str,
@@ -87,9 +86,9 @@ pub fn remove_raft_consenter(
     endpoint.map_or(Ok(()), |endpoint| remove_endpoint(root, endpoint))
 }
 
-/// Replaces a consenter in its place: for new certificates with new keys, or a new address.
+/// Replaces a Raft consenter in place, to change its TLS keys or its address.
 ///
-/// New certificates over the same keys need no change of the channel: a node finds itself by key.
+/// Renewing a certificate with the same key needs no config update, because an orderer finds its own entry by public key.
 pub fn replace_raft_consenter(
     root: &mut ConfigGroup,
     host: &str,

@@ -97,7 +97,8 @@ fn bft_consenters(tree: &ConfigGroup) -> Vec<BftConsenter> {
     }
 }
 
-/// Blocks need the signatures of a quorum of the very consenters, whoever comes and goes; and all is as it was after both.
+/// The block validation policy always requires a quorum of the current consenters. Adding and then removing a consenter restores the
+/// original tree.
 #[test]
 fn the_policy_over_blocks_follows_the_consenters_of_bft() {
     let before = channel_group(&vectors::bft_channel()).unwrap();
@@ -125,7 +126,9 @@ fn the_policy_over_blocks_follows_the_consenters_of_bft() {
     let target = lint::Target::new(Release::V3_1);
     let found = lint::lint_config("mychannel", &tree, target);
     assert!(
-        found.iter().all(|it| it.code != "bft-block-validation"),
+        found
+            .iter()
+            .all(|finding| finding.code != "bft-block-validation"),
         "{found:?}"
     );
     assert!(matches!(
@@ -164,7 +167,7 @@ fn a_consenter_of_bft_moves_and_signs_as_before() {
 }
 
 #[test]
-fn organisations_come_and_go() {
+fn organizations_come_and_go() {
     let mut tree = tree();
     let mut organization = vectors::raft_channel().organizations[1].clone();
     assert!(matches!(

@@ -6,9 +6,9 @@ use crate::json::block_json;
 use crate::model::Consensus;
 use crate::vectors;
 
-/// Builds `channel` with nonce and time of the vector and compares all of the decoded form. The
-/// hash of the data differs, because Go orders maps at random; so it is left out, and checked
-/// against the bytes elsewhere.
+/// Builds `channel` with the fixture's nonce and time, and compares the resulting JSON with `expected`.
+///
+/// The data hash is excluded, because Go writes map entries in random order. The tests in `block` check that hash.
 fn same(channel: &Channel, mut expected: Value) {
     let block = genesis_block(channel, &vectors::seed_of(&expected)).unwrap();
     let mut found = block_json(&block).unwrap();
@@ -45,7 +45,7 @@ fn an_application_channel_of_2_5_is_reproduced() {
 
 #[test]
 fn an_application_channel_of_3_1_is_reproduced() {
-    // 3.1's tool writes "" where the tools before write null.
+    // The Fabric 3.1 tool writes "" where earlier versions write null.
     let mut expected = vectors::bft_json();
     expected["header"]["previous_hash"] = Value::Null;
     let envelope = &mut expected["data"]["data"][0];
@@ -153,7 +153,7 @@ fn every_vector_is_built_again_from_what_was_read() {
         let channel = crate::read::channel_model(block.channel_id(), &block.group).unwrap();
         let again = channel_group(&channel).unwrap();
         assert_eq!(again, block.group, "{name}");
-        // The group was as long before it was decoded: see the tests of blocks.
+        // The tests in `block` check that re-encoding preserves the original length.
         assert!(
             again.encode_to_vec() == block.group.encode_to_vec(),
             "{name}"
@@ -162,7 +162,7 @@ fn every_vector_is_built_again_from_what_was_read() {
 }
 
 #[test]
-fn an_organisation_with_orderers_and_peers_reads_back() {
+fn an_organization_with_orderers_and_peers_reads_back() {
     let mut channel = vectors::raft_channel();
     channel.organizations[0].role = crate::model::OrganizationRole::Both;
     let group = channel_group(&channel).unwrap();

@@ -1,4 +1,4 @@
-//! Policies, principals and identities as JSON.
+//! Converts policies, principals and identities to JSON.
 
 use fabric_proto::msp::SerializedIdentity;
 use fabric_proto::policies::{
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::bytes;
 use crate::block::{BlockError, layer};
 
-/// A name of an enumeration, or the number where it has none.
+/// Returns the name of an enum value, or its number if the value is unknown.
 fn name<T>(number: i32, of: impl Fn(T) -> &'static str) -> Value
 where
     T: TryFrom<i32>,
@@ -19,7 +19,7 @@ where
     T::try_from(number).map_or_else(|_| json!(number), |known| json!(of(known)))
 }
 
-/// A policy of any type.
+/// Converts a policy of any type to JSON.
 pub fn policy_json(policy: &Policy) -> Result<Value, BlockError> {
     let value = match PolicyType::try_from(policy.r#type) {
         _ if policy.value.is_empty() => Value::Null,
@@ -62,7 +62,7 @@ fn rule_json(rule: &SignaturePolicy) -> Value {
     }
 }
 
-/// An encoded identity.
+/// Converts an encoded `SerializedIdentity` to JSON.
 pub(super) fn identity_json(encoded: &[u8]) -> Result<Value, BlockError> {
     let identity: SerializedIdentity = layer("SerializedIdentity", encoded)?;
     Ok(json!({"mspid": identity.mspid, "id_bytes": bytes(&identity.id_bytes)}))
@@ -106,7 +106,7 @@ fn principal_json(principal: &MspPrincipal, depth: usize) -> Result<Value, Block
                 ),
             })
         }
-        // Each level is bytes in bytes, which the decoder's own bound on nesting does not see.
+        // Limit the depth here. Nested principals are stored as bytes, so prost's recursion limit does not apply.
         Ok(Kind::Combined) if depth < 8 => {
             let combined: CombinedPrincipal = layer("CombinedPrincipal", inner)?;
             let principals = combined

@@ -8,7 +8,7 @@ fn times_are_written_as_rfc_3339() {
     assert_eq!(text(951_782_400, 500_000_000), "2000-02-29T00:00:00.500Z");
     assert_eq!(text(-1, 1_000), "1969-12-31T23:59:59.000001Z");
     assert_eq!(text(4_102_444_799, 7), "2099-12-31T23:59:59.000000007Z");
-    // Nonsense of a stranger must not overflow.
+    // Extreme values from untrusted input must not overflow.
     text(i64::MAX, i32::MIN);
     text(i64::MIN, 0);
 }

@@ -1,4 +1,4 @@
-//! The tree of configuration as JSON.
+//! Converts a config tree to JSON.
 
 use fabric_proto::configuration::{ConfigGroup, ConfigPolicy, ConfigValue};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{map, policy_json, u64_text, value_json};
 use crate::block::BlockError;
 
-/// A group with all below it.
+/// Converts a group and all its descendants to JSON.
 pub fn group_json(group: &ConfigGroup) -> Result<Value, BlockError> {
     Ok(json!({
         "version": u64_text(group.version),

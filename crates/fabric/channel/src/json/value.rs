@@ -1,4 +1,4 @@
-//! Values at the leaves of the tree as JSON.
+//! Converts the values in a config tree to JSON.
 
 use fabric_proto::configuration::{
     Acls, AnchorPeers, BatchSize, BatchTimeout, BlockDataHashingStructure, Capabilities,
@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use super::{bytes, map, policy_json, u64_text};
 use crate::block::{BlockError, layer};
 
-/// A value, decoded by its name; base64 where the name is unknown, `null` where it is empty.
+/// Converts a config value to JSON. `name` determines the message type. An unknown value becomes base64, and an empty value becomes
+/// `null`.
 pub fn value_json(name: &str, encoded: &[u8]) -> Result<Value, BlockError> {
     if encoded.is_empty() {
         return Ok(Value::Null);
@@ -204,7 +205,7 @@ fn fabric_msp_json(config: &FabricMspConfig) -> Value {
         "intermediate_certs": list(&config.intermediate_certs),
         "admins": list(&config.admins),
         "revocation_list": list(&config.revocation_list),
-        // A key has no place in a channel, and none in a report: only whether there is one.
+        // Never print the private key, which does not belong in a channel config. Show only the public certificate.
         "signing_identity": config.signing_identity.as_ref().map(|identity| {
             json!({"public_signer": bytes(&identity.public_signer)})
         }),

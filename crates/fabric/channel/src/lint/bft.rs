@@ -1,4 +1,4 @@
-//! What BFT needs: consenters with numbers and identities, and a block policy over exactly these identities.
+//! Checks the BFT options, the consenters' IDs and identities, and the block validation policy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,7 +96,7 @@ impl Linter<'_> {
         self.members(&place, &members);
     }
 
-    /// Whether blocks that a consenter signs count: its identity is a member of its organisation.
+    /// Checks that a consenter's identity is a member of its organization. Otherwise its block signatures do not count.
     fn bft_identity(
         &mut self,
         place: &str,
@@ -202,7 +202,7 @@ impl Linter<'_> {
                 ),
             }
         }
-        // The library of the consensus checks these (`Configuration.Validate`).
+        // The SmartBFT library enforces this order in `Configuration.Validate`.
         for (less, more) in [
             ("request_forward_timeout", "request_complain_timeout"),
             ("request_complain_timeout", "request_auto_remove_timeout"),
@@ -226,7 +226,7 @@ impl Linter<'_> {
         );
     }
 
-    /// Whether blocks need the signatures of a quorum of these very consenters.
+    /// Checks that the block validation policy requires signatures from a quorum of exactly these consenters.
     fn bft_validation(&mut self, consenters: &[Consenter], group: &ConfigGroup) {
         let Some(policy) = group
             .policies

@@ -1,4 +1,4 @@
-//! The outer layers of a genesis block, and the name of the channel.
+//! Checks the channel name, and the header and metadata of a genesis block.
 
 use fabric_proto::Message;
 use fabric_proto::common::{METADATA_SLOTS, Metadata, OrdererBlockMetadata};
@@ -8,12 +8,12 @@ use crate::block::{ConfigBlock, block_data_hash, transaction_id};
 use crate::genesis::{MetadataFormat, metadata};
 use crate::model::Release;
 
-/// Longest name of a channel.
+/// The maximum length of a channel name.
 const MAX_ID: usize = 249;
 
-/// Checks a name: a small letter, then small letters, digits, `.` and `-`; at most 249 in all.
+/// Checks a channel name, and returns the reason if it is invalid.
 ///
-/// Fails with what is wrong.
+/// A name starts with a lowercase letter, contains only lowercase letters, digits, `.` and `-`, and has at most 249 characters.
 pub fn check_channel_id(id: &str) -> Result<(), &'static str> {
     if id.is_empty() {
         return Err("the name is empty");
@@ -32,7 +32,7 @@ pub fn check_channel_id(id: &str) -> Result<(), &'static str> {
     }
 }
 
-/// Whether the first slot can be read: signatures over what orderers keep there.
+/// Returns whether `slot` decodes as the signatures slot of the block metadata.
 fn is_signatures(slot: &[u8]) -> bool {
     Metadata::decode(slot)
         .is_ok_and(|one| OrdererBlockMetadata::decode(one.value.as_slice()).is_ok())
@@ -80,7 +80,7 @@ impl Linter<'_> {
         let signature_header = &block.envelope.signature_header;
         let channel_header = &block.envelope.channel_header;
         let expected = transaction_id(&signature_header.nonce, &signature_header.creator);
-        // Block 0 out of a system channel has none.
+        // A genesis block that was created through a system channel has no transaction ID.
         if channel_header.tx_id != expected && block.config.sequence == 0 {
             self.add(
                 Severity::Warning,

@@ -1,4 +1,4 @@
-//! Capabilities: which nodes know them, and what depends on them.
+//! Checks that the nodes support a channel's capabilities, and that no required capability is missing.
 
 use fabric_proto::configuration::{Capabilities, ConfigGroup};
 
@@ -6,7 +6,7 @@ use super::{Linter, Severity, path_of};
 use crate::model::Release;
 use crate::tree::{APPLICATION, CHANNEL, ORDERER};
 
-/// Capabilities by level, each with the first release that knows it.
+/// The channel capabilities in ascending order, each with the first release that supports it. The next two tables have the same format.
 const CHANNEL_LEVEL: [(&str, Release); 6] = [
     ("V1_1", Release::V1_4),
     ("V1_3", Release::V1_4),
@@ -31,7 +31,8 @@ const APPLICATION_LEVEL: [(&str, Release); 8] = [
     ("V1_1_RESOURCETREE_EXPERIMENTAL", Release::V1_4),
 ];
 
-/// Position among capabilities of the root; -1 for none. A level includes those before.
+/// Returns the index in [`CHANNEL_LEVEL`] of the highest capability in `names`, or -1 if there is none. Each capability implies the
+/// lower ones.
 pub(super) fn channel_level(names: &[String]) -> i32 {
     CHANNEL_LEVEL
         .iter()
@@ -42,26 +43,26 @@ pub(super) fn channel_level(names: &[String]) -> i32 {
         .unwrap_or(-1)
 }
 
-/// [`channel_level`] from which organisations have addresses of their own (`V1_4_2`).
+/// The lowest [`channel_level`] that supports per-organization orderer endpoints (`V1_4_2`).
 pub(super) const LEVEL_ENDPOINTS: i32 = 2;
-/// [`channel_level`] from which units of administrators and orderers count (`V1_4_3`).
+/// The lowest [`channel_level`] that recognizes the admin and orderer OUs (`V1_4_3`).
 pub(super) const LEVEL_NODE_OUS: i32 = 3;
-/// [`channel_level`] from which addresses for all organisations are forbidden (`V3_0`).
+/// The lowest [`channel_level`] that forbids global orderer addresses (`V3_0`).
 pub(super) const LEVEL_NO_GLOBAL: i32 = 5;
 
 impl Linter<'_> {
-    /// Names of the capabilities of a group; none if the value is absent.
+    /// Returns the names of a group's capabilities, or `None` if the value is missing or malformed.
     fn names(&mut self, group: &ConfigGroup, path: &str) -> Option<Vec<String>> {
         self.value::<Capabilities>(group, path, "Capabilities")
             .map(|value| value.capabilities.into_keys().collect())
     }
 
-    /// Position of the root's capability, see [`channel_level`].
+    /// Returns the [`channel_level`] of the root group.
     pub(super) fn root_level(&self) -> i32 {
         channel_level(&crate::read::capability_names(self.root))
     }
 
-    /// Whether the lifecycle of 2.0 is on.
+    /// Returns whether the channel uses the Fabric 2.0 chaincode lifecycle.
     pub(super) fn has_new_lifecycle(&self) -> bool {
         self.application().is_some_and(|group| {
             let names = crate::read::capability_names(group);

@@ -1,9 +1,8 @@
-//! Certificates of membership providers: what nodes check about authorities and administrators when they
-//! read a channel, and what only fails later, at connections.
+//! Checks the CA and admin certificates in an MSP. This covers the checks that nodes run when they load a channel, and problems that
+//! only appear later as failed connections.
 //!
-//! Nodes check an authority for the time at which a certificate was issued, never for the present; TLS
-//! uses the present. A key or signature that is not of P-256 is no fault by itself, but cannot be
-//! verified here.
+//! An MSP checks a CA's validity as of the time when it issued a certificate. TLS uses the current time instead. Keys and signatures
+//! other than P-256 are not errors, but the linter cannot verify them.
 
 use std::collections::BTreeSet;
 
@@ -17,17 +16,15 @@ use fabric_proto::msp::{FabricMspConfig, FabricNodeOus, FabricOuIdentifier};
 use super::capability::{LEVEL_NO_GLOBAL, LEVEL_NODE_OUS};
 use super::{Linter, Severity};
 
-/// Kinds of keys, by the algorithm or curve that stands in a certificate.
+/// The object identifiers of key algorithms and curves.
 const RSA: &str = "1.2.840.113549.1.1.1";
 const ED25519: &str = "1.3.101.112";
 const CURVES: [&str; 3] = ["1.3.132.0.33", "1.3.132.0.34", "1.3.132.0.35"];
 
-/// Authorities of one kind, those below the roots apart.
+/// The root and intermediate CAs for either identities or TLS.
 #[derive(Default)]
 pub(super) struct Authorities {
-    /// Roots.
     pub roots: Vec<Certificate>,
-    /// Authorities below them.
     pub intermediates: Vec<Certificate>,
 }
 
@@ -36,7 +33,7 @@ impl Authorities {
         self.roots.iter().chain(&self.intermediates)
     }
 
-    /// What is wrong with the chain of a certificate; `None` when it is right or cannot be verified here.
+    /// Returns the error in a certificate's chain, or `None` if the chain is valid or uses an unsupported algorithm.
     pub(super) fn chain_error(&self, certificate: &Certificate) -> Option<ChainError> {
         match check::chain(certificate, &self.roots, &self.intermediates) {
             Ok(_) => None,
@@ -45,18 +42,18 @@ impl Authorities {
     }
 }
 
-/// The certificate that nodes take of a text, when there is one.
+/// Parses the first certificate in PEM text. Nodes ignore any others.
 pub(super) fn first(pem: &[u8]) -> Option<Certificate> {
     let text = String::from_utf8_lossy(pem);
     Certificate::parse_pem_all(&text).ok()?.into_iter().next()
 }
 
-/// Those of the texts that can be read.
+/// Parses the first certificate of each PEM text, and skips invalid entries.
 pub(super) fn readable(all: &[Vec<u8>]) -> Vec<Certificate> {
     all.iter().filter_map(|pem| first(pem)).collect()
 }
 
-/// Whether a chain ends at a key or signature that cannot be checked here.
+/// Returns whether a chain failed only because this crate does not support its key or signature algorithm.
 fn is_unsupported(error: &ChainError) -> bool {
     matches!(
         error,
@@ -67,7 +64,7 @@ fn is_unsupported(error: &ChainError) -> bool {
     )
 }
 
-/// Who a certificate is about, as a message shows it.
+/// Returns the name of a certificate for messages: its common name, or else its full subject.
 pub(super) fn name_of(certificate: &Certificate) -> String {
     let subject = certificate.subject();
     subject
@@ -90,14 +87,14 @@ fn units(units: &FabricNodeOus) -> [(&'static str, Option<&FabricOuIdentifier>);
 }
 
 impl Linter<'_> {
-    /// Reads certificates, of which nodes take the first of each text.
+    /// Parses each entry with [`Linter::read_one`], and skips invalid entries.
     pub(super) fn read(&mut self, path: &str, what: &str, all: &[Vec<u8>]) -> Vec<Certificate> {
         all.iter()
             .filter_map(|bytes| self.read_one(path, what, bytes))
             .collect()
     }
 
-    /// Reads one certificate, as [`Linter::read`] does.
+    /// Parses the first certificate in PEM text, as nodes do. Reports a finding if the text is invalid or has more certificates.
     pub(super) fn read_one(&mut self, path: &str, what: &str, pem: &[u8]) -> Option<Certificate> {
         match Certificate::parse_pem_all(&String::from_utf8_lossy(pem)) {
             Ok(mut found) => {
@@ -127,7 +124,7 @@ impl Linter<'_> {
         }
     }
 
-    /// The certificates of a membership provider. `path` is that of the value.
+    /// Checks all certificates in an MSP. `path` is the path of the `MSP` value.
     pub(super) fn certificates(&mut self, path: &str, config: &FabricMspConfig) {
         let own = Authorities {
             roots: self.read(path, "a root certificate", &config.root_certs),
@@ -152,7 +149,7 @@ impl Linter<'_> {
             self.check_self_signature(path, root);
         }
         self.duplicate_authorities(path, &own);
-        // Without a root, which is a finding of its own, nobody is a member.
+        // Without a root CA, every membership check would fail. A separate rule reports the missing root.
         if !own.roots.is_empty() {
             self.units(path, config, &own);
             for admin in &admins {
@@ -162,7 +159,7 @@ impl Linter<'_> {
         self.revocations(path, config);
     }
 
-    /// What holds for authorities of identities and of TLS.
+    /// Runs the checks that apply to both identity CAs and TLS CAs.
     fn authorities(&mut self, path: &str, all: &Authorities, tls: bool) {
         let kind = if tls { "TLS CA" } else { "CA" };
         let mut known: BTreeSet<&[u8]> = BTreeSet::new();
@@ -181,7 +178,7 @@ impl Linter<'_> {
                     .key_usage()
                     .is_some_and(|usage| !usage.contains(KeyUsage::KEY_CERT_SIGN))
             {
-                // Of an authority of identities nodes find that themselves: it cannot sign itself.
+                // For an identity root CA, `check_self_signature` reports this instead, because nodes reject the CA outright.
                 self.add(
                     Severity::Broken,
                     "authority-usage",
@@ -246,7 +243,7 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks that a root signed itself: nodes normalise the signature of each authority, and need its issuer's key for that.
+    /// Checks that a root CA is self-signed. Nodes normalize the signature of each CA certificate, and need the issuer's key to do so.
     fn check_self_signature(&mut self, path: &str, root: &Certificate) {
         if !root.is_ecdsa_signed() || check::authority(root).is_err() {
             return;
@@ -267,8 +264,8 @@ impl Linter<'_> {
         }
     }
 
-    /// Finds authorities with two certificates for the same name and key: each identity has two chains then, and nodes accept
-    /// only one.
+    /// Reports CAs that have two certificates with the same name and key. Each identity then has two chains, but nodes require exactly
+    /// one.
     fn duplicate_authorities(&mut self, path: &str, own: &Authorities) {
         let all: Vec<&Certificate> = own.all().collect();
         for (number, one) in all.iter().enumerate() {
@@ -293,7 +290,7 @@ impl Linter<'_> {
         }
     }
 
-    /// Which keys nodes know, for authorities and for those who sign messages.
+    /// Checks that nodes support a certificate's key type. `signs` is true for an identity that signs messages, and false for a CA.
     fn key_kind(&mut self, path: &str, who: &str, one: &Certificate, signs: bool) {
         let Err(KeyError::Unsupported(kind)) = one.public_key() else {
             return;
@@ -324,7 +321,7 @@ impl Linter<'_> {
         );
     }
 
-    /// Units may only be certified by authorities of the provider itself.
+    /// Checks that the required OUs are defined, and that each OU's certificate is one of the MSP's own CAs.
     fn units(&mut self, path: &str, config: &FabricMspConfig, own: &Authorities) {
         let level = self.root_level();
         let mut certifiers: Vec<(&str, &FabricOuIdentifier)> = config
@@ -365,7 +362,7 @@ impl Linter<'_> {
         }
     }
 
-    /// An administrator by certificate must be a member, and of a unit where units count.
+    /// Checks that a listed admin certificate is a member of the MSP, and has a suitable OU if `NodeOUs` is enforced.
     fn administrator(
         &mut self,
         path: &str,

@@ -1,4 +1,4 @@
-//! The consensus: its type, its options and its consenters.
+//! Checks the consensus type, its options and its consenters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,13 +19,12 @@ use super::{Linter, Severity, path_of};
 use crate::model::Release;
 use crate::tree::{CONSORTIUMS, ORDERER};
 
-/// A consenter of Raft or BFT: the parts that both have.
+/// The fields that Raft and BFT consenters have in common.
 pub(super) struct ConsenterEntry {
-    /// Name that others dial.
+    /// The host name that other consenters connect to.
     pub host: String,
-    /// Port that they dial.
     pub port: u32,
-    /// TLS certificates that it dials and serves with.
+    /// The TLS client and server certificates, in that order.
     pub certificates: [Vec<u8>; 2],
 }
 
@@ -198,7 +197,7 @@ impl Linter<'_> {
         );
     }
 
-    /// What holds for consenters of both kinds.
+    /// Runs the checks that apply to both Raft and BFT consenters.
     pub(super) fn members(&mut self, path: &str, members: &[ConsenterEntry]) {
         if members.is_empty() {
             self.add(
@@ -264,7 +263,7 @@ impl Linter<'_> {
                 if let Some(read) = read {
                     self.check_shared_key(path, &name, read, &mut keys);
                 }
-                // Empty ones are found by their format.
+                // Skip empty certificates, which the format check has already reported.
                 let before = owners.insert(certificate, name.clone());
                 if let Some(before) = before.filter(|_| !certificate.is_empty()) {
                     self.add(
@@ -280,8 +279,8 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks a TLS certificate of a consenter as orderers do. They do not look at its time; those who
-    /// dial it do.
+    /// Checks a consenter's TLS certificate as orderers do. Orderers ignore its validity period in the config, but TLS clients enforce
+    /// it when they connect.
     fn certificate(
         &mut self,
         path: &str,
@@ -331,7 +330,7 @@ impl Linter<'_> {
         Some(read)
     }
 
-    /// Finds consenters that share a TLS key: an orderer finds itself among the consenters by its key.
+    /// Reports consenters that share a TLS key. An orderer finds its own consenter entry by that key.
     fn check_shared_key(
         &mut self,
         path: &str,
@@ -354,7 +353,7 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks that the TLS certificate of a consenter covers the host at which the others connect to it.
+    /// Checks that a consenter's TLS certificate is valid for the host that other consenters connect to.
     fn check_server_certificate(&mut self, path: &str, name: &str, member: &ConsenterEntry) {
         let [_, server] = &member.certificates;
         let Some(certificate) = first(server) else {
@@ -375,11 +374,11 @@ impl Linter<'_> {
         self.servers.push(certificate);
     }
 
-    /// TLS authorities of the orderer organisations, and who has none.
+    /// Returns the TLS CAs of the orderer organizations, and the names of the organizations that have no TLS root CA.
     fn tls_authorities(&self) -> (Authorities, Vec<String>) {
         let mut all = Authorities::default();
         let mut without = Vec::new();
-        // What cannot be read is found with the organisation.
+        // Skip anything that cannot be parsed. The organization checks report it.
         for (name, group) in self.orderer().into_iter().flat_map(|group| &group.groups) {
             let Some(msp) = msp_config(group) else {
                 continue;
@@ -395,7 +394,7 @@ impl Linter<'_> {
     }
 }
 
-/// The membership provider of an organisation's group; faults are found elsewhere.
+/// Decodes the MSP in an organization's group, or returns `None`. Other rules report a missing or malformed MSP.
 pub(super) fn msp_config(group: &ConfigGroup) -> Option<FabricMspConfig> {
     let value = group.values.get("MSP")?;
     let config = MspConfig::decode(value.value.as_slice()).ok()?;

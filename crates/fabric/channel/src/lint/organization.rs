@@ -1,4 +1,4 @@
-//! Organisations: who they are, and where their orderers are found.
+//! Checks the organizations' MSPs, anchor peers and orderer addresses.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +10,14 @@ use super::capability::{LEVEL_ENDPOINTS, LEVEL_NO_GLOBAL, LEVEL_NODE_OUS};
 use super::{Linter, Severity, path_of};
 use crate::tree::{APPLICATION, CHANNEL, CONSORTIUMS, ORDERER};
 
-/// Splits `host:port`; none if it is not that.
+/// Splits `host:port`, or returns `None` if the address is invalid.
 pub(super) fn split_address(address: &str) -> Option<(&str, u16)> {
     let (host, port) = address.rsplit_once(':')?;
     let port: u16 = port.parse().ok()?;
     (is_host(host) && port > 0).then_some((host, port))
 }
 
-/// Whether a name or address can be dialled at all: no name server knows a name of more than 253
-/// letters, or with a part of none or of more than 63.
+/// Returns whether `host` is a plausible host name or IP address. DNS allows at most 253 characters, and 1 to 63 characters per label.
 pub(super) fn is_host(host: &str) -> bool {
     let plain = !host.contains(['/', ' ', '\t']);
     let name = host.strip_suffix('.').unwrap_or(host);
@@ -26,7 +25,7 @@ pub(super) fn is_host(host: &str) -> bool {
 }
 
 impl<'a> Linter<'a> {
-    /// All organisations with their paths: orderers first, then peers, then consortiums.
+    /// Returns all organizations with their paths: first from `Orderer`, then from `Application`, then from the consortiums.
     fn all_organizations(&self) -> Vec<(String, &'a ConfigGroup)> {
         let mut all = Vec::new();
         for parent in [ORDERER, APPLICATION] {
@@ -93,7 +92,7 @@ impl<'a> Linter<'a> {
         }
     }
 
-    /// The membership provider of an organisation, and its bytes in an order of our own.
+    /// Decodes an organization's MSP. Also returns its canonical encoding, for comparison with other MSPs.
     fn provider(&mut self, path: &str, group: &ConfigGroup) -> Option<(FabricMspConfig, Vec<u8>)> {
         let place = format!("{path}/MSP");
         if !group.values.contains_key("MSP") {
@@ -137,7 +136,7 @@ impl<'a> Linter<'a> {
         }
     }
 
-    /// Judges two organisations with one MSP ID.
+    /// Checks two organizations that have the same MSP ID. `equal` is true if their MSP definitions match.
     fn same_provider(&mut self, path: &str, id: &str, other: String, equal: bool) {
         let name = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
         if !equal {
@@ -283,7 +282,7 @@ impl<'a> Linter<'a> {
         }
     }
 
-    /// Where peers find orderers.
+    /// Checks the addresses that peers use to reach orderers.
     pub(super) fn addresses(&mut self) {
         let global_path = format!("/{CHANNEL}/OrdererAddresses");
         let global: OrdererAddresses = self

@@ -1,4 +1,4 @@
-//! Policies that are missing, that nobody can satisfy, or that a modification policy names and that do not exist.
+//! Finds missing and unsatisfiable policies, and references to policies that do not exist.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ fn place(path: &[String]) -> String {
     text
 }
 
-/// All membership providers below a group, by MSP ID.
+/// Collects the MSPs of a group and its descendants into `all`, by MSP ID.
 fn msp_configs(group: &ConfigGroup, all: &mut BTreeMap<String, FabricMspConfig>) {
     if let Some(msp) = msp_config(group) {
         all.insert(msp.name.clone(), msp);
@@ -156,7 +156,7 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks the policy that guards an element.
+    /// Checks that an element has a modification policy, and that the policy exists.
     fn guard(&mut self, path: &[String], element: &str, reference: &str) {
         if reference.is_empty() {
             self.add(
@@ -209,7 +209,7 @@ impl Linter<'_> {
         fine
     }
 
-    /// Checks whom a signature policy names.
+    /// Checks that the organizations and roles in a signature policy exist in the channel.
     fn principals(
         &mut self,
         path: &str,
@@ -322,7 +322,7 @@ impl Linter<'_> {
     }
 }
 
-/// A policy as a text, as far as it has one.
+/// Formats a policy for a message. Falls back to a generic description if the policy has no text form.
 fn shown(policy: &Policy) -> String {
     crate::policy::to_text(policy).map_or_else(
         |_| "a signature policy".to_owned(),

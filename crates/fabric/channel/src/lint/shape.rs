@@ -1,16 +1,16 @@
-//! The structure of the tree: which groups and values are allowed where.
+//! Checks that each group and value is in an allowed place in the config tree.
 //!
-//! Nodes refuse a tree with a group or value that they do not know, so a typing error in a name is as bad as a missing value.
+//! Nodes reject a tree that has an unknown group or value, so a misspelled name is as serious as a missing value.
 
 use fabric_proto::configuration::ConfigGroup;
 
 use super::{Linter, Severity};
 use crate::tree::{APPLICATION, CHANNEL, CONSORTIUMS, ORDERER};
 
-/// Longest name of an element.
+/// The maximum length of an element name.
 const MAX_NAME: usize = 249;
 
-/// Values that may stand in a group, by its path below the root; and whether groups may stand below.
+/// Returns the values allowed in the group at `path`, and whether that group may have child groups. `path` excludes the root.
 fn allowed(path: &[&str]) -> (&'static [&'static str], bool) {
     match path {
         [] => (

@@ -28,7 +28,7 @@ fn block(group: ConfigGroup) -> ConfigBlock {
     open_config_block(block_of("mychannel", group, &SEED, MetadataFormat::V2)).unwrap()
 }
 
-/// Findings on a mutated tree of the vector of 2.5, but for its single consenter.
+/// Applies `change` to the Fabric 2.5 fixture, and returns the findings. Omits the warning about the fixture's single consenter.
 fn findings(change: impl FnOnce(&mut ConfigGroup)) -> Vec<Diagnostic> {
     let mut group = tree();
     change(&mut group);
@@ -43,7 +43,7 @@ fn has(found: &[Diagnostic], code: &str, severity: Severity) -> bool {
         .any(|one| one.code == code && one.severity == severity)
 }
 
-/// Checks that a mutation gives one finding, or several of one code.
+/// Asserts that `change` causes a finding with `code`, and no findings with other codes.
 fn only(code: &str, severity: Severity, change: impl FnOnce(&mut ConfigGroup)) {
     let found = findings(change);
     assert!(has(&found, code, severity), "{code}: {found:#?}");
@@ -53,7 +53,7 @@ fn only(code: &str, severity: Severity, change: impl FnOnce(&mut ConfigGroup)) {
     );
 }
 
-/// Checks that a mutation gives a finding, perhaps among others.
+/// Asserts that `change` causes a finding with `code`. Other findings are allowed.
 fn among(code: &str, severity: Severity, change: impl FnOnce(&mut ConfigGroup)) {
     let found = findings(change);
     assert!(has(&found, code, severity), "{code}: {found:#?}");
@@ -144,7 +144,7 @@ fn administrators_by_unit_need_a_capability() {
         has(&found, "node-ous-capability", Severity::Broken),
         "{found:#?}"
     );
-    // With administrators listed the same profile works.
+    // The same profile works if it lists the admin certificates.
     let all = channel.consortiums.values_mut().flatten();
     let [root, admin] = certificates::root_and_administrator();
     for organization in channel.organizations.iter_mut().chain(all) {
@@ -161,7 +161,7 @@ fn administrators_by_unit_need_a_capability() {
 }
 
 #[test]
-fn one_msp_id_is_one_organisation() {
+fn one_msp_id_is_one_organization() {
     among("msp-id-duplicate", Severity::Refused, |root| {
         change_msp(root, "Application/Org2MSP", |msp| {
             msp.name = "Org1MSP".to_owned();
@@ -173,7 +173,7 @@ fn one_msp_id_is_one_organisation() {
             .groups
             .insert("Org3".to_owned(), twin);
     });
-    // The same organisation with orderers and peers is fine.
+    // One organization may run both orderers and peers.
     let mut channel = vectors::raft_channel();
     channel.organizations[0].role = crate::model::OrganizationRole::Both;
     let found = lint_config(
@@ -263,7 +263,7 @@ fn roles_need_units() {
             .find(|one| one.path == path && one.code == "policy-role")
             .map(|one| one.severity)
     };
-    // Only peers may endorse, and nobody is one; readers may be administrators too.
+    // Endorsement requires the peer role, which no identity has now. Admins can still satisfy Readers.
     assert_eq!(
         severity("/Channel/Application/Org1MSP/Endorsement"),
         Some(Severity::Broken)
@@ -273,7 +273,7 @@ fn roles_need_units() {
         Some(Severity::Warning)
     );
     assert_eq!(severity("/Channel/Application/Org1MSP/Admins"), None);
-    // The custom for such an organisation asks for members instead.
+    // The default policies for an organization without NodeOUs require the member role instead.
     let mut channel = vectors::raft_channel();
     let [root, admin] = certificates::root_and_administrator();
     let msp = &mut channel.organizations[1].msp;

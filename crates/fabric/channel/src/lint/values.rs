@@ -1,4 +1,4 @@
-//! Values of the root and of the orderers that every channel needs.
+//! Checks the required values in the root and `Orderer` groups.
 
 use chain_plugin_sdk::duration;
 use fabric_proto::configuration::{
@@ -9,7 +9,7 @@ use super::{Linter, Severity, path_of};
 use crate::tree::{CHANNEL, ORDERER};
 
 impl Linter<'_> {
-    /// Says that a value is missing, which nodes refuse.
+    /// Returns whether a required value exists, and reports a finding if it does not.
     fn needed(&mut self, group: &ConfigGroup, path: &str, name: &str, code: &'static str) -> bool {
         let there = group.values.contains_key(name);
         if !there {
@@ -141,7 +141,7 @@ impl Linter<'_> {
                 "set preferred_max_bytes to at most absolute_max_bytes",
             );
         }
-        // The limit on a message between nodes is 100 MiB, headers included.
+        // Messages between nodes are limited to 100 MiB, including headers.
         if size.absolute_max_bytes > 99 * 1024 * 1024 {
             self.add(
                 Severity::Warning,

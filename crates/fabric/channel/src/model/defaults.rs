@@ -1,4 +1,4 @@
-//! The defaults of each release: what `configtxgen`'s sample profiles and networks that worked have.
+//! The defaults for each release, taken from the sample profiles of `configtxgen` and from working networks.
 
 use super::{Organization, Policies, Release};
 
@@ -9,7 +9,7 @@ fn policies<const N: usize>(pairs: [(&str, String); N]) -> Policies {
         .collect()
 }
 
-/// Policies of the root group.
+/// Returns the default policies of the root group.
 pub fn channel_policies() -> Policies {
     policies([
         ("Readers", "ANY Readers".to_owned()),
@@ -18,14 +18,14 @@ pub fn channel_policies() -> Policies {
     ])
 }
 
-/// Policies of group `Orderer`. With BFT, `BlockValidation` is made from the consenters instead.
+/// Returns the default policies of the `Orderer` group. With BFT, `BlockValidation` is generated from the consenters instead.
 pub fn orderer_policies() -> Policies {
     let mut all = channel_policies();
     all.insert("BlockValidation".to_owned(), "ANY Writers".to_owned());
     all
 }
 
-/// Policies of group `Application`; those of endorsement exist since the lifecycle of 2.0.
+/// Returns the default policies of the `Application` group. The endorsement policies exist only in Fabric 2.0 and later.
 pub fn application_policies(release: Release) -> Policies {
     let mut all = channel_policies();
     if release >= Release::V2_2 {
@@ -36,7 +36,7 @@ pub fn application_policies(release: Release) -> Policies {
     all
 }
 
-/// Policies of an organisation that runs orderers.
+/// Returns the default policies of an orderer organization.
 pub fn orderer_organization_policies(organization: &Organization) -> Policies {
     let id = &organization.msp_id;
     policies([
@@ -46,10 +46,10 @@ pub fn orderer_organization_policies(organization: &Organization) -> Policies {
     ])
 }
 
-/// Policies of an organisation that runs peers.
+/// Returns the default policies of a peer organization.
 ///
-/// Since 2.0 they name roles; those only exist where organisational units tell them apart, so an
-/// organisation without such units is asked for members, as 1.4 always is.
+/// Since Fabric 2.0, these policies use the peer and client roles, which require `NodeOUs`. Without `NodeOUs`, and always in Fabric
+/// 1.4, they use the member role instead.
 pub fn application_organization_policies(
     release: Release,
     organization: &Organization,
@@ -78,8 +78,10 @@ pub fn application_organization_policies(
 }
 
 impl Release {
-    /// Capability of the root group. Releases 3.x need theirs for BFT only, but keep it for Raft as
-    /// well: orderers' addresses are then asked for where peers look.
+    /// Returns the default capability of the root group.
+    ///
+    /// Fabric 3.x needs `V3_0` only for BFT. It is also the default for Raft, because it requires the per-organization orderer
+    /// endpoints that peers use.
     pub fn channel_capability(self) -> &'static str {
         match self {
             Self::V1_4 => "V1_4_3",
@@ -88,7 +90,7 @@ impl Release {
         }
     }
 
-    /// Capability of group `Orderer`.
+    /// Returns the default capability of the `Orderer` group.
     pub fn orderer_capability(self) -> &'static str {
         match self {
             Self::V1_4 => "V1_4_2",
@@ -96,7 +98,7 @@ impl Release {
         }
     }
 
-    /// Capability of group `Application`.
+    /// Returns the default capability of the `Application` group.
     pub fn application_capability(self) -> &'static str {
         match self {
             Self::V1_4 => "V1_4_2",

@@ -1,4 +1,4 @@
-//! How transactions are ordered.
+//! The description of a channel's ordering service.
 
 use std::collections::BTreeMap;
 
@@ -6,39 +6,39 @@ use serde::{Deserialize, Serialize};
 
 use super::Policies;
 
-/// How transactions are ordered.
+/// The settings of a channel's `Orderer` group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Orderer {
-    /// Who agrees on the order, and how.
+    /// The consensus type and its settings.
     pub consensus: Consensus,
-    /// Whether only changes of configuration are taken, to change the consensus.
+    /// Whether the channel is in maintenance mode, which accepts only config updates. It is used to change the consensus type.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub maintenance: bool,
-    /// Longest wait for a block to fill, a Go duration such as `2s`.
+    /// The maximum time to wait for a block to fill, as a Go duration such as `2s`.
     #[serde(default = "two_seconds")]
     pub batch_timeout: String,
-    /// Sizes of blocks.
+    /// The size limits of blocks.
     #[serde(default)]
     pub batch_size: BatchSize,
-    /// Channels that may be created through a system channel; 0 for any number. When absent, that
-    /// number is meant and not written, as Fabric's tools do it.
+    /// The maximum number of channels that a system channel may create, or 0 for no limit. `None` also means no limit, but omits the
+    /// value from the encoding, as Fabric's tools do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_channels: Option<u64>,
-    /// Addresses for all organisations, `host:port`: before `V1_4_2`, where organisations have none
-    /// of their own. Forbidden with `V3_0`.
+    /// The global orderer addresses, as `host:port`. They are required below capability `V1_4_2`, which has no per-organization
+    /// endpoints, and forbidden with `V3_0`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<String>,
-    /// Capabilities; absent for the default of the release.
+    /// The orderer capabilities. If absent, the release's default applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capabilities: Option<Vec<String>>,
-    /// Policies that differ from [`orderer_policies`](super::orderer_policies).
+    /// The policies that differ from [`orderer_policies`](super::orderer_policies).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub policies: Policies,
 }
 
 impl Orderer {
-    /// An orderer with defaults for everything but the consensus.
+    /// Creates settings with the given consensus, and defaults for everything else.
     pub fn new(consensus: Consensus) -> Self {
         Self {
             consensus,
@@ -57,78 +57,78 @@ fn two_seconds() -> String {
     "2s".to_owned()
 }
 
-/// Who agrees on the order of transactions.
+/// A consensus type and its settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
 pub enum Consensus {
-    /// One orderer; up to 2.5, and there only through a system channel.
+    /// A single orderer. Requires Fabric 2.5 or earlier, and a system channel.
     Solo,
-    /// A Kafka cluster; up to 2.5, and there only through a system channel.
+    /// A Kafka cluster. Requires Fabric 2.5 or earlier, and a system channel.
     Kafka {
-        /// Addresses, `host:port`.
+        /// The broker addresses, as `host:port`.
         brokers: Vec<String>,
     },
-    /// Raft among the orderers; tolerates crashes.
+    /// Raft, which tolerates crashed orderers.
     Etcdraft {
-        /// Orderers that take part.
+        /// The members of the Raft cluster.
         consenters: Vec<RaftConsenter>,
-        /// Timing and sizes.
+        /// The timing and size options.
         #[serde(default)]
         options: RaftOptions,
     },
-    /// `SmartBFT` among the orderers; tolerates malicious orderers. From 3.0 on.
+    /// `SmartBFT`, which tolerates malicious orderers. Requires Fabric 3.0 or later.
     Bft {
-        /// Orderers that take part.
+        /// The members of the BFT cluster.
         consenters: Vec<BftConsenter>,
-        /// Timing and sizes.
+        /// The timing and size options.
         #[serde(default)]
         options: Box<BftOptions>,
     },
 }
 
-/// An orderer that takes part in Raft.
+/// An orderer in a Raft cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RaftConsenter {
-    /// Name that the other consenters dial; must be in the server certificate.
+    /// The host name that other consenters connect to. The server certificate must be valid for it.
     pub host: String,
-    /// Port that they dial.
+    /// The port that other consenters connect to.
     pub port: u16,
-    /// PEM certificate that it dials the others with.
+    /// The TLS client certificate, as PEM.
     pub client_tls_cert: String,
-    /// PEM certificate that it serves with; usually the same.
+    /// The TLS server certificate, as PEM. It is usually the same as the client certificate.
     pub server_tls_cert: String,
 }
 
-/// An orderer that takes part in BFT.
+/// An orderer in a BFT cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct BftConsenter {
-    /// Number, from 1.
+    /// The consenter ID. IDs start at 1.
     pub id: u32,
-    /// Name that the other consenters dial.
+    /// The host name that other consenters connect to.
     pub host: String,
-    /// Port that they dial.
+    /// The port that other consenters connect to.
     pub port: u16,
-    /// Membership provider of its organisation.
+    /// The MSP ID of the orderer's organization.
     pub msp_id: String,
-    /// PEM certificate that it signs blocks with.
+    /// The certificate for signing blocks, as PEM.
     pub identity: String,
-    /// PEM certificate that it dials the others with.
+    /// The TLS client certificate, as PEM.
     pub client_tls_cert: String,
-    /// PEM certificate that it serves with.
+    /// The TLS server certificate, as PEM.
     pub server_tls_cert: String,
 }
 
-/// Sizes of blocks.
+/// The size limits of blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct BatchSize {
-    /// Transactions.
+    /// The maximum number of transactions in a block.
     pub max_message_count: u32,
-    /// Bytes that are never exceeded.
+    /// The hard limit on the size of a block, in bytes.
     pub absolute_max_bytes: u32,
-    /// Bytes that only a single large transaction exceeds.
+    /// The preferred maximum size of a block, in bytes. Only a block with a single large transaction exceeds it.
     pub preferred_max_bytes: u32,
 }
 
@@ -142,19 +142,19 @@ impl Default for BatchSize {
     }
 }
 
-/// Timing and sizes of Raft.
+/// The timing and size options of Raft.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct RaftOptions {
-    /// Length of a tick, a Go duration.
+    /// The length of a tick, as a Go duration.
     pub tick_interval: String,
-    /// Ticks without a leader before an election.
+    /// The number of ticks without a leader before an election starts.
     pub election_tick: u32,
-    /// Ticks between heartbeats; fewer than `election_tick`.
+    /// The number of ticks between heartbeats. Must be less than `election_tick`.
     pub heartbeat_tick: u32,
-    /// Blocks on their way at once.
+    /// The maximum number of blocks that are being replicated at once.
     pub max_inflight_blocks: u32,
-    /// Bytes of log after which a snapshot is taken.
+    /// The log size, in bytes, that triggers a snapshot.
     pub snapshot_interval_size: u32,
 }
 
@@ -170,45 +170,45 @@ impl Default for RaftOptions {
     }
 }
 
-/// Timing and sizes of BFT, named as in the channel; durations are Go durations.
+/// The timing and size options of BFT. Field names match the channel config, and durations use Go syntax.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct BftOptions {
-    /// Requests in a batch.
+    /// The maximum number of requests in a batch.
     pub request_batch_max_count: u64,
-    /// Bytes in a batch.
+    /// The maximum size of a batch, in bytes.
     pub request_batch_max_bytes: u64,
-    /// Longest wait for a batch to fill.
+    /// The maximum time to wait for a batch to fill.
     pub request_batch_max_interval: String,
-    /// Messages that wait to be processed.
+    /// The number of incoming messages to buffer.
     pub incoming_message_buffer_size: u64,
-    /// Requests that wait to be ordered.
+    /// The maximum number of requests waiting to be ordered.
     pub request_pool_size: u64,
-    /// Wait before a request is forwarded to the leader.
+    /// The time before a pending request is forwarded to the leader.
     pub request_forward_timeout: String,
-    /// Wait before a complaint about the leader.
+    /// The time before a node complains about the leader over a forwarded request.
     pub request_complain_timeout: String,
-    /// Wait before a request is dropped.
+    /// The time before a pending request is dropped.
     pub request_auto_remove_timeout: String,
-    /// Size of a request; 0 leaves it to the batch size.
+    /// The maximum size of a request, in bytes. If 0, the batch size sets the limit.
     pub request_max_bytes: u64,
-    /// Interval of repeated view change messages.
+    /// The interval at which view change messages are resent.
     pub view_change_resend_interval: String,
-    /// Longest view change.
+    /// The maximum duration of a view change.
     pub view_change_timeout: String,
-    /// Silence after which the leader counts as failed.
+    /// The time without a heartbeat after which the leader is considered failed.
     pub leader_heartbeat_timeout: String,
-    /// Heartbeats within that time.
+    /// The number of heartbeats that the leader sends per `leader_heartbeat_timeout`.
     pub leader_heartbeat_count: u64,
-    /// Wait for the states of the others.
+    /// The time to wait for the other nodes to report their state.
     pub collect_timeout: String,
-    /// Whether to fetch blocks before taking part.
+    /// Whether a starting node fetches missing blocks before it joins consensus.
     pub sync_on_start: bool,
     /// Whether to join a view change early.
     pub speed_up_view_change: bool,
-    /// Whether the leader changes regularly, also without a failure: 0 unspecified, 1 no, 2 yes.
+    /// Whether leadership rotates periodically, even without a failure: 0 for unspecified, 1 for off, or 2 for on.
     pub leader_rotation: i32,
-    /// Blocks after which it does.
+    /// The number of blocks after which the leader rotates.
     pub decisions_per_leader: u64,
 }
 

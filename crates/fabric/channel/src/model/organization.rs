@@ -1,4 +1,4 @@
-//! Organisations of a channel, and their membership providers.
+//! The descriptions of a channel's organizations and their MSPs.
 
 use std::collections::BTreeMap;
 
@@ -6,115 +6,115 @@ use serde::{Deserialize, Serialize};
 
 use super::Policies;
 
-/// What an organisation runs.
+/// The kinds of nodes that an organization runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OrganizationRole {
-    /// Orderers.
+    /// The organization runs only orderers.
     Orderer,
-    /// Peers.
+    /// The organization runs only peers.
     Application,
-    /// Both; it then stands in both groups.
+    /// The organization runs orderers and peers, and appears in both the `Orderer` and `Application` groups.
     Both,
 }
 
 impl OrganizationRole {
-    /// Whether it runs orderers.
+    /// Returns whether the organization runs orderers.
     pub fn has_orderer(self) -> bool {
         self != Self::Application
     }
 
-    /// Whether it runs peers.
+    /// Returns whether the organization runs peers.
     pub fn has_application(self) -> bool {
         self != Self::Orderer
     }
 }
 
-/// An organisation.
+/// An organization in a channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Organization {
-    /// Key of its group; need not be the MSP ID, but often is.
+    /// The key of the organization's config group. It is often the same as the MSP ID.
     pub name: String,
-    /// Identifier of its membership provider: letters, digits, `.` and `-`.
+    /// The MSP ID, which consists of letters, digits, `.` and `-`.
     pub msp_id: String,
-    /// What it runs.
+    /// The kinds of nodes that the organization runs.
     pub role: OrganizationRole,
-    /// Its certificates.
+    /// The organization's certificates.
     pub msp: Msp,
-    /// Addresses of its orderers, `host:port`; from channel capability `V1_4_2` on.
+    /// The addresses of the organization's orderers, as `host:port`. Requires channel capability `V1_4_2` or later.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<String>,
-    /// Peers that other organisations gossip with.
+    /// The peers that other organizations contact for gossip.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub anchor_peers: Vec<AnchorPeer>,
-    /// Policies that differ from the default of the release.
+    /// The policies that differ from the release's defaults.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub policies: Policies,
 }
 
-/// A peer that other organisations gossip with.
+/// A peer that other organizations contact for gossip.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AnchorPeer {
-    /// Name to dial.
+    /// The peer's host name.
     pub host: String,
-    /// Port to dial.
+    /// The peer's port.
     pub port: u16,
 }
 
-/// A verifying membership provider: certificates, no keys.
+/// An MSP for verifying identities. It has certificates but no private keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Msp {
-    /// Roots of identities.
+    /// The root CA certificates for identities.
     pub root_certs: Vec<String>,
-    /// Intermediate authorities of identities.
+    /// The intermediate CA certificates for identities.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intermediate_certs: Vec<String>,
-    /// Administrators; needed without a unit of administrators.
+    /// The admin certificates. Required unless an admin OU is configured.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub admins: Vec<String>,
-    /// Lists of revoked certificates.
+    /// The certificate revocation lists.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revocation_list: Vec<String>,
-    /// Units that every identity must be of one of.
+    /// The allowed organizational units (OUs). If any are listed, every identity must belong to one of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub organizational_units: Vec<OrganizationalUnit>,
-    /// Roots of TLS certificates.
+    /// The root CA certificates for TLS.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tls_root_certs: Vec<String>,
-    /// Intermediate authorities of TLS certificates.
+    /// The intermediate CA certificates for TLS.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tls_intermediate_certs: Vec<String>,
-    /// Units that tell roles apart; absent when administrators are listed instead.
+    /// The mapping from OUs to roles. Absent if the MSP lists its admin certificates instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_ous: Option<NodeOus>,
 }
 
-/// Units that tell roles apart.
+/// The organizational units (OUs) that determine the role of an identity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NodeOus {
-    /// Whether they are looked at.
+    /// Whether nodes use these OUs to determine roles.
     pub enable: bool,
-    /// Unit of clients.
+    /// The OU of clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<OrganizationalUnit>,
-    /// Unit of peers.
+    /// The OU of peers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<OrganizationalUnit>,
-    /// Unit of administrators; looked at from channel capability `V1_4_3` on.
+    /// The OU of administrators. Requires channel capability `V1_4_3` or later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admin: Option<OrganizationalUnit>,
-    /// Unit of orderers; looked at from channel capability `V1_4_3` on.
+    /// The OU of orderers. Requires channel capability `V1_4_3` or later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub orderer: Option<OrganizationalUnit>,
 }
 
 impl NodeOus {
-    /// The units `client`, `peer`, `admin` and `orderer`, certified by `authority` (PEM), or by any
-    /// authority of the provider.
+    /// Returns the standard OUs `client`, `peer`, `admin` and `orderer`. `authority` is the PEM certificate of the CA that must issue
+    /// them, or `None` for any of the MSP's CAs.
     pub fn usual(authority: Option<&str>) -> Self {
         let unit = |name: &str| {
             Some(OrganizationalUnit {
@@ -132,13 +132,13 @@ impl NodeOus {
     }
 }
 
-/// An organisational unit.
+/// An organizational unit (OU), optionally restricted to one CA.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OrganizationalUnit {
-    /// PEM certificate of the authority that may certify it; empty for any of the provider.
+    /// The PEM certificate of the CA that may issue identities with this OU. Empty means any of the MSP's CAs.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub certificate: String,
-    /// Value of `OU`.
+    /// The value of the `OU` attribute.
     pub unit: String,
 }

@@ -1,7 +1,7 @@
-//! Which organisations can satisfy a policy together.
+//! Determines which organizations can satisfy a policy together.
 //!
-//! Every organisation is assumed to have as many identities in every role as a policy asks for. So true means that it is
-//! possible, and false that it never is.
+//! Each organization is assumed to have as many identities in each role as the policy needs. So `true` means that the policy can be
+//! satisfied in principle, and `false` means that it never can.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,18 +15,18 @@ use fabric_proto::policies::{
 
 use super::text::{decode_implicit, decode_signature};
 
-/// MSP IDs.
+/// A set of MSP IDs.
 pub type MemberSet = BTreeSet<String>;
 
-/// Up to this many organisations the smallest set is searched for in all sets.
+/// The maximum number of organizations for which [`smallest_set`] searches exhaustively.
 const EXACT_UP_TO: usize = 12;
 
-/// Where a reference to a policy leads.
+/// The absolute path of a policy in the config tree.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PolicyPath {
-    /// Names of the groups from the root, the root (`Channel`) left out.
+    /// The names of the enclosing groups, outermost first, excluding the root group `Channel`.
     pub group: Vec<String>,
-    /// Name of the policy.
+    /// The name of the policy.
     pub name: String,
 }
 
@@ -40,9 +40,9 @@ impl std::fmt::Display for PolicyPath {
     }
 }
 
-/// Follows a reference such as `Admins` or `/Channel/Orderer/Admins`, seen from `group`.
+/// Resolves a policy reference such as `Admins` or `/Channel/Orderer/Admins`, relative to `group`.
 ///
-/// None for an empty reference, and for an absolute one that does not start at the root.
+/// Returns `None` if the reference is empty, or is absolute but does not start with `/Channel/`.
 pub fn resolve(group: &[String], reference: &str) -> Option<PolicyPath> {
     let (mut path, rest) = match reference.strip_prefix('/') {
         Some(absolute) => (Vec::new(), absolute.strip_prefix("Channel/")?),
@@ -57,13 +57,13 @@ pub fn resolve(group: &[String], reference: &str) -> Option<PolicyPath> {
     })
 }
 
-/// The group below `root` that `path` names.
+/// Returns the group at `path`, relative to `root`.
 fn walk<'a>(root: &'a ConfigGroup, path: &[String]) -> Option<&'a ConfigGroup> {
     path.iter()
         .try_fold(root, |group, name| group.groups.get(name))
 }
 
-/// MSP IDs of all organisations below `root`, by the value `MSP` of their groups.
+/// Returns the MSP IDs of all organizations in the tree under `root`.
 pub fn members(root: &ConfigGroup) -> MemberSet {
     let own = root.values.get("MSP").and_then(|value| {
         let config = MspConfig::decode(value.value.as_slice()).ok()?;
@@ -73,7 +73,7 @@ pub fn members(root: &ConfigGroup) -> MemberSet {
     root.groups.values().flat_map(members).chain(own).collect()
 }
 
-/// MSP IDs that the principals of a rule name.
+/// Returns the MSP IDs that a signature policy refers to.
 pub fn policy_members(policy: &SignaturePolicyEnvelope) -> MemberSet {
     policy
         .identities
@@ -82,7 +82,7 @@ pub fn policy_members(policy: &SignaturePolicyEnvelope) -> MemberSet {
         .collect()
 }
 
-/// MSP IDs whose identities a principal can be; several only for a combination. `depth` is 0 for the outermost principal.
+/// Returns the MSP IDs that a principal refers to. Only a combined principal can have several. Pass 0 as `depth`.
 pub fn principal_members(principal: &MspPrincipal, depth: usize) -> Vec<String> {
     let bytes = principal.principal.as_slice();
     let one = |id: Option<String>| id.into_iter().collect();
@@ -109,13 +109,13 @@ pub fn principal_members(principal: &MspPrincipal, depth: usize) -> Vec<String> 
     }
 }
 
-/// Whether identities of `msps` can satisfy a rule over signatures.
+/// Returns whether the organizations in `msps` can satisfy a signature policy.
 pub fn satisfiable_signature(policy: &SignaturePolicyEnvelope, msps: &MemberSet) -> bool {
     let present: Vec<bool> = policy
         .identities
         .iter()
         .map(|principal| {
-            // A combination is one identity, so all its parts are of one organisation.
+            // A combined principal must match a single identity, so all its parts must name the same organization.
             let ids: MemberSet = principal_members(principal, 0).into_iter().collect();
             ids.len() == 1 && ids.is_subset(msps)
         })
@@ -145,9 +145,9 @@ fn is_satisfied(rule: &SignaturePolicy, present: &[bool]) -> bool {
     }
 }
 
-/// Whether identities of `msps` can satisfy the policy that `policy` leads to in the tree `root`.
+/// Returns whether the organizations in `msps` can satisfy the policy at the path `policy` in the tree `root`.
 ///
-/// False as well when there is no such policy, or when it does not decode.
+/// Returns `false` if the policy is missing or cannot be decoded.
 pub fn satisfiable(root: &ConfigGroup, policy: &PolicyPath, msps: &MemberSet) -> bool {
     walk(root, &policy.group).is_some_and(|group| satisfied_in(group, &policy.name, msps))
 }
@@ -168,7 +168,7 @@ fn satisfied_by(group: &ConfigGroup, policy: &Policy, msps: &MemberSet) -> bool 
         Ok(PolicyType::ImplicitMeta) => decode_implicit(policy).is_ok_and(|policy| {
             let all = group.groups.len();
             let needed = match ImplicitMetaRule::try_from(policy.rule) {
-                // Without groups below, nobody needs to be asked.
+                // Without child groups, the policy is trivially satisfied.
                 Ok(_) if all == 0 => 0,
                 Ok(ImplicitMetaRule::Any) => 1,
                 Ok(ImplicitMetaRule::All) => all,
@@ -186,11 +186,10 @@ fn satisfied_by(group: &ConfigGroup, policy: &Policy, msps: &MemberSet) -> bool 
     }
 }
 
-/// The fewest organisations of the channel that satisfy a policy together with those who did
-/// already (`have`, not repeated in the answer); none if all of them do not suffice.
+/// Returns the smallest set of organizations that satisfies a policy together with those in `have`. The result excludes `have`. Returns
+/// `None` if even all organizations together cannot satisfy the policy.
 ///
-/// Among sets of one size the first by name is given. With more than a dozen organisations the set
-/// is still one that no member can leave, but perhaps not the smallest.
+/// Ties are broken by name. With more than 12 candidates, the result has no redundant member, but may not be the smallest possible set.
 pub fn smallest_set(
     root: &ConfigGroup,
     policy: &PolicyPath,

@@ -1,4 +1,4 @@
-//! From texts to encoded policies.
+//! Parses policy strings.
 
 use fabric_proto::Message;
 use fabric_proto::policies::{
@@ -8,7 +8,7 @@ use fabric_proto::policies::{
 
 use super::{MAX_DEPTH, MAX_TEXT, PolicyError, shortened};
 
-/// Reads `ANY Readers` and the like.
+/// Parses an implicit meta policy, such as `ANY Readers`.
 pub fn parse_implicit(text: &str) -> Result<ImplicitMetaPolicy, PolicyError> {
     let fault = |expected| PolicyError::Syntax {
         text: shortened(text),
@@ -31,10 +31,10 @@ pub fn parse_implicit(text: &str) -> Result<ImplicitMetaPolicy, PolicyError> {
     })
 }
 
-/// Reads `OR('Org1MSP.admin', ..)` and the like.
+/// Parses a signature policy, such as `OR('Org1MSP.admin', ..)`.
 ///
-/// Principals are numbered in the order of reading and repeated ones are not merged, as Fabric does;
-/// a policy in a vector is thus reproduced byte by byte.
+/// Principals are numbered in the order in which they appear, and duplicates are not merged. Fabric does the same, so the encoding
+/// matches its test fixtures byte for byte.
 pub fn parse_signature(text: &str) -> Result<SignaturePolicyEnvelope, PolicyError> {
     let mut parser = Parser {
         text,
@@ -62,7 +62,7 @@ struct Parser<'a> {
     identities: Vec<MspPrincipal>,
 }
 
-/// What a gate's threshold is.
+/// How many rules of an `OR`, `AND` or `OutOf` must be satisfied.
 enum Threshold {
     One,
     Every,
@@ -86,7 +86,7 @@ impl<'a> Parser<'a> {
         self.at += self.rest().len() - self.rest().trim_start().len();
     }
 
-    /// Takes one character, if it is next.
+    /// Skips whitespace, and consumes `wanted` if it comes next. Returns whether it did.
     fn take(&mut self, wanted: char) -> bool {
         self.spaces();
         let found = self.rest().starts_with(wanted);
@@ -96,7 +96,7 @@ impl<'a> Parser<'a> {
         found
     }
 
-    /// Takes the longest run of characters that `keep` likes.
+    /// Skips whitespace, and consumes characters while they match `keep`.
     fn run(&mut self, keep: impl Fn(char) -> bool) -> &'a str {
         self.spaces();
         let rest = self.rest();
@@ -150,7 +150,7 @@ impl<'a> Parser<'a> {
             Threshold::One => 1,
             Threshold::Every => i32::try_from(count).unwrap_or(i32::MAX),
             Threshold::Given(n) => {
-                // One more than there are rules is what Fabric lets through: nobody satisfies it.
+                // Fabric accepts a threshold one higher than the number of rules, although it can never be satisfied.
                 let max = count + 1;
                 i32::try_from(n)
                     .ok()

@@ -104,7 +104,7 @@ fn broken_texts_are_refused_with_a_place() {
 }
 
 #[test]
-fn a_signature_rule_is_satisfied_by_the_right_organisations() {
+fn a_signature_rule_is_satisfied_by_the_right_organizations() {
     let policy = parse_signature("OutOf(2, 'A.peer', 'B.peer', 'C.peer')").unwrap();
     assert!(satisfiable_signature(&policy, &set(&["A", "C"])));
     assert!(!satisfiable_signature(&policy, &set(&["A", "D"])));
@@ -125,7 +125,7 @@ fn tree(rule: &str, ids: &[&str]) -> ConfigGroup {
             },
         )])
     };
-    let organisation = |id: &str| ConfigGroup {
+    let organization = |id: &str| ConfigGroup {
         policies: policy(&format!("OR('{id}.admin')")),
         values: BTreeMap::from([(
             "MSP".to_owned(),
@@ -147,7 +147,7 @@ fn tree(rule: &str, ids: &[&str]) -> ConfigGroup {
     ConfigGroup {
         groups: ids
             .iter()
-            .map(|id| ((*id).to_owned(), organisation(id)))
+            .map(|id| ((*id).to_owned(), organization(id)))
             .collect(),
         policies: policy(rule),
         ..ConfigGroup::default()
@@ -179,7 +179,7 @@ fn the_smallest_set_follows_the_rule() {
         Some(set(&[]))
     );
     assert_eq!(smallest("ANY Owners", &four, &[]), None);
-    // Nobody below: nobody to ask.
+    // Without child groups, no signatures are needed.
     assert_eq!(smallest("MAJORITY Admins", &[], &[]), Some(set(&[])));
     let many: Vec<String> = (10..30).map(|n| format!("Org{n}")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();

@@ -1,4 +1,4 @@
-//! From encoded policies to texts.
+//! Formats encoded policies as text.
 
 use fabric_proto::Message;
 use fabric_proto::policies::{
@@ -8,7 +8,7 @@ use fabric_proto::policies::{
 
 use super::PolicyError;
 
-/// The text of a policy of either kind; [`parse`](super::parse()) reads it back to the same bytes.
+/// Formats a signature policy or an implicit meta policy. [`parse`](super::parse()) converts the text back to the same bytes.
 pub fn to_text(policy: &Policy) -> Result<String, PolicyError> {
     match PolicyType::try_from(policy.r#type) {
         Ok(PolicyType::Signature) => signature_text(&decode_signature(policy)?),
@@ -19,7 +19,7 @@ pub fn to_text(policy: &Policy) -> Result<String, PolicyError> {
     }
 }
 
-/// The rule over signatures inside `policy`.
+/// Decodes `policy` as a signature policy.
 pub(super) fn decode_signature(policy: &Policy) -> Result<SignaturePolicyEnvelope, PolicyError> {
     SignaturePolicyEnvelope::decode(policy.value.as_slice()).map_err(|source| PolicyError::Decode {
         kind: "SignaturePolicyEnvelope",
@@ -27,7 +27,7 @@ pub(super) fn decode_signature(policy: &Policy) -> Result<SignaturePolicyEnvelop
     })
 }
 
-/// The rule over the groups below inside `policy`.
+/// Decodes `policy` as an implicit meta policy.
 pub(super) fn decode_implicit(policy: &Policy) -> Result<ImplicitMetaPolicy, PolicyError> {
     ImplicitMetaPolicy::decode(policy.value.as_slice()).map_err(|source| PolicyError::Decode {
         kind: "ImplicitMetaPolicy",
@@ -35,7 +35,7 @@ pub(super) fn decode_implicit(policy: &Policy) -> Result<ImplicitMetaPolicy, Pol
     })
 }
 
-/// The text of a rule over the groups below.
+/// Formats an implicit meta policy, such as `ANY Readers`.
 pub fn implicit_text(policy: &ImplicitMetaPolicy) -> Result<String, PolicyError> {
     let rule = match ImplicitMetaRule::try_from(policy.rule) {
         Ok(ImplicitMetaRule::Any) => "ANY",
@@ -50,7 +50,7 @@ pub fn implicit_text(policy: &ImplicitMetaPolicy) -> Result<String, PolicyError>
     Ok(format!("{rule} {}", policy.sub_policy))
 }
 
-/// The text of a rule over signatures.
+/// Formats a signature policy, such as `OR('Org1MSP.admin')`.
 pub fn signature_text(policy: &SignaturePolicyEnvelope) -> Result<String, PolicyError> {
     let rule = policy
         .rule
@@ -90,7 +90,7 @@ fn rule_text(rule: &SignaturePolicy, identities: &[MspPrincipal]) -> Result<Stri
     }
 }
 
-/// The text of a principal, quotes included; only roles have one.
+/// Formats a principal, including its quotes. Only role principals have a text form.
 pub fn principal_text(principal: &MspPrincipal) -> Result<String, PolicyError> {
     if principal.principal_classification != PrincipalClassification::Role as i32 {
         return Err(PolicyError::NoText {

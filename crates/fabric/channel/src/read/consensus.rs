@@ -1,4 +1,4 @@
-//! Who agrees on the order, read from group `Orderer`.
+//! Reads the consensus settings from the `Orderer` group.
 
 use fabric_proto::Message;
 use fabric_proto::configuration::{
@@ -8,7 +8,7 @@ use fabric_proto::configuration::{
 use super::{ReadError, optional, port, required};
 use crate::model::{BftConsenter, BftOptions, Consensus, RaftConsenter, RaftOptions};
 
-/// The consensus, and whether it is under maintenance.
+/// Returns the consensus settings, and whether the channel is in maintenance mode.
 pub(super) fn read(group: &ConfigGroup, path: &str) -> Result<(Consensus, bool), ReadError> {
     let value: ConsensusType = required(group, path, "ConsensusType", "ConsensusType")?;
     let place = format!("{path}/ConsensusType");

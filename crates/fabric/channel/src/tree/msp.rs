@@ -1,4 +1,4 @@
-//! Value `MSP`: the membership provider of an organisation.
+//! Converts between an organization's description and its `MSP` value.
 
 use fabric_proto::Message;
 use fabric_proto::msp::{
@@ -19,7 +19,7 @@ fn unit(unit: &OrganizationalUnit) -> FabricOuIdentifier {
     }
 }
 
-/// The membership provider of an organisation, for a channel.
+/// Builds the `MSP` value of an organization.
 pub fn msp_config(organization: &Organization) -> MspConfig {
     let msp = &organization.msp;
     let config = FabricMspConfig {
@@ -50,7 +50,7 @@ pub fn msp_config(organization: &Organization) -> MspConfig {
     }
 }
 
-/// The other way; bytes that are not text are replaced, since a certificate is text.
+/// Converts an MSP config back to a description. Certificates are PEM text, so invalid UTF-8 is replaced.
 pub fn msp_model(config: &FabricMspConfig) -> Msp {
     let text = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).into_owned();
     let texts = |all: &[Vec<u8>]| all.iter().map(text).collect();

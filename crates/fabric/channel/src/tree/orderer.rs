@@ -1,4 +1,4 @@
-//! Group `Orderer`, and what each consensus needs there.
+//! Builds the `Orderer` group, including the values for each consensus type.
 
 use std::collections::BTreeMap;
 
@@ -68,7 +68,7 @@ pub(super) fn orderer_group(
     Ok(group)
 }
 
-/// The values that a consensus needs: `ConsensusType`, and `KafkaBrokers` or `Orderers`.
+/// Builds the `ConsensusType` value, plus `KafkaBrokers` for Kafka or `Orderers` for BFT.
 pub fn consensus_values(consensus: &Consensus, maintenance: bool) -> BTreeMap<String, ConfigValue> {
     let mut values = BTreeMap::new();
     let (name, metadata) = match consensus {
@@ -112,7 +112,7 @@ pub fn consensus_values(consensus: &Consensus, maintenance: bool) -> BTreeMap<St
     values
 }
 
-/// The metadata of value `ConsensusType` for Raft.
+/// Builds the Raft metadata for the `ConsensusType` value.
 pub fn raft_metadata(
     consenters: &[RaftConsenter],
     options: &RaftOptions,
@@ -143,7 +143,7 @@ fn bft_orderers(consenters: &[BftConsenter]) -> Orderers {
     }
 }
 
-/// A consenter as value `Orderers` has it.
+/// Converts a consenter to its entry in the `Orderers` value.
 pub fn bft_mapping(consenter: &BftConsenter) -> Consenter {
     Consenter {
         id: consenter.id,
@@ -180,14 +180,14 @@ fn bft_metadata(options: &BftOptions) -> smartbft::Options {
     }
 }
 
-/// Signatures of consenters that make a block final: `(n + f + 1) / 2` rounded up, where `f` is the
-/// number of faulty consenters that `n` consenters tolerate.
+/// Returns the number of consenter signatures that a BFT block needs. This is `(n + f + 1) / 2` rounded up, where `n` consenters
+/// tolerate `f` faulty consenters.
 pub fn bft_quorum(consenters: usize) -> usize {
     let faults = consenters.saturating_sub(1) / 3;
     (consenters + faults + 1).div_ceil(2)
 }
 
-/// Policy `BlockValidation` with BFT: a quorum of the very identities of the consenters.
+/// Builds the `BlockValidation` policy for BFT, which requires signatures from a quorum of the consenters' identities.
 pub fn bft_block_validation(consenters: &[BftConsenter]) -> Policy {
     let identities = consenters
         .iter()

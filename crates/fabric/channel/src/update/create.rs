@@ -1,4 +1,4 @@
-//! Changes that are made from a description alone, the way release 1.4 has it.
+//! Builds config updates from a channel description alone, as in the Fabric 1.4 workflow.
 
 use std::collections::BTreeMap;
 
@@ -19,10 +19,10 @@ fn incomplete(channel: &Channel, what: impl Into<String>) -> UpdateError {
     }
 }
 
-/// The change that makes an application channel in a network with a system channel: `channel.tx`.
+/// Builds the update that creates an application channel through a system channel (`channel.tx`).
 ///
-/// It names the consortium and the organisations; their certificates come from the system channel.
-/// So the description needs no orderers, and of the organisations only names count.
+/// The update names the consortium and the organizations, and the system channel supplies their certificates. So the description needs
+/// no orderer section, and only the names of its organizations matter.
 pub fn channel_creation(channel: &Channel) -> Result<ConfigUpdate, UpdateError> {
     let name = channel
         .consortium
@@ -32,7 +32,7 @@ pub fn channel_creation(channel: &Channel) -> Result<ConfigUpdate, UpdateError> 
         return Err(incomplete(channel, "peer organization"));
     }
     let profile = channel_group(channel)?;
-    // The orderer starts from the organisations alone: rules for the peers come from the change.
+    // The orderer's template has only the organizations. The update supplies the Application values and policies.
     let mut template = profile.clone();
     if let Some(application) = template.groups.get_mut(APPLICATION) {
         application.values.clear();
@@ -52,11 +52,11 @@ pub fn channel_creation(channel: &Channel) -> Result<ConfigUpdate, UpdateError> 
     Ok(update)
 }
 
-/// The change that sets anchor peers of an organisation for the first time, made without looking at
-/// the channel, as `configtxgen` up to 2.5 does it.
+/// Builds the update that first sets an organization's anchor peers, without reading the channel's config. This matches `configtxgen`
+/// 2.5 and earlier.
 ///
-/// It relies on versions that only a channel fresh from a `channel.tx` has; anywhere else compute
-/// the difference to the channel's configuration instead.
+/// The update assumes the versions of a channel that was just created from a `channel.tx`. In any other case, use [`compute_update`]
+/// with the current config.
 pub fn first_anchor_update(
     channel: &Channel,
     organization: &str,

@@ -1,7 +1,7 @@
-//! The change that leads from one configuration to another, as `configtxlator` computes it.
+//! Computes the update between two configs, as `configtxlator` does.
 //!
-//! A group whose set of members (or modification policy) changes is written whole by name, with
-//! unchanged members bare, and its version raised; any other group only holds what changed.
+//! If a group gains or loses a member, or its modification policy changes, its version is incremented. The update then lists all of the
+//! group's members, with only a version for the unchanged members. For any other group, the update lists only the changes.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,15 @@ use fabric_proto::configuration::{ConfigGroup, ConfigPolicy, ConfigUpdate, Confi
 
 use super::UpdateError;
 
-/// A value or a policy of a group.
+/// A value or a policy in a config group.
 pub(super) trait Element: Clone {
-    /// Number of changes so far.
     fn version(&self) -> u64;
-    /// The policy that guards it.
     fn mod_policy(&self) -> &str;
-    /// Whether content and guard are the same; versions do not count.
+    /// Returns whether the content and the modification policy are equal. Versions are ignored.
     fn same_content(&self, other: &Self) -> bool;
-    /// Only a version, as an unchanged element is named.
+    /// Creates an element that has only a version. An update lists unchanged elements this way.
     fn version_only(version: u64) -> Self;
-    /// The same content at another version.
+    /// Returns a copy with a different version.
     fn at(&self, version: u64) -> Self;
 }
 
@@ -71,15 +69,15 @@ impl Element for ConfigPolicy {
     }
 }
 
-/// What a map of a group has in the sets.
+/// The differences in one of a group's maps: its values, policies or child groups.
 struct Parts<T> {
-    /// In the read set, since something below changed (groups only).
+    /// The read set entries for child groups that contain a change. Empty for values and policies.
     read: BTreeMap<String, T>,
-    /// In the write set, since it changed.
+    /// The write set entries for new and changed elements.
     write: BTreeMap<String, T>,
-    /// Unchanged elements, which are in both sets if the group's members change.
+    /// The unchanged elements. They go into both sets if the group's membership changes.
     unchanged: BTreeMap<String, T>,
-    /// Whether a member came or went.
+    /// Whether a member was added or removed.
     members_changed: bool,
 }
 
@@ -110,7 +108,7 @@ fn elements<T: Element>(original: &BTreeMap<String, T>, updated: &BTreeMap<Strin
     parts
 }
 
-/// A copy of a group with all versions 0, as a new group is written.
+/// Returns a copy of a group with all versions set to 0, as required for a new group.
 fn reset_versions(group: &ConfigGroup) -> ConfigGroup {
     fn reset<T: Element>(all: &BTreeMap<String, T>) -> BTreeMap<String, T> {
         all.iter()
@@ -163,7 +161,7 @@ fn groups(
     parts
 }
 
-/// Read and write set of a group; none if nothing differs.
+/// Returns the read set and the write set for a group, or `None` if nothing differs.
 fn group(original: &ConfigGroup, updated: &ConfigGroup) -> Option<(ConfigGroup, ConfigGroup)> {
     let mut policies = elements(&original.policies, &updated.policies);
     let mut values = elements(&original.values, &updated.values);
@@ -210,10 +208,10 @@ fn include_unchanged<T: Clone>(parts: &mut Parts<T>) {
     parts.write.extend(std::mem::take(&mut parts.unchanged));
 }
 
-/// The change of channel `channel_id` that leads from one tree to another.
+/// Computes the config update that turns the tree `original` into `updated`.
 ///
-/// Versions in `updated` do not count: edit a copy of the tree and leave them as they are. Fails if
-/// nothing differs, since Fabric refuses such a change.
+/// Versions in `updated` are ignored, so you can edit a copy of the tree without changing them. Fails if nothing differs, because
+/// Fabric rejects an empty update.
 pub fn compute_update(
     channel_id: &str,
     original: &ConfigGroup,

@@ -1,7 +1,7 @@
-//! What a change does to a configuration, who must agree to it, and the result.
+//! Applies an update to a config, and determines what changes and which organizations must sign.
 //!
-//! Follows the orderer's own checks: versions in the read set must be those of the configuration,
-//! changed elements must have the next one, and each must satisfy the policy that guards it now.
+//! The checks follow the orderer's. Versions in the read set must match the current config. Each changed element must have the next
+//! version, and the signatures must satisfy its current modification policy.
 
 use std::collections::BTreeMap;
 
@@ -12,21 +12,21 @@ use super::diff::Element;
 use crate::policy::{MemberSet, PolicyPath, resolve, satisfiable, smallest_set};
 use crate::tree::CHANNEL;
 
-/// An element that a change raises the version of.
+/// An element whose version an update increments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Path of the element, such as `[Value] /Channel/Orderer/BatchSize`.
+    /// The path of the element, such as `[Value] /Channel/Orderer/BatchSize`.
     pub element: String,
-    /// The policy that guards it now; none if nothing does, and then nobody can change it.
+    /// The element's current modification policy. If `None`, the element can never be changed.
     pub policy: Option<PolicyPath>,
 }
 
-/// What a change does.
+/// The effect of a config update.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Review {
-    /// Elements changed; new elements are the matter of the group that they come into.
+    /// The changed elements. A new element appears as a change to its parent group.
     pub changes: Vec<Change>,
-    /// The configuration afterwards.
+    /// The config after the update.
     pub result: Config,
 }
 
@@ -43,7 +43,7 @@ fn name_of(kind: &str, path: &[String], name: Option<&str>) -> String {
     text
 }
 
-/// Checks that what is read is there, with that version.
+/// Checks that an element in the read set exists and has the expected version.
 fn check_read(
     current: Option<u64>,
     read: u64,
@@ -62,7 +62,8 @@ fn check_read(
 }
 
 impl Reviewer {
-    /// Decides whether an element that exists is written anew (true) or only named (false).
+    /// Checks the write set entry for an existing element. Returns `true` if the entry modifies the element, or `false` if it only
+    /// lists it.
     fn written(
         &mut self,
         element: String,
@@ -90,8 +91,7 @@ impl Reviewer {
         Ok(true)
     }
 
-    /// The values or policies of a group afterwards; `members` says whether the write set lists all
-    /// of them.
+    /// Returns a group's values or policies after the update. `members` is true if the write set lists all members of the group.
     fn elements<T: Element>(
         &mut self,
         kind: &str,
@@ -177,7 +177,7 @@ impl Reviewer {
         for (name, read) in read.into_iter().flat_map(|read| &read.groups) {
             let version = current.groups.get(name).map(|group| group.version);
             check_read(version, read.version, || name_of("Group", path, Some(name)))?;
-            // What is read but not written still has to be there.
+            // A group that is only in the read set must still match the current config.
             if !write.groups.contains_key(name) {
                 path.push(name.clone());
                 if let Some(below) = current.groups.get(name) {
@@ -218,7 +218,7 @@ impl Reviewer {
     }
 }
 
-/// Checks a part of the read set that the write set does not mention.
+/// Checks a subtree of the read set that is not in the write set.
 fn check_all_read(
     path: &mut Vec<String>,
     current: &ConfigGroup,
@@ -245,7 +245,7 @@ fn check_all_read(
     Ok(())
 }
 
-/// Checks that what is written says who may change it next.
+/// Checks that a written element has a modification policy.
 fn guarded(element: &str, mod_policy: &str) -> Result<(), UpdateError> {
     if mod_policy.is_empty() {
         return Err(UpdateError::Unguarded {
@@ -255,7 +255,7 @@ fn guarded(element: &str, mod_policy: &str) -> Result<(), UpdateError> {
     Ok(())
 }
 
-/// Checks that a new element may come in, with version 0 and a guard.
+/// Checks a new element. Its group's version must be incremented, and the element must have version 0 and a modification policy.
 fn added(element: &str, members: bool, version: u64, mod_policy: &str) -> Result<(), UpdateError> {
     if !members {
         return Err(UpdateError::Unlisted {
@@ -273,7 +273,7 @@ fn added(element: &str, members: bool, version: u64, mod_policy: &str) -> Result
     guarded(element, mod_policy)
 }
 
-/// Checks that everything below a new group has version 0 too.
+/// Checks that every descendant of a new group has version 0 and a modification policy.
 fn check_new(element: &str, group: &ConfigGroup) -> Result<(), UpdateError> {
     let values = group.values.iter();
     let policies = group.policies.iter();
@@ -295,7 +295,7 @@ fn check_new(element: &str, group: &ConfigGroup) -> Result<(), UpdateError> {
     Ok(())
 }
 
-/// Checks a change against a configuration and applies it. Signatures are not looked at.
+/// Validates an update against a config, and applies it. Does not check signatures.
 pub fn review(config: &Config, update: &ConfigUpdate) -> Result<Review, UpdateError> {
     let no_set = |set| UpdateError::NoSet {
         channel: update.channel_id.clone(),
@@ -325,19 +325,19 @@ pub fn review(config: &Config, update: &ConfigUpdate) -> Result<Review, UpdateEr
     })
 }
 
-/// A policy that the signatures of a change do not satisfy yet.
+/// A modification policy that an update's signatures do not satisfy yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnsatisfiedPolicy {
-    /// The change.
+    /// The change that requires the policy.
     pub change: Change,
-    /// The fewest further organisations (MSP IDs) that would do; none if nobody can.
+    /// The smallest set of additional MSP IDs that would satisfy the policy, or `None` if no set can.
     pub organizations: Option<MemberSet>,
 }
 
-/// The policies that administrators of `signed` (MSP IDs) do not satisfy.
+/// Returns the modification policies that signatures from the MSP IDs in `signed` do not satisfy.
 ///
-/// A signature of an organisation is taken as one in any role that is asked for: whether the signer
-/// is an administrator only its certificate can tell.
+/// An organization's signature is assumed to have any required role. Only the signer's certificate can show whether the signer is
+/// really an administrator.
 pub fn missing(
     config: &Config,
     update: &ConfigUpdate,
@@ -362,8 +362,10 @@ pub fn missing(
         .collect())
 }
 
-/// Organisations that must sign besides those in `signed`, for all policies together; none if the
-/// change can never be accepted. Not always the fewest, but none of them is idle.
+/// Returns the organizations that must sign in addition to `signed` to satisfy all policies, or `None` if the update can never be
+/// accepted.
+///
+/// The search is greedy. Each organization is added for some unsatisfied policy, but the set may not be the smallest possible.
 pub fn missing_organizations(
     config: &Config,
     update: &ConfigUpdate,
@@ -372,7 +374,7 @@ pub fn missing_organizations(
     let mut all = signed.clone();
     loop {
         let open = missing(config, update, &all)?;
-        // The policy that asks for most goes first: it often covers the others.
+        // Start with the policy that needs the most organizations, because they often satisfy the other policies too.
         let Some(next) = open.iter().max_by_key(|one| {
             one.organizations
                 .as_ref()

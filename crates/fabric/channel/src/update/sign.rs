@@ -1,4 +1,4 @@
-//! Signatures under a change, and the envelope that is submitted.
+//! Signs config updates, and builds the envelope that submits them.
 
 use fabric_proto::common::{Envelope, SignatureHeader, Timestamp};
 use fabric_proto::configuration::{ConfigSignature, ConfigUpdate, ConfigUpdateEnvelope};
@@ -16,9 +16,9 @@ fn header(signer: &dyn Signer, nonce: &[u8]) -> Vec<u8> {
     .encode_to_vec()
 }
 
-/// Adds a signature to a change; `nonce` must not have been used by this signer before.
+/// Adds a signature to an update. The signer must not have used `nonce` before.
 ///
-/// What is signed is the header followed by the bytes of the change.
+/// The signature covers the signature header, followed by the encoded update.
 pub fn sign_update(envelope: &mut ConfigUpdateEnvelope, signer: &dyn Signer, nonce: &[u8]) {
     let signature_header = header(signer, nonce);
     let message = [signature_header.as_slice(), &envelope.config_update].concat();
@@ -28,10 +28,9 @@ pub fn sign_update(envelope: &mut ConfigUpdateEnvelope, signer: &dyn Signer, non
     });
 }
 
-/// The envelope that an orderer takes, signed by whoever submits the change: a writer of the
-/// channel. Orderers refuse a time more than 15 minutes from theirs.
+/// Builds the envelope that submits an update to an orderer. Fails if the update cannot be decoded.
 ///
-/// Fails if the bytes of the change are not one.
+/// The signer must satisfy the channel's `Writers` policy. Orderers reject a timestamp that is more than 15 minutes off their clock.
 pub fn submission_envelope(
     envelope: &ConfigUpdateEnvelope,
     signer: &dyn Signer,
@@ -52,7 +51,7 @@ pub fn submission_envelope(
     })
 }
 
-/// One change with the signatures of several files, each creator once, in the order of the files.
+/// Merges the signatures from several copies of the same update. Keeps the first signature of each creator, in file order.
 pub fn merge(files: &[ConfigUpdateEnvelope]) -> Result<ConfigUpdateEnvelope, UpdateError> {
     let mut merged = ConfigUpdateEnvelope {
         config_update: files
@@ -78,7 +77,7 @@ pub fn merge(files: &[ConfigUpdateEnvelope]) -> Result<ConfigUpdateEnvelope, Upd
     Ok(merged)
 }
 
-/// Who signed a change, in order; signatures are not verified.
+/// Returns the identities that signed an update, in order. Does not verify the signatures.
 pub fn signers(envelope: &ConfigUpdateEnvelope) -> Result<Vec<SerializedIdentity>, UpdateError> {
     envelope
         .signatures

@@ -12,7 +12,7 @@ use crate::model::{AnchorPeer, OrganizationRole, Release};
 use crate::tree::channel_group;
 use crate::{edit, vectors};
 
-/// Signs with a hash over its name: enough to see what is signed.
+/// A fake signer that hashes its name and the message, which is enough to check what gets signed.
 struct Hasher(&'static str);
 
 impl Signer for Hasher {
@@ -37,7 +37,7 @@ fn group(config: &Config) -> &ConfigGroup {
     config.channel_group.as_ref().unwrap()
 }
 
-/// The tree with all versions 0.
+/// Returns a copy of the tree with all versions set to 0.
 fn plain(group: &ConfigGroup) -> ConfigGroup {
     let mut plain = group.clone();
     plain.version = 0;
@@ -82,7 +82,7 @@ fn the_anchor_update_of_1_4_is_reproduced() {
     assert!(first_anchor_update(&vectors::created_channel(), "Org9MSP").is_err());
 }
 
-/// The channel that the vector's orderer made, with the versions that it had.
+/// Rebuilds the config of the channel that a Fabric 1.4 orderer created for the fixture, including its versions.
 fn created() -> Config {
     let mut channel = vectors::created_channel();
     for organization in &mut channel.organizations {
@@ -93,7 +93,7 @@ fn created() -> Config {
     channel.organizations.extend(system.organizations);
     let mut root = channel_group(&channel).unwrap();
     root.groups.get_mut("Application").unwrap().version = 1;
-    // That the tree is the vector's is checked against its decoded form.
+    // Verify that the tree matches the fixture's JSON.
     assert_eq!(
         crate::json::group_json(&root).unwrap(),
         *vectors::group_in(&vectors::created_json())
@@ -120,7 +120,7 @@ fn the_anchor_update_fits_the_channel_that_1_4_made() {
     let organization = &group(&review.result).groups["Application"].groups["Org1MSP"];
     assert!(organization.values.contains_key("AnchorPeers"));
     assert_eq!(organization.version, 1);
-    // The same as the difference, but for what the tool repeats needlessly.
+    // A computed update has the same effect. The tool's update only adds redundant entries.
     let mut edited = group(&config).clone();
     let peers = [AnchorPeer {
         host: "peer0.org1".to_owned(),
@@ -130,12 +130,12 @@ fn the_anchor_update_fits_the_channel_that_1_4_made() {
     let computed = compute_update("mychannel", group(&config), &edited).unwrap();
     let result = super::review(&config, &computed).unwrap().result;
     assert_eq!(result, review.result);
-    // A second time it is refused, as the reference says.
+    // Like Fabric, `review` rejects the update the second time.
     let error = super::review(&result, &update).unwrap_err();
     assert!(matches!(error, UpdateError::Version { .. }), "{error}");
 }
 
-/// Trees to walk between: each pair is a test of the algorithm.
+/// Returns a set of different config trees. Each pair is a test case for the diff algorithm.
 fn trees() -> Vec<ConfigGroup> {
     let base = channel_group(&vectors::raft_channel()).unwrap();
     let mut all = vec![base.clone()];
@@ -179,7 +179,7 @@ fn applying_the_difference_gives_the_other_tree() {
             sequence: 4,
             channel_group: Some(original.clone()),
         };
-        // A walk over all trees, so that versions grow and differ.
+        // Step through all trees in turn, so that the versions grow and diverge.
         for (to, updated) in trees.iter().enumerate().chain([(from, original)]) {
             let current = group(&config).clone();
             if plain(&current) == plain(updated) {
@@ -198,7 +198,7 @@ fn applying_the_difference_gives_the_other_tree() {
             );
             assert_eq!(review.result.sequence, config.sequence + 1);
             assert!(!review.changes.is_empty());
-            // It is not accepted twice.
+            // The same update cannot be applied twice.
             assert!(super::review(&review.result, &update).is_err());
             config = review.result;
         }
@@ -267,10 +267,10 @@ fn who_must_sign_follows_the_guards() {
         open[0].change.policy.clone().unwrap().to_string(),
         "/Channel/Application/Admins"
     );
-    // A majority of two is both.
+    // A majority of two organizations requires both.
     assert_eq!(open[0].organizations, Some(set(&["Org1MSP"])));
 
-    // Capabilities of the root: a majority of the admins of Orderer and of Application.
+    // Changing the root capabilities needs a majority of admins in both Orderer and Application.
     edit::set_capabilities(&mut edited, edit::Level::Channel, &["V3_0"]).unwrap();
     let both = compute_update("mychannel", root, &edited).unwrap();
     let all = missing_organizations(&config, &both, &set(&[])).unwrap();

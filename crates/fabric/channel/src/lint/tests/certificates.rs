@@ -1,5 +1,5 @@
-//! Certificates: authorities, administrators, units, and what consenters serve with. What nodes say of
-//! each was read in their sources, and tried on them where `loopback` has the same fault.
+//! Tests the rules for CA, admin, OU and consenter certificates. The expected results come from Fabric's source code. Cases that
+//! `loopback` also covers were confirmed on real nodes.
 
 use fabric_identity::issue::{self, CaProfile, IdentityProfile, Issuer, TlsProfile};
 use fabric_identity::validity::Validity;
@@ -23,7 +23,7 @@ fn valid() -> Validity {
     Validity::days(NOW - 3600, 10 * YEAR).unwrap()
 }
 
-/// An authority with the key of this number.
+/// Creates a CA certificate for `key(number)`.
 fn authority(name: &str, number: u8, validity: Validity) -> Certificate {
     let profile = CaProfile {
         common_name: name.to_owned(),
@@ -32,7 +32,7 @@ fn authority(name: &str, number: u8, validity: Validity) -> Certificate {
     issue::authority(&profile, &key(number), validity, &[number; 16]).unwrap()
 }
 
-/// A user, peer or orderer under an authority.
+/// Issues a signing certificate with the given OUs.
 fn member(ca: &Certificate, ca_key: u8, number: u8, units: &[&str]) -> Certificate {
     let profile = IdentityProfile {
         organizational_units: units.iter().map(|&unit| unit.to_owned()).collect(),
@@ -45,7 +45,7 @@ fn member(ca: &Certificate, ca_key: u8, number: u8, units: &[&str]) -> Certifica
         .unwrap()
 }
 
-/// A certificate that a node serves with.
+/// Issues a TLS server certificate for `host`.
 fn server(ca: &Certificate, ca_key: u8, number: u8, host: &str, validity: Validity) -> String {
     let profile = TlsProfile {
         common_name: host.to_owned(),
@@ -59,7 +59,7 @@ fn server(ca: &Certificate, ca_key: u8, number: u8, host: &str, validity: Validi
         .to_pem()
 }
 
-/// The authority put under another one, as cross-signing does.
+/// Cross-signs the CA `lower`, which makes it an intermediate CA of `root`.
 fn under(root: &Certificate, root_key: u8, lower: &Certificate) -> Certificate {
     Issuer::new(root, &key(root_key))
         .unwrap()
@@ -67,7 +67,7 @@ fn under(root: &Certificate, root_key: u8, lower: &Certificate) -> Certificate {
         .unwrap()
 }
 
-/// The certificate with some of its bytes replaced, so that no signature fits any more.
+/// Replaces some bytes of a certificate, which invalidates its signature.
 fn patched(certificate: &Certificate, from: &[u8], to: &[u8]) -> String {
     let mut der = certificate.der().to_vec();
     let place = der
@@ -78,7 +78,7 @@ fn patched(certificate: &Certificate, from: &[u8], to: &[u8]) -> String {
     Certificate::parse_der(&der).unwrap().to_pem()
 }
 
-/// Key usage of an authority without `keyCertSign`.
+/// Removes `keyCertSign` from the key usage of a CA certificate.
 fn unable(certificate: &Certificate) -> String {
     patched(
         certificate,
@@ -87,15 +87,17 @@ fn unable(certificate: &Certificate) -> String {
     )
 }
 
-/// A root, and an administrator whom units of any release take.
+/// Returns a root CA and an admin certificate that passes the OU checks of every release.
 pub(super) fn root_and_administrator() -> [String; 2] {
     let ca = authority("ca", 3, valid());
     let admin = member(&ca, 3, 31, &["client"]);
     [ca.to_pem(), admin.to_pem()]
 }
 
-/// One organisation that orders, and one with peers. The orderers' authority
-/// has key 1, that of their TLS key 2; the peers' 3 and 4; consenters have 11, 12 and so on.
+/// Returns a channel with one orderer organization and one peer organization.
+///
+/// The orderer organization's CA uses key 1, and its TLS CA uses key 2. The peer organization uses keys 3 and 4. Consenters use keys
+/// 11, 12 and so on.
 pub(super) fn channel_of(orderers: u8) -> Channel {
     let mut channel = vectors::raft_channel();
     channel.organizations.truncate(2);
@@ -154,7 +156,7 @@ fn found(change: impl FnOnce(&mut Channel)) -> Vec<Diagnostic> {
     lint_block(&block(group), Target::new(release).at(NOW))
 }
 
-/// Checks that the block of a changed channel has one fault, or several of one code.
+/// Asserts that `change` causes a finding with `code`, and no findings with other codes.
 fn only(code: &str, severity: Severity, change: impl FnOnce(&mut Channel)) {
     let found = found(change);
     assert!(has(&found, code, severity), "{code}: {found:#?}");
@@ -172,7 +174,7 @@ fn clean(change: impl FnOnce(&mut Channel)) {
 #[test]
 fn what_is_well_made_has_no_finding() {
     clean(|_| {});
-    // Authorities below the root, of identities and of TLS; and a unit that one of them certifies.
+    // Intermediate CAs for identities and TLS, with the OUs tied to the intermediate identity CA.
     clean(|channel| {
         let root = authority("root", 21, valid());
         let lower = under(&root, 21, &authority("lower", 22, valid()));
@@ -189,14 +191,14 @@ fn what_is_well_made_has_no_finding() {
             .to_pem(),
         ];
     });
-    // An administrator by certificate beside units.
+    // Listed admin certificates together with NodeOUs.
     clean(|channel| {
         let ca = authority("ca", 3, valid());
         msp(channel).admins = ["client", "admin"]
             .map(|unit| member(&ca, 3, 31, &[unit]).to_pem())
             .into();
     });
-    // Keys of others: nodes know them as authorities.
+    // Nodes accept CAs with RSA and P-384 keys.
     for foreign in [RSA_ROOT, P384_ROOT] {
         clean(|channel| {
             let organization = msp(channel);
@@ -210,7 +212,7 @@ fn what_is_well_made_has_no_finding() {
             .tls_root_certs
             .push(RSA_ROOT.to_owned());
     });
-    // Without a time nothing is expired.
+    // Expiry is not checked if the target has no time.
     let mut old = channel();
     let over = Validity::days(NOW - 400 * 86_400, YEAR).unwrap();
     msp(&mut old).tls_root_certs = vec![authority("tlsca", 4, over).to_pem()];
@@ -230,7 +232,7 @@ fn authorities_are_authorities() {
         msp(channel).root_certs = vec![unmarked.clone()];
         msp(channel).node_ous = Some(NodeOus::usual(None));
     });
-    // The object identifier of the key identifier made another one.
+    // Remove the subject key identifier by changing its OID.
     let nameless = patched(&ca, &[0x55, 0x1d, 0x0e], &[0x55, 0x1d, 0x7e]);
     only("authority-unfit", Severity::Refused, |channel| {
         msp(channel).root_certs = vec![nameless.clone()];
@@ -257,7 +259,7 @@ fn authorities_are_authorities() {
         let second = authority("other", 9, valid()).to_pem();
         msp(channel).root_certs[0].push_str(&second);
     });
-    // As nodes do: what stands before or behind the block does not count.
+    // Like nodes, the linter ignores text around the PEM block.
     clean(|channel| {
         let organization = msp(channel);
         organization.root_certs[0].insert_str(0, "Subject: ca\n");
@@ -276,7 +278,7 @@ fn authorities_may_sign() {
     only("authority-usage", Severity::Broken, |channel| {
         msp(channel).tls_root_certs = vec![unable(&authority("tlsca", 4, valid()))];
     });
-    // One that is below another, given as a root; and one whose signature is damaged.
+    // An intermediate CA listed as a root, and then a root with a corrupt signature.
     let lower = under(&authority("root", 21, valid()), 21, &ca);
     only("root-signature", Severity::Refused, |channel| {
         msp(channel).root_certs = vec![lower.to_pem()];
@@ -303,7 +305,7 @@ fn intermediate_authorities_have_a_root() {
     only("authority-chain", Severity::Refused, |channel| {
         msp(channel).intermediate_certs = vec![orphan.to_pem()];
     });
-    // Who bears the name of the root and is not it.
+    // The issuer has the root's name, but a different key.
     let namesake = under(
         &authority("ca", 26, valid()),
         26,
@@ -328,18 +330,18 @@ fn authorities_are_listed_once() {
             .tls_intermediate_certs
             .push(organization.tls_root_certs[0].clone());
     });
-    // Renewed over the same key, and the old one still there.
+    // The CA was renewed with the same key, and the old certificate is still listed.
     let renewed = Validity::days(NOW - 60, 10 * YEAR).unwrap();
     only("authority-twins", Severity::Broken, |channel| {
         let again = authority("ca", 3, renewed);
         msp(channel).root_certs.push(again.to_pem());
     });
-    // TLS takes either.
+    // TLS accepts either certificate.
     clean(|channel| {
         let again = authority("tlsca", 4, renewed);
         msp(channel).tls_root_certs.push(again.to_pem());
     });
-    // With another key it is another authority.
+    // A certificate with a different key is a different CA.
     clean(|channel| {
         let again = authority("ca", 27, renewed);
         msp(channel).root_certs.push(again.to_pem());
@@ -353,7 +355,7 @@ fn certificates_have_their_time() {
     only("certificate-expired", Severity::Broken, |channel| {
         msp(channel).tls_root_certs = vec![authority("tlsca", 4, over).to_pem()];
     });
-    // Nodes judge a member by the time of his own certificate.
+    // Nodes check the CA as of the time when it issued a member's certificate, so this is only a warning.
     only("certificate-expired", Severity::Warning, |channel| {
         msp(channel).root_certs = vec![authority("ca", 3, over).to_pem()];
         msp(channel).node_ous = Some(NodeOus::usual(None));
@@ -381,13 +383,13 @@ fn keys_are_of_a_kind_that_nodes_know() {
     only("certificate-key", Severity::Refused, |channel| {
         msp(channel).root_certs.push(ED25519.to_owned());
     });
-    // Nodes of 3.x do, once the channel says so.
+    // Fabric 3.x accepts Ed25519 if the channel has capability V3_0.
     clean(|channel| {
         channel.release = Release::V3_1;
         channel.capabilities = Some(vec!["V3_0".to_owned()]);
         msp(channel).root_certs.push(ED25519.to_owned());
     });
-    // For TLS it is Go's matter.
+    // Go handles TLS, and supports Ed25519 at any capability level.
     clean(|channel| msp(channel).tls_root_certs.push(ED25519.to_owned()));
 }
 
@@ -405,7 +407,7 @@ fn administrators_are_members() {
     unfit(&member(&other, 25, 31, &["admin"]));
     unfit(&member(&ca, 3, 31, &["peer"]));
     unfit(&member(&ca, 3, 31, &[]));
-    // Without units the certificate alone says it.
+    // Without NodeOUs, being listed is enough to make a certificate an admin.
     let without = |channel: &mut Channel| {
         msp(channel).node_ous = None;
         msp(channel).admins = vec![member(&authority("ca", 3, valid()), 3, 31, &[]).to_pem()];
@@ -415,7 +417,7 @@ fn administrators_are_members() {
         }
     };
     clean(without);
-    // Below V1_4_3 an administrator is a client.
+    // Below V1_4_3, an admin must have the client OU.
     let old = |unit: &'static str| {
         move |channel: &mut Channel| {
             channel.capabilities = Some(vec!["V1_4_2".to_owned()]);
@@ -435,7 +437,7 @@ fn administrators_are_members() {
         "administrator-unfit",
         Severity::Refused
     ));
-    // What RSA signs is not taken.
+    // An admin with a P-256 key is accepted, even if an RSA CA issued its certificate.
     let rsa = found(|channel| {
         msp(channel).root_certs.push(RSA_ROOT.to_owned());
         msp(channel).admins = vec![RSA_LEAF.to_owned()];
@@ -481,7 +483,7 @@ fn units_are_certified_by_ones_own() {
             let ca = authority("ca", number, valid());
             organization.msp.admins = vec![member(&ca, number, 31, &["client"]).to_pem()];
         }
-        // Of units that are off as well.
+        // Nodes require the peer OU whenever the NodeOUs section exists, even if it is disabled.
         let units = channel.organizations[0].msp.node_ous.as_mut().unwrap();
         units.peer = None;
     });
@@ -509,7 +511,7 @@ fn consenters_serve_what_others_dial() {
     only("consenter-host", Severity::Broken, |channel| {
         consenters(channel)[1].host = "orderer1.elsewhere".to_owned();
     });
-    // Under the authority of the peers, and under none.
+    // A certificate from the peer organization's TLS CA, and then one that no TLS CA issued.
     let foreign = server(&authority("tlsca", 4, valid()), 4, 12, "orderer1", valid());
     only("consenter-untrusted", Severity::Refused, |channel| {
         serves(channel, 1, &foreign);
@@ -517,7 +519,7 @@ fn consenters_serve_what_others_dial() {
     let signing = member(&authority("ca", 1, valid()), 1, 12, &["orderer"]);
     let found = found(|channel| serves(channel, 1, &signing.to_pem()));
     assert!(has(&found, "consenter-untrusted", Severity::Refused));
-    // For servers alone: the purpose of clients made another one.
+    // Make the certificate server-only by changing the OID for client authentication.
     let purpose = [0x2b, 6, 1, 5, 5, 7, 3, 2];
     let certificate = Certificate::parse_pem(&server(&tls, 2, 12, "orderer1", valid())).unwrap();
     let half = patched(&certificate, &purpose, &[0x2b, 6, 1, 5, 5, 7, 3, 9]);
@@ -527,7 +529,7 @@ fn consenters_serve_what_others_dial() {
     only("certificate-format", Severity::Refused, |channel| {
         consenters(channel)[1].client_tls_cert = "DER".to_owned();
     });
-    // A chain that cannot be followed is not called wrong.
+    // The linter does not report a chain that it cannot verify.
     clean(|channel| {
         channel.organizations[0]
             .msp
@@ -561,7 +563,7 @@ fn consenters_have_keys_of_their_own() {
             serves(channel, 1, &both);
         },
     );
-    // One for each direction is fine.
+    // Separate client and server certificates are allowed.
     clean(|channel| {
         consenters(channel)[1].client_tls_cert = server(&tls, 2, 19, "orderer1", valid());
     });

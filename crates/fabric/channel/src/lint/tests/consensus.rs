@@ -1,4 +1,4 @@
-//! Consenters, their certificates, and what each release still knows.
+//! Tests the rules for consenters, their certificates, and the consensus types that each release supports.
 
 use super::*;
 
@@ -147,7 +147,7 @@ fn byzantine_consenters_fit_their_policy() {
         options.decisions_per_leader = 3;
     });
     assert!(has(&turning, "bft-options", Severity::Broken));
-    // Each was tried on an orderer of 3.1.
+    // Each case was confirmed on a Fabric 3.1 orderer.
     let refused: [fn(&mut crate::model::BftOptions); 6] = [
         |options| options.incoming_message_buffer_size = 0,
         |options| options.request_pool_size = 0,

@@ -1,4 +1,4 @@
-//! Mutated genesis blocks that were each tried on real nodes: what a node does is known.
+//! Tests with modified genesis blocks. Each expected result was confirmed on real nodes.
 
 use super::*;
 
@@ -26,7 +26,7 @@ fn channel_capabilities_missing() {
     let found = findings(remove_value("", "Capabilities"));
     assert!(has(&found, "channel-capabilities", Severity::Refused));
     assert!(has(&found, "orderer-addresses", Severity::Refused));
-    // And without any capabilities at all.
+    // Remove the capabilities from every group.
     let found = findings(|root| {
         for path in ["", "Orderer", "Application"] {
             at(root, path).values.remove("Capabilities");
@@ -38,7 +38,7 @@ fn channel_capabilities_missing() {
 
 #[test]
 fn neither_units_nor_admins() {
-    // Roles of the policies are lost as well.
+    // The roles in the organization's policies also become unsatisfiable, so there are more findings.
     among("msp-no-admins", Severity::Refused, |root| {
         change_msp(root, "Application/Org1MSP", |msp| {
             msp.fabric_node_ous = None;
@@ -61,7 +61,7 @@ fn solo_through_participation() {
     only("consensus-participation", Severity::Refused, |root| {
         set_consensus(root, "solo");
     });
-    // Through a system channel it still works.
+    // Solo still works for a channel that was created through a system channel.
     only("consensus-deprecated", Severity::Warning, |root| {
         set_consensus(root, "solo");
         let name = fabric_proto::configuration::Consortium {
