@@ -1,7 +1,7 @@
 //! The chaincode runtime `ccaas`, chaincode as a service: one or two servers for each organization, to which peers connect.
 //!
-//! The package names an address and no image, so its id is known before anything runs: pods start with it beside the
-//! peers. A peer connects at the first call, and again at the first call after its connection broke.
+//! The package contains an address instead of an image, so its ID is known in advance and the chaincode pods can start together with
+//! the peers. A peer connects on the first call, and reconnects on the first call after the connection breaks.
 
 mod source;
 
@@ -19,18 +19,17 @@ use fabric_transaction::package::{Code, Connection, Index, PackageError, build};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The name of the container.
 const CONTAINER: &str = "chaincode";
 /// Where chaincode listens in its pod, unless its entry sets `port`.
 const PORT: u16 = 9999;
-/// The volume of its temporary files.
+/// The volume for the chaincode's temporary files.
 const SCRATCH: &str = "chaincode-tmp";
-/// Where certificate and key of a server that speaks TLS are mounted.
+/// The mount paths of the server's TLS certificate and key.
 const TLS_CERTIFICATE: &str = "/etc/hyperledger/tls/server.crt";
 const TLS_KEY: &str = "/etc/hyperledger/tls/server.key";
 /// How long a pod keeps serving after it was removed from its Service.
 const STOP_DELAY_SECONDS: u32 = 5;
-/// The longest value of a label in Kubernetes.
+/// The maximum length of a Kubernetes label value.
 const LABEL_VALUE_MAX: usize = 63;
 
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
@@ -44,7 +43,7 @@ struct Options {
     read_only_root: bool,
 }
 
-/// The plugin.
+/// The plugin that runs chaincode as a service.
 #[derive(Debug)]
 pub struct Ccaas {
     network: Network,
@@ -59,7 +58,7 @@ impl Plugin for Ccaas {
                 (Phase::Render, descriptor::kinds(&[kind::SERVER])),
             ]
             .into(),
-            // The root of TLS is a part of the package of a server that speaks it.
+            // If a server uses TLS, its package contains the organization's TLS root certificate.
             needs: [Phase::Provision, Phase::Render]
                 .map(|phase| descriptor::need(phase, role::MSP, Phase::Provision, kind::ORG, false))
                 .to_vec(),
@@ -97,14 +96,14 @@ impl Plugin for Ccaas {
         let server = self.server(at)?;
         let root = self.tls_root(at, &server)?;
         let package_id = package_id(at, &server, root.as_deref())?;
-        // The stack builds the same package again from these facts, so they must hold everything that is in it.
+        // The stack rebuilds the package from these facts, so they must cover all of its contents.
         let default_timeout = Connection::plain(&server.address).dial_timeout;
         let options: Options = at.options()?;
         Ok(facts::provisioned(&Package {
             kind: "ccaas".to_owned(),
             label: server.label,
             address: Some(server.address),
-            dial_timeout: Some(options.dial_timeout).filter(|it| *it != default_timeout),
+            dial_timeout: Some(options.dial_timeout).filter(|timeout| *timeout != default_timeout),
             root_certificate: root,
             image: None,
             indexes: server.indexes,
@@ -171,8 +170,8 @@ impl Plugin for Ccaas {
                 "spec": {"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}},
             }));
         }
-        // The volume is part of the pod and not bound: for a bound one the host runs an init container with a shell of the
-        // first image, and chaincode images often have no shell.
+        // The volume is declared in the pod instead of through a binding. For a binding, the host adds an init container that needs a
+        // shell in the first image, and chaincode images often have no shell.
         Ok(builder
             .pod(&json!({"spec": {
                 "terminationGracePeriodSeconds": 10,
@@ -195,7 +194,7 @@ impl Plugin for Ccaas {
 }
 
 impl Ccaas {
-    /// The variables of the server whose package has the ID `id`.
+    /// Returns the environment variables of the server whose package ID is `id`.
     fn environment(
         &self,
         at: &CallContext<'_>,
@@ -204,7 +203,7 @@ impl Ccaas {
     ) -> Result<Vec<Value>, Diagnostics> {
         let mut environment = vec![
             ("CHAINCODE_ID", id.clone()),
-            // What shims for Java and Node.js read.
+            // The Java and Node.js shims read this variable.
             ("CORE_CHAINCODE_ID_NAME", id),
             (
                 "CHAINCODE_SERVER_ADDRESS",
@@ -212,7 +211,7 @@ impl Ccaas {
             ),
         ];
         if server.tls {
-            // The names of Fabric's samples, and those that the shim for Node.js reads itself.
+            // Fabric's samples read the `CHAINCODE_TLS_*` variables. The Node.js shim reads the `CORE_*` variables.
             environment.extend([
                 ("CHAINCODE_TLS_DISABLED", "false".to_owned()),
                 ("CHAINCODE_TLS_CERT", TLS_CERTIFICATE.to_owned()),
@@ -233,7 +232,7 @@ impl Ccaas {
         Ok([container::environment(&environment), user_variables(server)].concat())
     }
 
-    /// The certificate of the authority that certifies a server, when it speaks TLS.
+    /// Returns the certificate of the CA that issues the server's TLS certificate, or `None` if the server does not use TLS.
     fn tls_root(
         &self,
         at: &CallContext<'_>,
@@ -249,7 +248,7 @@ impl Ccaas {
         ))
     }
 
-    /// The stack's description of the server of the call. Its name must be a valid label value, since pods carry it as one.
+    /// Returns the stack's description of the server that the call is about. Fails if its name is not a valid pod label value.
     fn server(&self, at: &CallContext<'_>) -> Result<Server, Diagnostics> {
         let subject = self.network.subject(&at.call.subject)?;
         let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
@@ -270,7 +269,7 @@ impl Ccaas {
     }
 }
 
-/// The variables that the user has set for a server.
+/// Returns the environment variables that the user set for a server.
 fn user_variables(server: &Server) -> Vec<Value> {
     let mut variables = container::environment(&server.env.iter().collect::<Vec<_>>());
     let secrets = server.secret_env.iter();
@@ -280,8 +279,8 @@ fn user_variables(server: &Server) -> Vec<Value> {
     variables
 }
 
-/// The id of the package that peers install. Every organisation makes the same bytes, but for `root`, with which its peers
-/// check a server that speaks TLS.
+/// Computes the ID of the package that peers install. The package is identical in all organizations except for `root`, the certificate
+/// that peers use to verify a TLS server.
 fn package_id(
     at: &CallContext<'_>,
     server: &Server,
@@ -308,7 +307,7 @@ fn package_id(
     Ok(package.id)
 }
 
-/// Says why an image reference may point to another image later; `None` for a digest or a version tag.
+/// Returns the reason why an image reference may later point to a different image, or `None` for a digest or a version tag.
 fn unpinned(image: &str) -> Option<&'static str> {
     if image.contains('@') {
         return None;

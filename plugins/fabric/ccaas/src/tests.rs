@@ -1,4 +1,4 @@
-//! Package ids against packages that are built and read back, and what a pod of chaincode is made of.
+//! Tests package IDs against packages that are built and read back, and tests the rendered chaincode pod.
 
 use super::*;
 use chain_plugin_sdk::{Call, Severity, TestHost};
@@ -14,7 +14,11 @@ fn call(subject: &str, options: &Value) -> Call {
 
 fn network(change: impl Fn(&mut Server)) -> Topology {
     let mut all = topology(Release::V2_5, Size::default(), &ROLES);
-    for subject in all.subjects.iter_mut().filter(|it| it.kind == kind::SERVER) {
+    for subject in all
+        .subjects
+        .iter_mut()
+        .filter(|subject| subject.kind == kind::SERVER)
+    {
         let mut server: Server = from_str(&subject.extra).unwrap();
         change(&mut server);
         subject.extra = serde_json::to_string(&server).unwrap();
@@ -122,7 +126,7 @@ fn the_facts_fit_their_schemas_and_peers_are_told_the_kind() {
 #[test]
 fn a_pod_serves_its_package_and_needs_nothing_of_the_image() {
     let rendered = render(network(|_| {}), &json!({})).unwrap();
-    // A binding would bring the init container, which wants a shell.
+    // A binding would add the init container, which needs a shell.
     assert!(rendered.bindings.is_empty() && rendered.files.is_empty() && rendered.notes.is_empty());
     let pod = pod(&rendered);
     let container = &pod["spec"]["containers"][0];
@@ -165,7 +169,7 @@ fn a_pod_serves_its_package_and_needs_nothing_of_the_image() {
 #[test]
 fn labels_that_a_peer_would_refuse_and_names_that_are_too_long_are_told_with_a_hint() {
     let fault = provision(
-        network(|it| it.label = "-basic".to_owned()),
+        network(|server| server.label = "-basic".to_owned()),
         SERVER,
         &json!({}),
     )
@@ -180,7 +184,11 @@ fn labels_that_a_peer_would_refuse_and_names_that_are_too_long_are_told_with_a_h
     assert!(fault[0].hint.as_ref().unwrap().contains("name and version"));
     let mut all = network(|_| {});
     let long = format!("server/{}.org1", "b".repeat(60));
-    for subject in all.subjects.iter_mut().filter(|it| it.id == SERVER) {
+    for subject in all
+        .subjects
+        .iter_mut()
+        .filter(|subject| subject.id == SERVER)
+    {
         subject.id.clone_from(&long);
         subject.name = long["server/".len()..].to_owned();
     }
@@ -192,7 +200,7 @@ fn labels_that_a_peer_would_refuse_and_names_that_are_too_long_are_told_with_a_h
     );
     assert!(fault[0].hint.as_ref().unwrap().contains("shorter name"));
     let fault = provision(
-        network(|it| it.address = "basic".to_owned()),
+        network(|server| server.address = "basic".to_owned()),
         SERVER,
         &json!({}),
     )
@@ -206,7 +214,7 @@ fn labels_that_a_peer_would_refuse_and_names_that_are_too_long_are_told_with_a_h
 
 #[test]
 fn an_image_must_be_there_and_should_not_move() {
-    let fault = render(network(|it| it.image.clear()), &json!({})).unwrap_err();
+    let fault = render(network(|server| server.image.clear()), &json!({})).unwrap_err();
     assert!(fault[0].hint.as_ref().unwrap().contains("image"));
     for (image, warned) in [
         ("basic", true),
@@ -215,16 +223,20 @@ fn an_image_must_be_there_and_should_not_move() {
         ("registry.example:5000/basic:1.0", false),
         ("basic@sha256:00", false),
     ] {
-        let rendered = render(network(|it| it.image = image.to_owned()), &json!({})).unwrap();
+        let rendered = render(
+            network(|server| server.image = image.to_owned()),
+            &json!({}),
+        )
+        .unwrap();
         let warnings = rendered
             .notes
             .iter()
-            .filter(|it| it.severity == Severity::Warning);
+            .filter(|note| note.severity == Severity::Warning);
         assert_eq!(warnings.count(), usize::from(warned), "{image}");
     }
 }
 
-/// Each organisation has a root of its own, so its peers have a package of their own.
+/// Each organization has its own TLS root certificate, so each organization has a different package.
 #[test]
 fn a_server_that_speaks_tls_has_its_certificate_and_peers_its_root() {
     let with = || network(|server| server.tls = true);
@@ -273,10 +285,12 @@ fn a_new_pod_starts_before_the_old_one_stops() {
     let fragments = render(network(|_| {}), &json!({})).unwrap().fragments;
     let fragments: Vec<Value> = fragments
         .iter()
-        .map(|it| from_str(&it.body).unwrap())
+        .map(|fragment| from_str(&fragment.body).unwrap())
         .collect();
     let find = |fragments: &[Value], pointer: &str| {
-        fragments.iter().find_map(|it| it.pointer(pointer).cloned())
+        fragments
+            .iter()
+            .find_map(|fragment| fragment.pointer(pointer).cloned())
     };
     let delay = "/spec/containers/0/lifecycle/preStop/sleep/seconds";
     assert_eq!(find(&fragments, delay), Some(json!(5)));
