@@ -1,7 +1,7 @@
-//! The state database `CouchDB`, a container in the peer's own pod that listens on loopback only.
+//! The `CouchDB` state database. It runs as a container in the peer's pod and listens only on loopback.
 //!
-//! The image starts as any user: `local.d` is open to all, and only the folder of the data needs a volume. Its entry point
-//! writes the administrator into `local.d` at each start, so the password is kept here and not on the volume.
+//! The image can run as any user: `local.d` is world-writable, and only the data directory needs a volume. The entry point writes the
+//! admin credentials to `local.d` on every start, so the password is stored as a secret item instead of on the volume.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
@@ -17,20 +17,20 @@ use fabric_service::{Network, Release, kind, port as ports, role};
 use serde::Deserialize;
 use serde_json::json;
 
-/// The name of the container, of its image and of its volume.
+/// The name of the container, its image and its volume.
 const CONTAINER: &str = "couchdb";
-/// The password of the administrator, a secret.
+/// The secret item that holds the admin password.
 const PASSWORD: &str = "password";
-/// Name of the administrator. Later runs can read public items, so it also shows that the password exists.
+/// The public item that holds the admin user name. Later runs can read it, so it also shows that the password exists.
 const USER: &str = "user";
-/// The configuration file that overrides that of the image.
+/// The configuration file that overrides the image's defaults.
 const CONFIG: &str = "fabric.ini";
-/// Where it is mounted. `CouchDB` reads the files there in the order of their names, so this one after those of the image.
+/// The mount path of [`CONFIG`]. `CouchDB` reads this directory in name order, so the file is read after the image's own files.
 const CONFIG_PATH: &str = "/opt/couchdb/etc/default.d/50-fabric.ini";
-/// The largest document that `CouchDB` takes, in bytes: what Fabric's documentation gives as the most. With its default of 8 MB
-/// a larger value passes endorsement and ordering, and then stops every peer of the channel when its block is committed.
+/// The maximum document size in bytes, set to the upper limit in Fabric's documentation. With the default of 8 MB, a larger value
+/// passes endorsement and ordering, and then stops every peer of the channel when its block is committed.
 const MAX_DOCUMENT_SIZE: u64 = 4_294_967_296;
-/// The URL that probes request with the image's `curl`, since the kubelet does not reach the pod's loopback.
+/// The health check URL. Probes request it with the image's `curl`, because the kubelet cannot reach the pod's loopback.
 const HEALTH: &str = "http://127.0.0.1:5984/_up";
 
 #[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
@@ -46,7 +46,7 @@ struct Options {
     logging: String,
 }
 
-/// The plugin.
+/// The plugin that adds `CouchDB` to each peer's pod.
 #[derive(Debug)]
 pub struct CouchDb {
     network: Network,
@@ -156,13 +156,13 @@ impl Plugin for CouchDb {
     }
 }
 
-/// The text of [`CONFIG`].
+/// Returns the contents of [`CONFIG`].
 ///
-/// With `single_node` `CouchDB` creates its system databases at the first start; the peer would wait for them otherwise. `n`
-/// is the number of copies: with the default of three it logs an error for every database that a channel or chaincode creates.
+/// `single_node` makes `CouchDB` create its system databases on the first start; otherwise the peer would wait for them. `n` is the
+/// replica count. With the default of three, `CouchDB` logs an error for every database that a channel or chaincode creates.
 ///
-/// A peer of 1.4 also sets itself as administrator of `_users`, which `CouchDB` 3 refuses by default; the peer then exits and
-/// complains about a wrong password.
+/// A Fabric 1.4 peer also makes itself an administrator of `_users`, which `CouchDB` 3 refuses by default. The peer then exits with an
+/// error about a wrong password.
 fn config(release: Release, logging: &str) -> String {
     let users = if release == Release::V1_4 {
         "users_db_security_editable = true\n"

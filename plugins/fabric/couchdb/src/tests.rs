@@ -1,4 +1,4 @@
-//! A password that is born once and never passes through a rendered file, and a database that nobody else reaches.
+//! Tests that the password is generated once and never appears in a rendered file, and that only the pod can reach the database.
 
 use super::*;
 use chain_plugin_sdk::{Content, TestHost};
@@ -40,14 +40,14 @@ fn a_password_is_born_once_and_shared_with_the_peer() {
     let kept: Vec<(&str, bool, usize)> = first
         .keep
         .iter()
-        .map(|it| (it.name.as_str(), it.secret, it.bytes.len()))
+        .map(|entry| (entry.name.as_str(), entry.secret, entry.bytes.len()))
         .collect();
     assert_eq!(kept, [("password", true, 48), ("user", false, 6)]);
     let facts: Value = first.facts.parse().unwrap();
     let expected = json!({"kind": "CouchDB", "address": "127.0.0.1:5984", "user": "fabric"});
     assert_eq!(facts, expected);
     let host = TestHost::new().kept(PEER, role::STATE_DB, &first.keep[1..]);
-    // The user of a database that is there already stays, whatever the option says.
+    // An existing database keeps its user, even if the option changes.
     let again = provisioned(&host, &json!({"user": "other"}));
     assert_eq!((again.keep.len(), again.facts), (0, first.facts));
     let share = CouchDb::descriptor().kept[0].share.clone();
@@ -71,7 +71,7 @@ fn it_listens_on_loopback_and_is_asked_from_within() {
         "n = 1",
         "level = info",
     ] {
-        assert!(text.lines().any(|it| it == line), "{text}");
+        assert!(text.lines().any(|actual| actual == line), "{text}");
     }
     let container = fixture::container(&rendered, CONTAINER);
     for probe in ["startupProbe", "readinessProbe"] {
@@ -84,18 +84,19 @@ fn it_listens_on_loopback_and_is_asked_from_within() {
         CouchDb::descriptor()
             .ports
             .iter()
-            .all(|it| it.reach == "pod")
+            .all(|port| port.reach == "pod")
     );
 }
 
-/// A value that orderers took and the database refuses stops every peer of the channel. Requests may be as large by default.
+/// If the database rejects a value that was already ordered, every peer of the channel stops. The default request size limit is already
+/// large enough.
 #[test]
 fn it_takes_every_value_that_a_block_can_hold() {
     for release in Release::ALL {
         let text = written(&rendered_for(release, &json!({})));
         let (database, _) = text.split_once("[cluster]").unwrap();
         let line = "max_document_size = 4294967296";
-        assert!(database.lines().any(|it| it == line), "{text}");
+        assert!(database.lines().any(|actual| actual == line), "{text}");
     }
 }
 
