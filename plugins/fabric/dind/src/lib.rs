@@ -1,9 +1,9 @@
-//! The chaincode runtime `dind`: a docker daemon for each organisation, which builds and runs chaincode for its peers.
+//! The `dind` chaincode runtime: one Docker daemon per organization, which builds and runs chaincode for the organization's peers.
 //!
-//! For releases and chaincode that support nothing else. The daemon is privileged: whoever can call it is root on its node, so
-//! a network policy admits the organisation's peers only. Chaincode that stopped, with its container or with the daemon, is
-//! started again by its peer at the next call. A supervisor container logs what stopped and why; it starts nothing, since peers
-//! reject chaincode that they did not start themselves.
+//! It is meant for releases and chaincode that support no other runtime. The daemon is privileged: any client of its API is root on the
+//! Kubernetes node, so a network policy admits only the organization's peers. If chaincode or the daemon stops, the peer restarts the
+//! chaincode on the next call. A supervisor container logs what stopped and why. It restarts nothing, because peers reject chaincode
+//! that they did not start.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
@@ -19,21 +19,21 @@ use fabric_service::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The name of the daemon's container and of its image.
+/// The name of the daemon's container and image.
 const CONTAINER: &str = "docker";
-/// The name of the container beside it.
+/// The name of the sidecar container.
 const SUPERVISOR: &str = "supervisor";
-/// Where the daemon listens: without TLS, as peers of 1.4 know it by default.
+/// The daemon's port. It has no TLS, which is what Fabric 1.4 peers expect by default.
 const PORT: u16 = 2375;
-/// The volume with images and containers, and where the daemon has it.
+/// The volume that stores images and containers, and its mount path.
 const DATA: &str = "docker-data";
 const DATA_PATH: &str = "/var/lib/docker";
-/// The supervisor's program.
+/// The supervisor's script.
 const SCRIPT: &str = "supervisor.sh";
 const SCRIPT_PATH: &str = "/etc/hyperledger/docker/supervisor.sh";
 const SCRIPT_FOLDER: &str = "/etc/hyperledger/docker";
-/// The file with the names of the peers whose chaincode runs here, as in `CORE_PEER_ID` and in the names of containers. It is
-/// in a folder of its own, so that another peer restarts nothing.
+/// The file that lists the peers whose chaincode runs in this daemon, named as in `CORE_PEER_ID` and in container names. It has its own
+/// directory, so that adding a peer does not restart the pod.
 const PEERS: &str = "peers";
 const PEERS_PATH: &str = "/etc/hyperledger/docker/peers/peers";
 
@@ -61,7 +61,7 @@ struct Options {
 }
 
 impl Options {
-    /// The daemon's command line. Without an explicit `--tls=false` the daemon delays its start or refuses to listen on TCP.
+    /// Returns the daemon's command line. Without an explicit `--tls=false`, the daemon delays its start or refuses to listen on TCP.
     fn arguments(&self) -> Vec<String> {
         let mut all = [
             "dockerd",
@@ -86,7 +86,7 @@ impl Options {
     }
 }
 
-/// The plugin.
+/// The plugin that runs a Docker daemon for each organization.
 #[derive(Debug)]
 pub struct Dind {
     network: Network,
@@ -102,7 +102,7 @@ impl Plugin for Dind {
             ]
             .into(),
             container: CONTAINER.to_owned(),
-            // Not 29: its API is too new for peers before 2.5.15.
+            // Docker 29 cannot be used: its API is too new for peers before 2.5.15.
             images: vec![Image {
                 name: CONTAINER.to_owned(),
                 default: "docker:28.5.2-dind".to_owned(),
@@ -141,7 +141,7 @@ impl Plugin for Dind {
         let peers = self.peers(here)?;
         let names = peers
             .iter()
-            .map(|it| Ok(format!("{}\n", extra::of::<extra::Node>(it)?.host)))
+            .map(|peer| Ok(format!("{}\n", extra::of::<extra::Node>(peer)?.host)))
             .collect::<Result<String, Diagnostics>>()?;
         let ping = json!({"path": "/_ping", "port": port::DOCKER});
         let note = warning(
@@ -161,13 +161,13 @@ impl Plugin for Dind {
                 "name": CONTAINER,
                 "image": at.image(CONTAINER),
                 "args": options.arguments(),
-                // Empty, so that the entry point of the image creates no certificates.
+                // An empty value stops the image's entry point from generating certificates.
                 "env": container::environment(&[("DOCKER_TLS_CERTDIR", "")]),
                 "ports": container::ports(&Self::descriptor().ports),
                 "startupProbe": {"httpGet": ping, "periodSeconds": 1, "failureThreshold": 300, "timeoutSeconds": 5},
                 "readinessProbe": {"httpGet": ping, "periodSeconds": 10, "timeoutSeconds": 5},
-                // An explicit list, since the host drops all capabilities otherwise, and a privileged container without
-                // capabilities cannot mount. SYS_BOOT is the one that no daemon needs.
+                // Without an explicit list, the host drops all capabilities, and even a privileged container then cannot mount. The
+                // daemon never needs SYS_BOOT.
                 "securityContext": {
                     "privileged": true, "runAsUser": 0, "runAsGroup": 0, "capabilities": {"drop": ["SYS_BOOT"]},
                 },
@@ -178,7 +178,7 @@ impl Plugin for Dind {
                 "command": ["sh", SCRIPT_PATH],
                 "env": container::environment(&[
                     ("DOCKER_HOST", format!("tcp://127.0.0.1:{PORT}")),
-                    // An existing folder without a configuration of the docker client.
+                    // Any existing directory that contains no Docker client configuration will do.
                     ("DOCKER_CONFIG", SCRIPT_FOLDER.to_owned()),
                     ("SUPERVISOR_PEERS", PEERS_PATH.to_owned()),
                 ]),
@@ -194,27 +194,32 @@ impl Plugin for Dind {
 }
 
 impl Dind {
-    /// The peers whose chaincode runs in a daemon: those of its organisation.
+    /// Returns the peers whose chaincode runs in the daemon `here`: this party's peers in the same organization.
     fn peers<'a>(&'a self, here: &'a Subject) -> Result<Vec<&'a Subject>, Diagnostics> {
         let org = &self.network.org(here)?.id;
         let all = self.network.children(org, kind::PEER);
-        Ok(all.filter(|it| !it.foreign).collect())
+        Ok(all.filter(|peer| !peer.foreign).collect())
     }
 }
 
-/// A `NetworkPolicy` that admits the organisation's peers only. The host adds the selector of the daemon's own pod. Peers are
-/// selected by their workloads, since two organisations may share a namespace.
+/// Builds a `NetworkPolicy` that admits only the organization's peers. The host adds the selector for the daemon's pod. Peers are
+/// selected by workload, because two organizations may share a namespace.
 fn network_policy(here: &Subject, peers: &[&Subject]) -> Result<Value, Diagnostics> {
     let workload = |of: &Subject| {
-        let named = of.workload.as_deref().and_then(|it| it.split_once('/'));
+        let named = of
+            .workload
+            .as_deref()
+            .and_then(|reference| reference.split_once('/'));
         named
             .map(|(_, name)| name.to_owned())
             .ok_or_else(|| refuse("workload", "", format!("{} has no pod", of.id)))
     };
     let near = peers
         .iter()
-        .filter(|it| it.namespace == here.namespace && it.cluster == here.cluster);
-    let names = near.map(|it| workload(it)).collect::<Result<Vec<_>, _>>()?;
+        .filter(|peer| peer.namespace == here.namespace && peer.cluster == here.cluster);
+    let names = near
+        .map(|peer| workload(peer))
+        .collect::<Result<Vec<_>, _>>()?;
     let ingress = if names.is_empty() {
         json!([])
     } else {

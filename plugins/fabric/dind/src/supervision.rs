@@ -1,12 +1,12 @@
-//! The supervisor's script, run as it is with a `docker` and a `sleep` that live in a folder.
+//! Tests the unmodified supervisor script with fake `docker` and `sleep` commands.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// A daemon whose state is a folder: `exited` has a file for each stopped container, `down` stands for a daemon that does
-/// not answer. Whatever would change a container is noted in `touched`.
+/// A fake `docker` that keeps its state in a directory. `exited` has a file for each stopped container, and the file `down` makes the
+/// daemon unreachable. Commands that would change a container are logged in `touched`.
 const DOCKER: &str = r#"#!/bin/sh
 cd "$FAKE" || exit 1
 [ ! -e down ] || { echo "Cannot connect to the daemon" >&2; echo "Is it running?" >&2; exit 1; }
@@ -25,7 +25,7 @@ logs)
 *) echo "$*" >>touched ;;
 esac
 "#;
-/// Time passes while one sleeps. What happens at a time stands in `at/<time>`; at `end` the supervisor is told to stop.
+/// A fake `sleep` that advances a clock. It runs the script `at/<time>` at that time, and stops the supervisor at the time in `end`.
 const SLEEP: &str = r#"#!/bin/sh
 cd "$FAKE" || exit 1
 clock=$(cat clock)
@@ -38,9 +38,9 @@ done
 [ "$clock" -lt "$(cat end)" ] || kill -TERM "$PPID"
 "#;
 
-/// Runs the script for some seconds of its clock, with what `before` puts into the folder, and gives what it said. It never
-/// touches a container: a peer of 1.4 or 2.5 turns away chaincode that it did not start itself, and the call after that
-/// hangs.
+/// Runs the script for `seconds` of fake time and returns its output. `before` prepares the state directory.
+///
+/// Asserts that the script changes no container: a 1.4 or 2.5 peer rejects chaincode that it did not start, and the next call hangs.
 fn run(seconds: u32, before: impl Fn(&Path)) -> Vec<String> {
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| folder.path().join(name);
@@ -95,7 +95,7 @@ fn the_script_is_posix() {
     for shell in ["sh", "bash"] {
         let parsed = Command::new(shell).arg("-n").arg(&script).output();
         assert!(
-            parsed.is_ok_and(|it| it.status.success() && it.stderr.is_empty()),
+            parsed.is_ok_and(|output| output.status.success() && output.stderr.is_empty()),
             "{shell}"
         );
     }

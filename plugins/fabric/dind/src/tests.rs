@@ -1,4 +1,4 @@
-//! What a daemon is told, who may reach it, and what its pod asks permission for.
+//! Tests the daemon's arguments, its network policy and the privileges of its pod.
 
 use super::*;
 use chain_plugin_sdk::{Call, Content, Place, Source, TestHost};
@@ -40,12 +40,12 @@ fn container(rendered: &Rendered, name: &str) -> Value {
     let pods = rendered
         .fragments
         .iter()
-        .filter(|it| matches!(it.place, Place::Pod));
-    let all = pods.flat_map(|it| {
-        let pod: Value = from_str(&it.body).unwrap();
+        .filter(|fragment| matches!(fragment.place, Place::Pod));
+    let all = pods.flat_map(|fragment| {
+        let pod: Value = from_str(&fragment.body).unwrap();
         pod["spec"]["containers"].as_array().unwrap().clone()
     });
-    let mut found: Vec<Value> = all.filter(|it| it["name"] == name).collect();
+    let mut found: Vec<Value> = all.filter(|container| container["name"] == name).collect();
     assert_eq!(found.len(), 1, "{name}");
     found.remove(0)
 }
@@ -54,7 +54,7 @@ fn policy_of(rendered: &Rendered) -> Value {
     let mut objects = rendered
         .fragments
         .iter()
-        .filter(|it| matches!(it.place, Place::Object(None)));
+        .filter(|fragment| matches!(fragment.place, Place::Object(None)));
     from_str(&objects.next().unwrap().body).unwrap()
 }
 
@@ -76,10 +76,9 @@ fn the_daemon_listens_without_tls_and_keeps_its_data() {
         json!({"path": "/_ping", "port": "docker"})
     );
     let volume = |path: &str| {
-        let found = rendered
-            .bindings
-            .iter()
-            .find(|it| matches!(&it.target, chain_plugin_sdk::Target::Path(at) if at == path));
+        let found = rendered.bindings.iter().find(
+            |binding| matches!(&binding.target, chain_plugin_sdk::Target::Path(at) if at == path),
+        );
         match &found.unwrap().source {
             Source::Volume((volume, folder)) => (volume.clone(), folder.clone()),
             Source::File(_) => panic!("no volume"),
@@ -124,12 +123,12 @@ fn only_the_daemon_is_privileged_and_all_of_it_must_be_granted() {
     let rendered = render(network(1), &json!({}));
     let context = container(&rendered, CONTAINER)["securityContext"].clone();
     assert_eq!(context["privileged"], true);
-    // What the host would fill in, and what would leave the daemon without capabilities.
+    // The host's default, dropping `ALL`, would leave the daemon without capabilities.
     assert_ne!(context["capabilities"]["drop"], json!(["ALL"]));
     assert!(
         context["capabilities"]["drop"]
             .as_array()
-            .is_some_and(|it| !it.is_empty())
+            .is_some_and(|dropped| !dropped.is_empty())
     );
     assert_eq!(
         Dind::descriptor().permissions,
@@ -149,7 +148,7 @@ fn only_the_daemon_is_privileged_and_all_of_it_must_be_granted() {
 }
 
 #[test]
-fn a_policy_lets_in_the_peers_of_the_organisation_and_nobody_else() {
+fn a_policy_lets_in_the_peers_of_the_organization_and_nobody_else() {
     let policy = policy_of(&render(network(2), &json!({})));
     assert_eq!(policy["metadata"], json!({"name": "demo-docker-peers"}));
     assert_eq!(policy["spec"]["policyTypes"], json!(["Ingress"]));
@@ -166,14 +165,14 @@ fn a_policy_lets_in_the_peers_of_the_organisation_and_nobody_else() {
     for subject in elsewhere
         .subjects
         .iter_mut()
-        .filter(|it| it.id == "peer/peer1.org1")
+        .filter(|subject| subject.id == "peer/peer1.org1")
     {
         subject.namespace = "other".to_owned();
     }
     let policy = policy_of(&render(elsewhere, &json!({})));
     let from = &policy["spec"]["ingress"][0]["from"][0]["podSelector"]["matchExpressions"][0];
     assert_eq!(from["values"], json!(["demo-peer0"]));
-    // No peer: an empty list lets nobody in, where none at all would say nothing.
+    // Without peers, the ingress list is explicitly empty, which denies all traffic.
     assert_eq!(
         policy_of(&render(network(0), &json!({})))["spec"]["ingress"],
         json!([])
@@ -192,7 +191,7 @@ fn a_peer_more_changes_a_file_that_is_read_again_and_no_pod() {
     let live = two
         .bindings
         .iter()
-        .find(|it| it.delivery == Delivery::Live)
+        .find(|binding| binding.delivery == Delivery::Live)
         .unwrap();
     assert!(matches!(&live.source, Source::File(from) if from.name == PEERS));
     let Content::Bytes(names) = &two.files[1].content else {
@@ -204,15 +203,15 @@ fn a_peer_more_changes_a_file_that_is_read_again_and_no_pod() {
     );
 }
 
-/// A container is called after what its peer is told to be, which is its host: that is its name only where an organisation
-/// has a namespace of that name for itself.
+/// Chaincode containers are named after the peer's ID, which is its host name. The host name equals the peer's name only if the
+/// organization has a dedicated namespace of the same name.
 #[test]
 fn the_supervisor_knows_peers_by_what_their_containers_are_called_after() {
     let mut all = network(1);
     for subject in all
         .subjects
         .iter_mut()
-        .filter(|it| it.id == "peer/peer0.org1")
+        .filter(|subject| subject.id == "peer/peer0.org1")
     {
         let about = fabric_service::extra::Node {
             host: "demo-peer0-org1.home".to_owned(),
