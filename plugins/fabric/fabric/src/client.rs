@@ -1,5 +1,4 @@
-//! A small Fabric client: the organisations, orderers and peers that an operation works with, the calls to them, and
-//! the submission of transactions.
+//! A small Fabric client. It describes the organizations, orderers and peers of an operation, calls them, and submits transactions.
 
 pub mod blocks;
 pub mod ca_server;

@@ -1,4 +1,4 @@
-//! Reading and changing a channel's configuration.
+//! Reads and changes the configuration of a channel.
 
 pub mod addresses;
 pub mod bft_batches;

@@ -1,9 +1,9 @@
-//! Files of Fabric's own tools: `crypto-config.yaml` of cryptogen and `configtx.yaml` of configtxgen, alone or together,
-//! read as a chain. [`fablo`] reads the file of Fablo.
+//! Converts the files of Fabric's tools to a chain: cryptogen's `crypto-config.yaml`, configtxgen's `configtx.yaml`, or both. [`fablo`]
+//! converts Fablo's file.
 //!
-//! The first lists nodes and users of organisations, the second describes channels. The MSP plugin imports
-//! the keys in [`key_folder`]. The user gets a note for every YAML key without effect, with its file, line and the
-//! reason. What this stack does not support is refused, or replaced with a note.
+//! `crypto-config.yaml` lists the nodes and users of each organization, and `configtx.yaml` describes channels. The MSP plugin imports
+//! the keys in [`key_folder`]. Each YAML key that has no effect produces a note with its file, line and reason. Unsupported settings
+//! are rejected, or replaced with a note.
 
 mod capabilities;
 mod configtx;
@@ -35,22 +35,22 @@ use self::key_folder::KeyFolder;
 use self::notes::Notes;
 use self::place::Place;
 
-/// The format of cryptogen.
+/// The format name of cryptogen's file.
 pub const CRYPTO_CONFIG: &str = "crypto-config";
-/// The format of configtxgen.
+/// The format name of configtxgen's file.
 pub const CONFIGTX: &str = "configtx";
 /// The format of Fablo.
 pub const FABLO: &str = "fablo";
 
-/// Most files of one chain.
+/// The maximum number of input files.
 const MOST_FILES: usize = 100;
 
-/// The formats as the plugin's descriptor lists them.
+/// Returns the supported formats, for the plugin's descriptor.
 pub fn formats() -> Vec<Format> {
     let format = |name: &str, files: &[&str], keys: &[&str]| Format {
         name: name.to_owned(),
-        detect: files.iter().map(|it| (*it).to_owned()).collect(),
-        keys: keys.iter().map(|it| (*it).to_owned()).collect(),
+        detect: files.iter().map(|file| (*file).to_owned()).collect(),
+        keys: keys.iter().map(|key| (*key).to_owned()).collect(),
         read: true,
         write: false,
     };
@@ -74,7 +74,7 @@ pub fn formats() -> Vec<Format> {
     ]
 }
 
-/// The converter.
+/// Converts the files of other Fabric tools to a chain file.
 #[derive(Debug)]
 pub struct Converter;
 
@@ -131,7 +131,7 @@ fn fablo_chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics),
     Ok((json!({"metadata": {}, "spec": spec}), notes.done()))
 }
 
-/// Makes one chain of all files. Which file is which follows from its keys.
+/// Builds one chain from all files. Detects the format of each file from its keys.
 fn chain(
     trees: &[Node],
     keys: Option<&KeyFolder>,
@@ -191,7 +191,7 @@ None => "new keys and certificates will be generated, unless you import a folder
     Ok((json!({"metadata": {}, "spec": spec}), notes.done()))
 }
 
-/// The channels, with those members that have peers.
+/// Returns the channel entries for the profiles. Leaves out members that have no peers.
 fn of_profiles(tx: &Configtx<'_>, orgs: &network::Orgs, notes: &mut Notes) -> Vec<Value> {
     let mut all = Vec::new();
     for channel in &tx.channels {

@@ -1,4 +1,4 @@
-//! What the user says about a chaincode's data: collections that only some organisations hold, and indexes for `CouchDB`.
+//! Validates and converts a chaincode's data settings: private data collections and `CouchDB` indexes.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::policy;
@@ -22,15 +22,15 @@ const POLICY_EXAMPLE: &str =
 pub const INDEX_EXAMPLE: &str =
     "NAME: {index: {fields: [owner]}, ddoc: NAME, name: NAME, type: json}";
 
-/// Refuses collections and indexes that peers would refuse. `path` is where the chaincode is in the user's file.
+/// Rejects collections and indexes that peers would reject. `path` is the chaincode's location in the user's file.
 pub fn check(about: &Chaincode, release: Option<Release>, path: &str) -> Result<(), Diagnostics> {
     let mut definition = Definition::new(&about.name, &about.version);
     definition.collections = collections(about, path)?;
     definition.check().map_err(|fault| {
         let place = match &fault {
             InvalidDefinition::Collection { collection, .. } => {
-                let mut names = about.collections.iter().map(|it| &it.name);
-                names.position(|it| it == collection)
+                let mut names = about.collections.iter().map(|entry| &entry.name);
+                names.position(|name| name == collection)
             }
             _ => None,
         };
@@ -57,8 +57,8 @@ pub fn check(about: &Chaincode, release: Option<Release>, path: &str) -> Result<
     Ok(())
 }
 
-/// What Fabric's tools refuse of the indexes, each with the JSON pointer to it. Peers from 2.0 on take such a package, and have no
-/// index then: so a chaincode that is there already is only told of.
+/// Returns the index errors that Fabric's tools would report, each with its JSON pointer. Since Fabric 2.0, peers accept such a package
+/// and skip the index, so an existing chaincode only gets a warning.
 pub fn index_faults(about: &Chaincode, path: &str) -> Vec<(String, String)> {
     let of_collections = about.collections.iter().enumerate();
     let of_collections = of_collections
@@ -84,7 +84,7 @@ pub fn index_faults(about: &Chaincode, path: &str) -> Vec<(String, String)> {
     faults
 }
 
-/// Refuses the first fault of the indexes.
+/// Fails with the first index error, if there is any.
 pub fn check_indexes(about: &Chaincode, path: &str) -> Result<(), Diagnostics> {
     let first = index_faults(about, path).into_iter().next();
     first.map_or(Ok(()), |(path, message)| {
@@ -92,12 +92,12 @@ pub fn check_indexes(about: &Chaincode, path: &str) -> Result<(), Diagnostics> {
     })
 }
 
-/// Whether a text is the path of a policy of a channel, from its root.
+/// Returns whether `text` is an absolute path to a channel policy.
 pub fn is_policy_path(text: &str) -> bool {
     text.starts_with('/') && policy::resolve(&[], text).is_some()
 }
 
-/// The collections as a definition has them. `path` is where the chaincode stands in the user's file.
+/// Converts the collections to their form in a chaincode definition. `path` is the chaincode's location in the user's file.
 pub fn collections(about: &Chaincode, path: &str) -> Result<CollectionConfigPackage, Diagnostics> {
     let mut config = Vec::new();
     for (index, collection) in about.collections.iter().enumerate() {
@@ -120,7 +120,7 @@ fn static_collection(
     let endorsement_policy = said
         .endorsement_policy
         .as_ref()
-        .map(|it| endorsement(it, &of, &format!("{path}/endorsementPolicy")))
+        .map(|rule| endorsement(rule, &of, &format!("{path}/endorsementPolicy")))
         .transpose()?;
     Ok(StaticCollectionConfig {
         name: said.name.clone(),
@@ -200,17 +200,18 @@ mod tests {
         check(&about, Some(Release::V2_5), "").unwrap();
         let found = collections(&about, "").unwrap();
         let [secrets, prices] = [0, 1].map(|at| {
-            let Some(CollectionConfigKind::StaticCollectionConfig(it)) = &found.config[at].payload
+            let Some(CollectionConfigKind::StaticCollectionConfig(config)) =
+                &found.config[at].payload
             else {
                 panic!("no payload")
             };
-            it.clone()
+            config.clone()
         });
-        let counts = |it: &StaticCollectionConfig| {
+        let counts = |collection: &StaticCollectionConfig| {
             (
-                it.required_peer_count,
-                it.maximum_peer_count,
-                it.block_to_live,
+                collection.required_peer_count,
+                collection.maximum_peer_count,
+                collection.block_to_live,
             )
         };
         assert_eq!((counts(&secrets), counts(&prices)), ((0, 1, 0), (1, 3, 9)));

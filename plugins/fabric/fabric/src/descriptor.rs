@@ -21,7 +21,7 @@ use crate::input::key;
 use crate::options;
 use crate::{hooks, operations};
 
-/// Roles in the order of their containers, with the plugin that fills each when the user says nothing.
+/// The roles in container order, each with its default plugin and the number of plugins that it takes.
 const ROLES: [(&str, &str, &str); 8] = [
     (role::MSP, "msp_native", "one"),
     (role::CA, "", "optional"),
@@ -92,7 +92,7 @@ fn options_schema() -> Value {
     schema
 }
 
-/// The descriptor of the stack.
+/// Returns the stack's descriptor.
 pub fn descriptor() -> Descriptor {
     Descriptor {
         name: STACK.to_owned(),
@@ -102,7 +102,9 @@ pub fn descriptor() -> Descriptor {
                 .to_owned(),
         license: "Apache-2.0".to_owned(),
         stack: STACK.to_owned(),
-        series: Release::ALL.map(|it| it.name().to_owned()).to_vec(),
+        series: Release::ALL
+            .map(|release| release.name().to_owned())
+            .to_vec(),
         options: options_schema(),
         on: [
             (Phase::Provision, kinds(&[CHAIN, kind::CHANNEL])),
@@ -162,7 +164,7 @@ pub fn descriptor() -> Descriptor {
             .map(|(from, to)| (from.name().to_owned(), vec![to.name().to_owned()]))
             .into(),
         kinds: all_kinds(),
-        // Those of users stand in certificates and Secrets, as they are.
+        // Users are not listed: their names appear unchanged in certificates and Secrets.
         labels: kinds(&[
             kind::ORG,
             kind::ORDERER,
@@ -170,10 +172,10 @@ pub fn descriptor() -> Descriptor {
             kind::CHANNEL,
             kind::CHAINCODE,
         ]),
-        // It stands in the blocks of channels, and in the policies of chaincodes.
+        // The MSP ID is stored in channel blocks and in chaincode policies.
         fixed: [(kind::ORG.to_owned(), vec!["mspId".to_owned()])].into(),
         rollout: rollout(),
-        // Organisations have orderers and peers, and those of a party are in one cluster.
+        // Nodes are defined per organization, and all of a party's nodes run in one cluster.
         unused: kinds(&["nodes", "clusters"]),
         ..Descriptor::default()
     }
@@ -193,7 +195,7 @@ fn rollout() -> Vec<Rollout> {
     ]
 }
 
-/// Kinds for which there is something beside containers: Services, policies.
+/// Returns the kinds for which the stack renders objects besides containers, such as Services and policies.
 fn rendered() -> Vec<String> {
     kinds(&[
         kind::ORG,
@@ -208,7 +210,7 @@ fn rendered() -> Vec<String> {
     ])
 }
 
-/// The facts from which blocks are made. Operations read the same ones.
+/// Returns the facts that are needed to build blocks. Operations read the same facts.
 fn needs() -> Vec<chain_plugin_sdk::descriptor::Need> {
     let wanted = [
         (role::MSP, kind::ORG, false),
@@ -269,7 +271,7 @@ fn all_kinds() -> Vec<Kind> {
     };
     vec![
         Kind {
-            // An organisation with orderers alone is not in the number that the user gives.
+            // An orderer-only organization does not count toward the number that the user specifies.
             uncounted: json!({"ordering": true, (key::PEERS): 0}),
             value: "host".to_owned(),
             ..counted(
@@ -342,7 +344,7 @@ fn all_kinds() -> Vec<Kind> {
 fn roles(release: Release) -> Roles {
     let role = |(name, default, count): (&str, &str, &str)| {
         let default = match (name, release) {
-            // No peer of 1.4 runs chaincode that it did not build.
+            // Fabric 1.4 peers run only chaincode that they built themselves.
             (role::CHAINCODE, Release::V1_4) => "",
             _ => default,
         };
@@ -384,11 +386,13 @@ fn roles(release: Release) -> Roles {
 mod tests {
     use super::*;
 
-    /// A broker that has no `ZooKeeper` any more hangs until it is killed, and comes back unclean.
+    /// A broker that has lost `ZooKeeper` hangs until it is killed, and then restarts from an unclean shutdown.
     #[test]
     fn brokers_stop_before_their_zookeepers() {
         let groups = descriptor().rollout.into_iter();
-        let brokers = groups.map(|it| it.kinds).find(|it| it.len() > 1);
+        let brokers = groups
+            .map(|group| group.kinds)
+            .find(|kinds| kinds.len() > 1);
         assert_eq!(brokers.unwrap(), [kind::KAFKA, kind::ZOOKEEPER]);
     }
 }

@@ -1,24 +1,25 @@
-//! Chaincode that a docker daemon runs, with the plugin `dind`. In 1.4 operations install and instantiate it. From 2.0 on
-//! peers build what Fabric's own `peer lifecycle` installs, and nothing here makes such a package.
+//! Checks for chaincode that runs in a Docker daemon (the `dind` plugin). In Fabric 1.4, operations install and instantiate it. Since
+//! 2.0, peers build the packages that Fabric's `peer lifecycle` installs, and this stack cannot create such packages.
 
 use chain_plugin_sdk::spec::ServiceSpec;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, error};
 use fabric_service::{Network, Release, port, role};
 
-/// What to do instead.
+/// The hint that lists the alternatives.
 const HINT: &str = "use `--chaincode ccaas` for an image that runs as a server, or `--chaincode k8s_builder` for an image that \
  peers start; with `dind`, remove the entry from `chaincodes` and run Fabric's `peer lifecycle` in the pod of \
  `--cli fabric_cli`";
 
-/// Whether a docker daemon runs chaincode that only users can install.
+/// Returns whether chaincode runs in a Docker daemon in a release where users must install it themselves.
 fn is_installed_by_users(services: &[ServiceSpec], release: Release) -> bool {
-    let runs_docker = |it: &ServiceSpec| {
-        it.role == role::CHAINCODE && it.ports.iter().any(|port| port.name == port::DOCKER)
+    let runs_docker = |service: &ServiceSpec| {
+        service.role == role::CHAINCODE
+            && service.ports.iter().any(|port| port.name == port::DOCKER)
     };
     !release.system_channel() && services.iter().any(runs_docker)
 }
 
-/// Why a chaincode of the user's file is not deployed. None if operations can do it.
+/// Returns the reason why operations cannot deploy a chaincode from the user's file, or `None` if they can.
 pub fn fault(
     services: &[ServiceSpec],
     release: Release,
@@ -34,7 +35,7 @@ pub fn fault(
     })
 }
 
-/// Refuses to deploy such a chaincode.
+/// Fails if operations cannot deploy the chaincode; see [`fault`].
 pub fn check(network: &Network, name: &str) -> Result<(), Diagnostics> {
     match fault(&network.session.services, network.release, name, "") {
         Some(fault) => Err(vec![fault]),

@@ -1,7 +1,7 @@
-//! From the user's spec to subjects: organisations with their nodes and users, channels, chaincodes and their pods.
+//! Expands the user's spec into subjects: organizations with their nodes and users, channels, and chaincodes with their pods.
 //!
-//! Stable when something is added: an id is made of names, and existing subjects keep their ordinal and time of
-//! creation. A lower count removes the last ones.
+//! Adding a subject does not affect the others: IDs are derived from names, and existing subjects keep their ordinal and creation time.
+//! Lowering a count removes the last subjects.
 
 pub mod chaincode_files;
 mod check;
@@ -28,7 +28,7 @@ use crate::removed::Removed;
 /// Maximum number of chaincode servers. The plugin has no memory for more.
 const MAX_SERVERS: usize = 100_000;
 
-/// All subjects of the chain.
+/// Returns all subjects of the chain.
 pub fn expand(
     spec: &ExpandSpec,
     existing: &[Subject],

@@ -1,8 +1,8 @@
-//! How orderers and peers are reached from outside of their cluster.
+//! Exposes orderers and peers outside their cluster.
 //!
-//! A channel names each node by one address, which other parties, clients and the node's own cluster dial. It stands in the
-//! user's file as `host` of the node, since blocks are made before any Service is there. What leads there is a second Service
-//! (`expose`), an Ingress that passes TLS through to the pod (`ingress`), or a way of the user's own.
+//! A channel lists one address per node, which other parties, clients and the node's own cluster all connect to. The user sets it as
+//! the node's `host`, because blocks are built before any Service exists. Traffic reaches the node through a second Service (`expose`),
+//! an Ingress with TLS passthrough (`ingress`), or a route that the user sets up.
 
 use std::net::IpAddr;
 
@@ -17,27 +17,27 @@ use crate::names::comma_separated;
 use crate::objects::selector;
 use crate::options::{Ingress, Options};
 
-/// Marks a Service that is reached from outside; the host adds the user's annotations for those.
+/// Marks an external Service. The host adds the user's annotations to these Services.
 const EXPOSE: &str = "chain.dev/expose";
-/// How the name of such a Service ends.
+/// The name suffix of an external Service.
 const OUTSIDE: &str = "outside";
-/// The port at which Ingress controllers take TLS.
+/// The port on which Ingress controllers accept TLS.
 const HTTPS: u16 = 443;
 
-/// The type of the Services that are reached from outside.
+/// The type of the external Services.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServiceType {
-    /// There are no such Services.
+    /// No external Services are created.
     #[default]
     #[serde(rename = "ClusterIP")]
     ClusterIp,
-    /// At a port of every machine of the cluster.
+    /// Each node is exposed on a port of every Kubernetes node.
     NodePort,
-    /// At an address of its own.
+    /// Each node gets its own load balancer address.
     LoadBalancer,
 }
 
-/// The section `expose` of the user's file.
+/// The `expose` section of the user's file.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Said {
@@ -46,7 +46,7 @@ struct Said {
     port: Option<u16>,
 }
 
-/// What leads to nodes from outside.
+/// The settings that expose nodes outside the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Exposure {
     kind: ServiceType,
@@ -55,16 +55,16 @@ pub struct Exposure {
     ingress_class: Option<String>,
 }
 
-/// The address of a node outside of its cluster.
+/// The external address of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outside {
-    /// A name or an address; one of IPv6 in brackets.
+    /// A host name or an IP address. An IPv6 address is in brackets.
     pub host: String,
-    /// The port at which its gRPC is reached. None where each of its ports has the same number outside.
+    /// The external gRPC port, or `None` if all ports keep their internal numbers.
     pub port: Option<u16>,
 }
 
-/// The port that is for clients, other parties and other nodes; the others are for the cluster alone.
+/// Returns the port that clients, other parties and other nodes use. All other ports are internal to the cluster.
 pub fn main_port(of_kind: &str) -> Option<&'static str> {
     match of_kind {
         kind::ORDERER => Some(port::ORDERER),
@@ -74,7 +74,7 @@ pub fn main_port(of_kind: &str) -> Option<&'static str> {
 }
 
 impl Exposure {
-    /// Reads `expose` of the user's file, and the options about an Ingress.
+    /// Reads the `expose` section of the user's file and the Ingress options.
     pub fn of(expose: &Value, options: &Options) -> Result<Self, Diagnostics> {
         let said: Option<Said> = serde_json::from_value(expose.clone()).map_err(|_| {
             let message = format!("invalid value for `expose`: {expose}");
@@ -92,19 +92,24 @@ impl Exposure {
         })
     }
 
-    /// Whether anything here leads to nodes from outside.
+    /// Returns whether nodes are exposed through a Service or an Ingress.
     pub fn is_open(&self) -> bool {
         self.kind != ServiceType::ClusterIp || self.ingress != Ingress::None
     }
 
-    /// Tells nodes with a way from outside that leads others nowhere, since no channel names their address there.
+    /// Warns about exposed nodes that have no external address. Channels do not list an external route to them, so other parties cannot
+    /// use it.
     pub fn unnamed(&self, network: &Network) -> Option<Diagnostic> {
-        let own = network.topology.subjects.iter().filter(|it| !it.foreign);
-        let without = own.filter(|it| {
-            let main = main_port(&it.kind);
-            main.is_some_and(|port| Network::outside(it, port).is_none())
+        let own = network
+            .topology
+            .subjects
+            .iter()
+            .filter(|subject| !subject.foreign);
+        let without = own.filter(|subject| {
+            let main = main_port(&subject.kind);
+            main.is_some_and(|port| Network::outside(subject, port).is_none())
         });
-        let names: Vec<&String> = without.map(|it| &it.name).collect();
+        let names: Vec<&String> = without.map(|node| &node.name).collect();
         if !self.is_open() || names.is_empty() {
             return None;
         }
@@ -116,8 +121,8 @@ impl Exposure {
         Some(warning("host", "/orgs", message).hint(hint))
     }
 
-    /// The `NodePort` of a node, counted from the first one: orderers have the even places, peers the odd ones. Ordinals are
-    /// used once, so no port of another node moves.
+    /// Computes a node's `NodePort` as an offset from the first port: even offsets for orderers, odd offsets for peers. Ordinals are
+    /// never reused, so the ports of other nodes never change.
     fn counted_port(&self, of_kind: &str, ordinal: u32) -> Option<u16> {
         let place = u32::from(of_kind == kind::PEER);
         let place = ordinal.checked_mul(2)?.checked_add(place)?;
@@ -125,10 +130,7 @@ impl Exposure {
         u16::try_from(number).ok()
     }
 
-    /// The address of a node, from what the user says as its `host`.
-    ///
-    /// # Errors
-    /// A host without a port, where the port cannot be known.
+    /// Resolves a node's `host` setting to its external address. Fails if `host` has no port and the port cannot be derived.
     pub fn address(
         &self,
         host: &str,
@@ -158,7 +160,7 @@ impl Exposure {
         Ok(Outside { host, port })
     }
 
-    /// Adds what leads to a node from outside: a Service or an Ingress. Nothing for pods that are for the cluster alone.
+    /// Adds the Service or Ingress that exposes a node. Adds nothing for cluster-internal pods.
     pub fn render(
         &self,
         mut builder: RenderedBuilder,
@@ -168,7 +170,11 @@ impl Exposure {
         let Some(main) = main_port(&subject.kind) else {
             return builder;
         };
-        let Some(endpoint) = subject.endpoints.iter().find(|it| it.port == main) else {
+        let Some(endpoint) = subject
+            .endpoints
+            .iter()
+            .find(|endpoint| endpoint.port == main)
+        else {
             return builder;
         };
         let workload = subject.workload.as_deref().unwrap_or_default();
@@ -178,9 +184,9 @@ impl Exposure {
             let mut entry = json!({
                 "name": main, "port": endpoint.number, "targetPort": endpoint.number, "protocol": "TCP",
             });
-            // The number that the pod itself has is no node port: the node was there before `expose`, and the cluster chooses.
-            let said = known.as_ref().map(|it| it.1);
-            let said = said.filter(|it| *it != endpoint.number);
+            // If the address has the pod's own port, the node predates `expose`, and Kubernetes chooses the node port.
+            let said = known.as_ref().map(|address| address.1);
+            let said = said.filter(|number| *number != endpoint.number);
             if let (Some(number), Some(entry)) = (said, entry.as_object_mut()) {
                 let key = if self.kind == ServiceType::NodePort {
                     builder = builder.claim(format!("nodeport/{}/{number}", subject.cluster));
@@ -220,16 +226,19 @@ impl Exposure {
     }
 }
 
-/// Returns a host that is an IP address.
+/// Parses `host` as an IP address. Returns `None` for a DNS name.
 pub fn ip_address(host: &str) -> Option<IpAddr> {
     host.trim_matches(['[', ']']).parse().ok()
 }
 
-/// Returns a Service that serves the IP address by which the channels still know an orderer, if the spec has another address.
+/// Returns a Service that keeps an orderer's old IP address working while the channels still list it and the spec has a new address.
 ///
 /// Changing an address in a channel needs a quorum, and the consenters dial each other at their old addresses until then.
 pub fn old_address(network: &Network, host: &dyn Host, node: &Subject) -> Option<Value> {
-    let endpoint = node.endpoints.iter().find(|it| it.port == port::ORDERER)?;
+    let endpoint = node
+        .endpoints
+        .iter()
+        .find(|endpoint| endpoint.port == port::ORDERER)?;
     let (old_host, old_port) = split(&known_address(network, host, node)?);
     let (address, number) = (ip_address(&old_host)?, old_port?);
     if Network::outside(node, port::ORDERER) == Some((old_host, number)) {
@@ -238,7 +247,7 @@ pub fn old_address(network: &Network, host: &dyn Host, node: &Subject) -> Option
     let name = node.workload.as_deref()?.rsplit('/').next()?;
     Some(json!({
         "apiVersion": "v1", "kind": "Service",
-        // The name follows `-outside` in the alphabet, so that Service keeps its selector.
+        // This name sorts after the `-outside` Service, so that the `-outside` Service keeps its selector.
         "metadata": {"name": format!("{name}-prior")},
         "spec": {
             "type": "ClusterIP",
@@ -259,15 +268,15 @@ pub fn unused_routes(network: &Network, host: &dyn Host) -> Option<Diagnostic> {
     })
 }
 
-/// Host and port of a text such as `peer0.example.com`, `peer0.example.com:443`, `[fd00::1]:7051` or `fd00::1`.
+/// Splits an address such as `peer0.example.com`, `peer0.example.com:443`, `[fd00::1]:7051` or `fd00::1` into host and port.
 pub fn split(text: &str) -> (String, Option<u16>) {
     if text.matches(':').count() > 1 && !text.starts_with('[') {
         return (format!("[{text}]"), None);
     }
     let after = text.rfind(']').map_or(0, |at| at.saturating_add(1));
     let place = text.get(after..).and_then(|rest| rest.find(':'));
-    let place = place.map(|it| it.saturating_add(after));
-    match place.and_then(|it| text.split_at_checked(it)) {
+    let place = place.map(|offset| offset.saturating_add(after));
+    match place.and_then(|offset| text.split_at_checked(offset)) {
         Some((host, port)) => (host.to_owned(), port.trim_start_matches(':').parse().ok()),
         None => (text.to_owned(), None),
     }
@@ -326,7 +335,7 @@ mod tests {
         assert!(hint.contains("host: a:30100"), "{fault:?}");
     }
 
-    /// The objects for `orderer0`, which is known at `o.example:30100`.
+    /// Renders the objects for `orderer0`, whose external address is `o.example:30100`.
     fn objects(exposure: &Exposure) -> Vec<Value> {
         let mut all = topology(Release::V2_5, Size::default(), &ROLES);
         for subject in &mut all.subjects {
@@ -338,8 +347,10 @@ mod tests {
         let orderer = network.subject("orderer/orderer0.orderer").unwrap();
         let rendered = exposure.render(RenderedBuilder::new(), &network, orderer);
         let fragments = rendered.build().fragments.into_iter();
-        let objects = fragments.filter(|it| matches!(it.place, Place::Object(_)));
-        objects.map(|it| it.body.parse().unwrap()).collect()
+        let objects = fragments.filter(|fragment| matches!(fragment.place, Place::Object(_)));
+        objects
+            .map(|fragment| fragment.body.parse().unwrap())
+            .collect()
     }
 
     #[test]

@@ -1,7 +1,7 @@
-//! First blocks of channels, made from the certificates, addresses and settings of all nodes.
+//! Builds the genesis blocks of channels from the certificates, addresses and settings of all nodes.
 //!
-//! From 2.5 on orderers and peers join a channel with its block 0. In 1.4 orderers start with the block of a system
-//! channel, and a transaction creates each channel.
+//! Since Fabric 2.5, orderers and peers join a channel with its genesis block. In 1.4, orderers start with the genesis block of a
+//! system channel, and a transaction creates each application channel.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -30,21 +30,21 @@ use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::options::Options;
 use crate::{hosts, imported_channel, remarks};
 
-/// A file about a channel of 1.4: the transaction that makes it.
+/// The name of the file that holds a Fabric 1.4 channel creation transaction.
 pub const CREATION: &str = "channel.tx";
-/// What the stack keeps about channels: the nonce of their first block, so that a block made again is the same.
+/// The item that stores the nonce of a channel's genesis block, so that rebuilding the block gives the same bytes.
 pub const NONCE: &str = "nonce";
 
-/// What the stack says about a channel, or about the chain where there is a system channel.
+/// The stack's facts about a channel, or about the chain if it has a system channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ChannelFacts {
-    /// Hash of block 0, base64, as a peer shows it.
+    /// The hash of the genesis block in base64, as a peer prints it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub genesis_hash: String,
 }
 
-/// Draws the nonce of a first block, once.
+/// Generates the nonce of a genesis block, unless one is already stored.
 pub fn provision(at: &CallContext<'_>) -> Provisioned {
     let keep = match at.kept(NONCE) {
         Some(_) => Vec::new(),
@@ -62,18 +62,18 @@ pub fn provision(at: &CallContext<'_>) -> Provisioned {
     }
 }
 
-/// Builds first blocks from the facts about the network.
+/// Builds genesis blocks from the facts about the network.
 pub struct FirstBlockBuilder<'a> {
-    /// The network.
+    /// The topology of the network.
     pub network: &'a Network,
     /// The stack's options.
     pub options: &'a Options,
-    /// The call.
+    /// The current plugin call, which provides facts and stored items.
     pub at: &'a CallContext<'a>,
 }
 
 impl FirstBlockBuilder<'_> {
-    /// Block 0 of the system channel, if the release has one.
+    /// Builds the genesis block of the system channel, if the release has one.
     pub fn of_chain(&self) -> Result<Configured, Diagnostics> {
         if !self.network.release.system_channel() {
             return Ok(nothing_configured());
@@ -102,7 +102,7 @@ impl FirstBlockBuilder<'_> {
         self.block(chain, &channel, item::GENESIS)
     }
 
-    /// Block 0 of a channel, or the transaction that creates it.
+    /// Builds a channel's genesis block or, in Fabric 1.4, its creation transaction.
     pub fn of_channel(&self, subject: &Subject) -> Result<Configured, Diagnostics> {
         if let Some(block) = extra::of::<extra::Channel>(subject)?.block {
             return imported_channel::configure(self.at, self.network, subject, &block);
@@ -123,7 +123,7 @@ impl FirstBlockBuilder<'_> {
         })
     }
 
-    /// Findings about the group `Application` of a new channel in 1.4. Orderers build it, so no block shows it before.
+    /// Lints the `Application` group of a new Fabric 1.4 channel. The orderers build that group, so there is no block to lint yet.
     fn of_members(
         &self,
         subject: &Subject,
@@ -136,11 +136,15 @@ impl FirstBlockBuilder<'_> {
         let group = channel_group(&channel).map_err(fault_at("channel", ""))?;
         let target = lint::Target::new(channel.release);
         let mut found = lint::lint_config(&channel.id, &group, target);
-        found.retain(|it| it.path.starts_with(&format!("/{CHANNEL}/{APPLICATION}")));
+        found.retain(|finding| {
+            finding
+                .path
+                .starts_with(&format!("/{CHANNEL}/{APPLICATION}"))
+        });
         as_diagnostics(&channel.id, &found)
     }
 
-    /// The model of a channel with all its organisations.
+    /// Builds the model of a channel with all its organizations.
     pub fn channel(&self, subject: &Subject) -> Result<Channel, Diagnostics> {
         let about: extra::Channel = extra::of(subject)?;
         let mut organizations = Vec::new();
@@ -185,7 +189,7 @@ impl FirstBlockBuilder<'_> {
 
     fn orgs(&self, wanted: impl Fn(&extra::Org) -> bool) -> Result<Vec<&Subject>, Diagnostics> {
         let mut found = Vec::new();
-        for org in self.network.of_kind(kind::ORG).filter(|it| !it.foreign) {
+        for org in self.network.of_kind(kind::ORG).filter(|org| !org.foreign) {
             if wanted(&extra::of(org)?) {
                 found.push(org);
             }
@@ -193,7 +197,7 @@ impl FirstBlockBuilder<'_> {
         Ok(found)
     }
 
-    /// An organisation as a channel names it: by its MSP id.
+    /// Builds an organization's channel definition, named after its MSP ID.
     pub fn organization(
         &self,
         org: &Subject,
@@ -207,7 +211,7 @@ impl FirstBlockBuilder<'_> {
                 endpoints.push(format!("{host}:{port}"));
             }
         }
-        // In 1.4 the orderers make block 0, and a later transaction sets the anchor peers.
+        // In Fabric 1.4, the orderers create block 0, and a later transaction sets the anchor peers.
         let mut anchor_peers = Vec::new();
         if role.has_application() && !self.network.release.system_channel() {
             anchor_peers = self.anchors(org)?;
@@ -223,7 +227,7 @@ impl FirstBlockBuilder<'_> {
         })
     }
 
-    /// The anchor peers of an organisation.
+    /// Returns the anchor peers of an organization.
     pub fn anchors(&self, org: &Subject) -> Result<Vec<AnchorPeer>, Diagnostics> {
         let mut anchors = Vec::new();
         for peer in self.network.children(&org.id, kind::PEER) {
@@ -235,7 +239,7 @@ impl FirstBlockBuilder<'_> {
         Ok(anchors)
     }
 
-    /// The host and port by which a channel knows a node. Its certificate must cover that host.
+    /// Returns the host and port that channels list for a node. Fails if the node's certificate does not cover that host.
     fn known_address(&self, node: &Subject, port: &str) -> Result<(String, u16), Diagnostics> {
         let (host, number) = self.network.published(node, port)?;
         let identity: Option<NodeIdentity> = optional(self.at, &node.id, role::MSP)?;
@@ -278,7 +282,7 @@ impl FirstBlockBuilder<'_> {
                 .map_or(tls_root, <[String]>::to_vec),
             tls_intermediate_certs: tls_authorities.collect(),
             revocation_list: Some(revoked.list)
-                .filter(|it| !it.is_empty())
+                .filter(|list| !list.is_empty())
                 .into_iter()
                 .chain(identity.revocation_lists.clone())
                 .collect(),
@@ -382,7 +386,7 @@ impl FirstBlockBuilder<'_> {
         let notes = self.check_block(subject, channel, &bytes)?;
         let hash = block.header.as_ref().map(block_header_hash);
         let facts = ChannelFacts {
-            genesis_hash: hash.map(|it| BASE64.encode(it)).unwrap_or_default(),
+            genesis_hash: hash.map(|digest| BASE64.encode(digest)).unwrap_or_default(),
         };
         Ok(Configured {
             files: vec![Blob {
@@ -410,7 +414,7 @@ impl FirstBlockBuilder<'_> {
         })
     }
 
-    /// Finds what a node would refuse, or accept and never work with.
+    /// Lints a block for settings that a node would reject, or accept and then not work with.
     fn check_block(
         &self,
         subject: &Subject,
@@ -424,22 +428,22 @@ impl FirstBlockBuilder<'_> {
     }
 }
 
-/// The findings about a channel as diagnostics; an error if nodes would refuse it, or it would never work.
+/// Converts lint findings to diagnostics. Fails if nodes would reject the channel, or if it could never work.
 fn as_diagnostics(
     channel: &str,
     found: &[lint::Diagnostic],
 ) -> Result<Vec<Diagnostic>, Diagnostics> {
     let diagnostics: Diagnostics = found
         .iter()
-        .filter(|it| it.severity > lint::Severity::Note)
-        .map(|it| {
-            let text = format!("channel {channel}: {}: {}", it.path, it.message);
-            let fault = if it.severity >= lint::Severity::Broken {
-                error(it.code, "/channels", text)
+        .filter(|finding| finding.severity > lint::Severity::Note)
+        .map(|finding| {
+            let text = format!("channel {channel}: {}: {}", finding.path, finding.message);
+            let fault = if finding.severity >= lint::Severity::Broken {
+                error(finding.code, "/channels", text)
             } else {
-                warning(it.code, "/channels", text)
+                warning(finding.code, "/channels", text)
             };
-            fault.hint(it.hint.clone())
+            fault.hint(finding.hint.clone())
         })
         .collect();
     if lint::is_faulty(found) {
@@ -449,7 +453,7 @@ fn as_diagnostics(
     }
 }
 
-/// When a subject was created, in seconds since 1970: the timestamp of its first block, and the time at which its
+/// Returns a subject's creation time in Unix seconds. This is the timestamp of its genesis block, and the time at which its
 /// certificates must be valid.
 fn created_seconds(subject: &Subject) -> i64 {
     i64::try_from(subject.born_ms / 1000).unwrap_or(i64::MAX)
@@ -464,7 +468,7 @@ fn nothing_configured() -> Configured {
     }
 }
 
-/// The release as the crate `fabric-channel` names it.
+/// Converts a release to the corresponding type of the `fabric-channel` crate.
 pub fn channel_release(release: Release) -> Line {
     match release {
         Release::V1_4 => Line::V1_4,

@@ -1,5 +1,5 @@
-//! Hooks, which the host runs by itself around a change of the chain: they bring up what is new, wait for restarted
-//! nodes, show their status, tell heights and leaders to whoever looks, and which orderers must run.
+//! Hooks, which the host runs automatically. They bring up new subjects, wait for restarted nodes, and report status, heights, leaders
+//! and the orderers needed for quorum.
 
 pub mod backup;
 pub mod before_apply;
@@ -28,11 +28,11 @@ use self::quorum::Consenters;
 use self::status::Status;
 use crate::operations::{ADMIN_KEYS, new_peer, secrets_of};
 
-/// The hook that brings up what is new. It does the same as the operation `bring-up`.
+/// The hook that brings up new subjects. It does the same as the `bring-up` operation.
 pub const AFTER_READY: &str = "after-ready";
 
 fn owned(all: &[&str]) -> Vec<String> {
-    all.iter().map(|it| (*it).to_owned()).collect()
+    all.iter().map(|text| (*text).to_owned()).collect()
 }
 
 fn orderer_repair() -> Operation {
@@ -51,7 +51,7 @@ fn orderer_repair() -> Operation {
     hook
 }
 
-/// The hooks as the plugin's descriptor lists them.
+/// Returns the hook entries for the plugin's descriptor.
 pub fn descriptions() -> impl Iterator<Item = Operation> {
     let hook = Operation {
         name: AFTER_READY.to_owned(),
@@ -138,7 +138,7 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
         backup::NAME,
         "report the order in which a backup copies the nodes",
     );
-    // They sign requests as the administrators, and read the logs of nodes that crash.
+    // These hooks sign requests as the admins, and read the logs of nodes that crash.
     let recovery_hooks = [
         plugin_pods::descriptor::health(
             "check that each channel can commit, and that the nodes agree on its blocks",
@@ -174,7 +174,7 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
     .chain(restart_hooks)
 }
 
-/// Starts a hook. None if the request is for an operation that users run by name.
+/// Starts a hook. Returns `None` if the request is for an operation that users run by name.
 pub fn start(
     all: &Topology,
     what: &Request,

@@ -1,4 +1,4 @@
-//! What the user says about organisations, channels and chaincodes in chain.yaml or by flags.
+//! The organizations, channels and chaincodes that the user defines in `chain.yaml` or with flags.
 
 mod variables;
 
@@ -18,31 +18,31 @@ pub use self::variables::Variables;
 
 /// Keys under `spec` that the stack reads.
 pub mod key {
-    /// Organisations: how many, or a list of [`Org`](super::Org).
+    /// The organizations: a count, or a list of [`Org`](super::Org).
     pub const ORGS: &str = "orgs";
-    /// How many orderers an ordering organisation has that does not say.
+    /// The default number of orderers per ordering organization.
     pub const ORDERERS: &str = "orderers";
-    /// How many peers an organisation has that does not say.
+    /// The default number of peers per organization.
     pub const PEERS: &str = "peers";
-    /// How many users beside the administrator an organisation has that does not say.
+    /// The default number of users per organization, besides the admin.
     pub const USERS: &str = "users";
-    /// Channels: a list of [`Channel`](super::Channel).
+    /// The channels: a list of [`Channel`](super::Channel).
     pub const CHANNELS: &str = "channels";
-    /// Chaincodes: a list of [`Chaincode`](super::Chaincode).
+    /// The chaincodes: a list of [`Chaincode`](super::Chaincode).
     pub const CHAINCODES: &str = "chaincodes";
-    /// How many brokers there are.
+    /// The number of Kafka brokers.
     pub const KAFKAS: &str = "kafkas";
-    /// How many members their ensemble has.
+    /// The number of `ZooKeeper` servers.
     pub const ZOOKEEPERS: &str = "zookeepers";
 }
 
-/// A number, or a list.
+/// Either a count or an explicit list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum Several<T> {
-    /// That many.
+    /// A number of entries with default settings.
     Count(u32),
-    /// These.
+    /// An explicit list of entries.
     List(Vec<T>),
 }
 
@@ -64,7 +64,7 @@ const MAX_IDENTITIES: usize = 20_000;
 pub struct IdentityCount(usize);
 
 impl IdentityCount {
-    /// Adds those under `key` of the organization at `path`, or `default` if it lists none. Fails if the total is too large.
+    /// Adds the identities under `key` of the organization at `path`, or `default` if it lists none. Fails if the total is too large.
     pub fn add<T>(
         &mut self,
         entries: Option<&Several<T>>,
@@ -88,49 +88,49 @@ impl IdentityCount {
     }
 }
 
-/// An organisation.
+/// An organization in the user's file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Org {
-    /// Its name: a DNS label, and its namespace unless said otherwise.
+    /// The name, which must be a DNS label. It is also the default namespace.
     pub name: String,
-    /// Its name in channels; `Org1MSP` for `org1`.
+    /// The MSP ID. The default for `org1` is `Org1MSP`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub msp_id: Option<String>,
-    /// Its namespace.
+    /// The Kubernetes namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
-    /// The domain in its certificates; that of its namespace.
+    /// The domain in the organization's certificates. Defaults to the namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
     /// The default `host` of its orderers and peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// Whether it orders.
+    /// Whether this is an ordering organization.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ordering: bool,
-    /// Its orderers, when it orders.
+    /// The orderers of an ordering organization.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub orderers: Option<Several<Node>>,
-    /// Its peers.
+    /// The peers, as a count or a list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peers: Option<Several<Node>>,
-    /// Its users beside the administrator.
+    /// The users besides the admin.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub users: Option<Several<String>>,
-    /// Its administrators beside `Admin`.
+    /// The administrators besides `Admin`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub admins: Vec<String>,
-    /// Whether roles stand in its certificates.
+    /// Whether certificates encode roles as organizational units (node OUs).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_ous: Option<bool>,
-    /// Subject fields of its certificates.
+    /// The country in the certificates' subject.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub country: Option<String>,
-    /// Province or state.
+    /// The province or state in the certificates' subject.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub province: Option<String>,
-    /// Locality.
+    /// The locality in the certificates' subject.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub locality: Option<String>,
 }
@@ -147,29 +147,29 @@ pub struct User {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Node {
-    /// Its name in the organisation: `peer0`.
+    /// The name within the organization, such as `peer0`.
     pub name: String,
-    /// Further names of its TLS certificate.
+    /// Additional names for the TLS certificate.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sans: Vec<String>,
-    /// Whether other organisations know its own by it; the first peer is when none says so.
+    /// Whether this is an anchor peer. If no peer sets this, the first peer is the anchor.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub anchor: bool,
-    /// Address at which others reach it from outside.
+    /// The address at which the node is reachable from outside the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
 }
 
-/// A channel.
+/// A channel in the user's file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Channel {
-    /// Its name.
+    /// The channel name in Fabric.
     pub name: String,
-    /// Organisations with peers in it; all when empty.
+    /// The peer organizations that are members. An empty list means all.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub orgs: Vec<String>,
-    /// Policies of the channel that differ from the usual ones, by name.
+    /// The channel policies that override the defaults, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub policies: BTreeMap<String, String>,
     /// A config block of an existing channel to join. The host replaces the path with the content in base64.
@@ -180,38 +180,38 @@ pub struct Channel {
     pub snapshot_peers: Vec<String>,
 }
 
-/// A chaincode.
+/// A chaincode in the user's file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Chaincode {
-    /// Its name in the channel.
+    /// The chaincode's name on the channel.
     pub name: String,
-    /// Image of its pods.
+    /// The container image.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
     /// The folder with its source code, instead of an image.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<Folder>,
-    /// Its channel; the only one when there is one.
+    /// The channel. May be omitted if the chain has only one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub channel: Option<String>,
-    /// Version of its definition, `1.0` at first.
+    /// The version in the chaincode definition. Defaults to `1.0`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// The version that is committed on the channel. When it equals `version`, the servers of earlier versions are removed
     /// without asking the peers. For manifests that another tool applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed_version: Option<String>,
-    /// Who must endorse, as a signature policy; as the channel says when absent.
+    /// The endorsement policy, as a signature policy. Defaults to the channel's policy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<String>,
-    /// Whether its first transaction must be its initialisation.
+    /// Whether the chaincode must be initialized before any other transaction.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub init_required: bool,
-    /// Arguments of its initialisation.
+    /// The arguments of the initialization call.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub init_args: Vec<String>,
-    /// Its collections of private data.
+    /// The private data collections.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub collections: Option<Vec<Collection>>,
     /// The text of a `collections_config.json`, instead of `collections`.
@@ -220,13 +220,13 @@ pub struct Chaincode {
     /// A `META-INF` folder with further indexes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub meta_inf: Option<Folder>,
-    /// Indexes for `CouchDB` over its public state, by name.
+    /// The `CouchDB` indexes on the public state, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub indexes: BTreeMap<String, Value>,
-    /// Whether peers reach its servers over TLS.
+    /// Whether peers connect to the chaincode servers over TLS.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls: bool,
-    /// Environment variables of its servers.
+    /// The environment variables of the chaincode servers.
     #[serde(skip_serializing_if = "Variables::is_empty")]
     pub env: Variables,
     /// The requests and limits of each of its servers.
@@ -240,7 +240,7 @@ pub struct Chaincode {
     pub command: Vec<String>,
 }
 
-/// What stands under each key, as the documentation writes it.
+/// An example for each key, as shown in the documentation.
 const EXAMPLES: [(&str, &str); 8] = [
     (key::ORGS, "orgs: [{name: bank, peers: 2}]"),
     (key::ORDERERS, "orderers: 3"),
@@ -258,7 +258,7 @@ const EXAMPLES: [(&str, &str); 8] = [
     (key::ZOOKEEPERS, "zookeepers: 3"),
 ];
 
-/// The error for a value under a key that cannot be read.
+/// Returns the error for an invalid value under `key`.
 fn refused(key: &str, fault: &DeserializeError) -> Diagnostics {
     let dot = if fault.field().starts_with(['[', ':']) || fault.pointer.is_empty() {
         ""
@@ -271,7 +271,7 @@ fn refused(key: &str, fault: &DeserializeError) -> Diagnostics {
     if let Some(near) = &fault.near {
         return refuse_with(key, &path, message, format!("did you mean `{near}`?"));
     }
-    // The inner field has an example of its own, where there is one.
+    // Prefer the example for the innermost field, if there is one.
     let field = fault.field();
     let inner = field.rsplit(['.', ']']).next().unwrap_or_default();
     let like = |key: &str| EXAMPLES.into_iter().find(|(name, _)| *name == key);
@@ -281,7 +281,7 @@ fn refused(key: &str, fault: &DeserializeError) -> Diagnostics {
     }
 }
 
-/// What stands under a key: a number or entries. Nothing when the key is absent.
+/// Reads a key as a count or a list. Returns `None` if the key is absent.
 pub fn several<T: DeserializeOwned>(
     spec: &ExpandSpec,
     key: &str,
@@ -298,7 +298,7 @@ pub fn several<T: DeserializeOwned>(
     Ok(Some(read))
 }
 
-/// What stands under a key as entries: as many as a number says. Nothing when the key is absent.
+/// Reads a key as a list, and expands a count with `numbered`. Returns `None` if the key is absent.
 pub fn list<T: DeserializeOwned>(
     spec: &ExpandSpec,
     key: &str,
@@ -310,10 +310,10 @@ pub fn list<T: DeserializeOwned>(
     }))
 }
 
-/// Most nodes of one kind in an organisation.
+/// The maximum number of nodes of one kind in an organization.
 const MOST: u64 = 1000;
 
-/// The number under a key.
+/// Reads a key as a count. Returns `None` if the key is absent.
 pub fn count(spec: &ExpandSpec, key: &str) -> Result<Option<u32>, Diagnostics> {
     match spec.kinds.get(key) {
         None | Some(Value::Null) => Ok(None),

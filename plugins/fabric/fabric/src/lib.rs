@@ -1,9 +1,10 @@
-//! The stack `fabric`: Hyperledger Fabric 1.4, 2.5 and 3.1.
+//! The `fabric` stack: Hyperledger Fabric 1.4, 2.5 and 3.1.
 //!
-//! One pod for each orderer, peer and chaincode server, by default in a namespace of its organisation, so that
-//! `peer0.org1` is Service, DNS name and name in the certificate at once. This plugin decides which subjects there are
-//! (`expand`), makes the first blocks of channels (`first_block`) and Services (`objects`), and works with a running
-//! network: `operations` that users run, and `hooks` that run around changes.
+//! Each orderer, peer and chaincode server has its own pod. By default, each organization has its own namespace, so `peer0.org1` is at
+//! once the Service, the DNS name and the name in the certificate.
+//!
+//! This plugin derives the subjects (`expand`), builds genesis blocks (`first_block`) and renders Services (`objects`). It manages a
+//! running network through `operations`, which users run, and `hooks`, which the host runs around changes.
 
 mod client;
 mod config;
@@ -47,7 +48,7 @@ use crate::exposure::Exposure;
 use crate::first_block::FirstBlockBuilder;
 use crate::options::Options;
 
-/// The plugin.
+/// The stack plugin for Hyperledger Fabric.
 #[derive(Debug)]
 pub struct Fabric {
     network: Network,

@@ -1,4 +1,4 @@
-//! Names of organisations, nodes and their objects.
+//! Derives and validates the names of organizations, nodes and their objects.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::CHAIN;
@@ -6,10 +6,10 @@ use fabric_service::fault::{refuse, refuse_with};
 
 pub use fabric_service::names::MAX_STATEFULSET_NAME;
 
-/// Longest name of a Service or a namespace.
+/// The maximum length of a Service or namespace name.
 pub const LABEL: usize = 63;
 
-/// Names, such as MSP ids, with commas between them.
+/// Joins names, such as MSP IDs, with commas.
 pub fn comma_separated<'a>(all: impl IntoIterator<Item = &'a String>) -> String {
     let names: Vec<&str> = all.into_iter().map(String::as_str).collect();
     names.join(", ")
@@ -29,21 +29,21 @@ pub fn shortened(name: &str, limit: usize) -> String {
     stem.chain(hash.chars()).take(limit).collect()
 }
 
-/// The Service in front of the peers of an organisation.
+/// Returns the name of the Service in front of an organization's peers.
 pub fn peer_service(chain: &str, org: &str) -> String {
     shortened(&format!("{chain}-{org}"), LABEL)
 }
 
-/// The names of that Service in certificates.
+/// Returns the DNS names of the [`peer_service`], for use in certificates.
 pub fn peer_service_hosts(chain: &str, org: &str, namespace: &str) -> [String; 4] {
     let service = peer_service(chain, org);
     let host = format!("{service}.{namespace}");
-    let [short, long] = ["svc", "svc.cluster.local"].map(|it| format!("{host}.{it}"));
+    let [short, long] = ["svc", "svc.cluster.local"].map(|suffix| format!("{host}.{suffix}"));
     [service, host, short, long]
 }
 
-/// Refuses a name that no workload can have. `part` is what stands in the name for the subject itself, such as
-/// `("chaincode", "basic")`, at `path` of the user's file.
+/// Fails if `name` is not a valid workload name. `what` and `part` identify the user-defined part of the name, such as `("chaincode",
+/// "basic")`, and `path` is its location in the user's file.
 pub fn check_workload(
     name: &str,
     (what, part): (&str, &str),
@@ -75,7 +75,7 @@ pub fn check_workload(
     }
 }
 
-/// The name of an organisation in channels when the user gives none: `org1` is `Org1MSP`, `my-bank` is `MyBankMSP`.
+/// Returns an organization's default MSP ID: `org1` becomes `Org1MSP`, and `my-bank` becomes `MyBankMSP`.
 pub fn msp_id(org: &str) -> String {
     let words = org.split('-').map(|word| {
         let mut letters = word.chars();
@@ -85,7 +85,7 @@ pub fn msp_id(org: &str) -> String {
     words.collect::<String>() + "MSP"
 }
 
-/// The same of an organisation's own name, which keeps its capitals: `GreenMill` is `GreenMillMSP`, `org1` is `Org1MSP`.
+/// Like [`msp_id`], but keeps existing uppercase letters: `GreenMill` becomes `GreenMillMSP`, and `org1` becomes `Org1MSP`.
 pub fn msp_id_of(name: &str) -> String {
     let words = name.split(|c: char| !c.is_ascii_alphanumeric());
     let id: String = words
@@ -105,7 +105,7 @@ pub fn msp_id_of(name: &str) -> String {
     }
 }
 
-/// Why a name is no label of RFC 1035, as Services and namespaces need it.
+/// Returns an error message if `name` is not an RFC 1035 label, as Services and namespaces require.
 pub fn dns_label_error(name: &str) -> Option<String> {
     if name.len() > LABEL {
         return Some(format!(
@@ -116,7 +116,7 @@ pub fn dns_label_error(name: &str) -> Option<String> {
     fabric_service::names::dns_label_error(name)
 }
 
-/// The label nearest to what the user wrote, for a hint: `Org.One` becomes `org-one`.
+/// Returns the closest valid label, to suggest in a hint: `Org.One` becomes `org-one`.
 pub fn as_label(name: &str) -> String {
     let clean = |c: char| match c {
         'A'..='Z' => c.to_ascii_lowercase(),
@@ -128,7 +128,8 @@ pub fn as_label(name: &str) -> String {
         .to_owned()
 }
 
-/// Why a name is none of a channel: lower-case letters, digits, `.` and `-`, at most 249, a letter first.
+/// Returns an error message unless `name` is a valid channel name: up to 249 lowercase letters, digits, `.` and `-`, starting with a
+/// letter.
 pub fn not_a_channel(name: &str) -> Option<String> {
     if name.len() > 249 {
         return Some(format!(
@@ -144,7 +145,7 @@ pub fn not_a_channel(name: &str) -> Option<String> {
         .map(|c| format!("`{c}` is not a lowercase letter, digit, `.` or `-`"))
 }
 
-/// Why a text is no MSP id that a channel and its policies can have: letters, digits, `.` and `-`, at most 249.
+/// Returns an error message unless `id` is an MSP ID that channels and policies accept: up to 249 letters, digits, `.` and `-`.
 pub fn not_an_msp_id(id: &str) -> Option<String> {
     if id.len() > 249 {
         return Some(format!("it has {} characters; the limit is 249", id.len()));
@@ -157,7 +158,7 @@ pub fn not_an_msp_id(id: &str) -> Option<String> {
         .map(|c| format!("`{c}` is not a letter, digit, `.` or `-`"))
 }
 
-/// Why a name is none of a chaincode: letters, digits, and `-` or `_` between them.
+/// Returns an error message unless `name` is a valid chaincode name: letters and digits, optionally separated by `-` or `_`.
 pub fn not_a_chaincode(name: &str) -> Option<String> {
     let ends = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
     let inside = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
@@ -168,7 +169,7 @@ pub fn not_a_chaincode(name: &str) -> Option<String> {
     }
 }
 
-/// Why a version is none of a chaincode: letters, digits, `_`, `.`, `+` and `-`.
+/// Returns an error message unless `version` is a valid chaincode version: letters, digits, `_`, `.`, `+` and `-`.
 pub fn not_a_version(version: &str) -> Option<String> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '+' | '-');
     if !version.is_empty() && version.chars().all(allowed) {
@@ -178,7 +179,7 @@ pub fn not_a_version(version: &str) -> Option<String> {
     }
 }
 
-/// Why a name is none of a person or a program: it stands before `@` and the organisation.
+/// Returns an error message unless `name` is a valid user name, which is the part before `@` in `NAME@ORG`.
 pub fn not_a_user(name: &str) -> Option<String> {
     if name.trim().is_empty() {
         return Some("it is empty".to_owned());
@@ -188,18 +189,19 @@ pub fn not_a_user(name: &str) -> Option<String> {
         .map(|c| format!("{c:?} is not allowed; use letters, digits, `.`, `_` and `-`"))
 }
 
-/// Why a text is no address at which others reach a node: a host, with a port where it is another one.
+/// Returns an error message unless `text` is a valid external address: a host with an optional port.
 pub fn not_an_address(text: &str) -> Option<String> {
     let fine = |c: char| c.is_ascii_alphanumeric() || ".-_:[]".contains(c);
     let port = text
         .rsplit_once(':')
         .filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
-    let bad_port = port.is_some_and(|(_, port)| port.parse::<u16>().map_or(true, |it| it == 0));
+    let bad_port =
+        port.is_some_and(|(_, port)| port.parse::<u16>().map_or(true, |number| number == 0));
     (text.is_empty() || text.contains("://") || !text.chars().all(fine) || bad_port)
         .then(|| "expected HOST or HOST:PORT, such as peer0.example.com:7051".to_owned())
 }
 
-/// Why a text is no image. A rough check: the registry has the last word.
+/// Returns an error message if `text` is clearly not an image reference. Only the registry can validate it fully.
 pub fn not_an_image(text: &str) -> Option<String> {
     let fine = |c: char| c.is_ascii_alphanumeric() || "._-/:@".contains(c);
     (text.contains("://") || !text.chars().all(fine))
@@ -211,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_organisation_has_a_name_in_channels() {
+    fn an_organization_has_a_name_in_channels() {
         assert_eq!(msp_id("org1"), "Org1MSP");
         assert_eq!(msp_id("my-bank"), "MyBankMSP");
         assert_eq!(msp_id("orderer"), "OrdererMSP");

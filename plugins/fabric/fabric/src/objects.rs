@@ -1,7 +1,6 @@
-//! Services: one for each pod, whose name and address stay; the policy of the network, if wanted.
+//! Renders a Service with a stable name and address for each pod, and the optional network policy.
 //!
-//! A Service does not publish pods that are not ready: an orderer dials the address of one that is gone for 20 seconds,
-//! and does nothing else meanwhile.
+//! Services do not publish pods that are not ready. An orderer that connects to a deleted pod's address blocks for 20 seconds.
 
 use std::collections::BTreeMap;
 
@@ -13,16 +12,16 @@ use serde_json::{Value, json};
 use crate::names;
 use crate::policy::{public_ports, trusted_pods};
 
-/// Label of all pods of a chain; the host's own, which every selector must have.
+/// The host's label on all pods of a chain. Every selector must include it.
 pub const HOST_CHAIN: &str = "chain.dev/chain";
 
-/// Label of a subject's pod: its name. The replica of a chaincode server has the name of that server.
+/// The pod label that holds the subject's name. The replica of a chaincode server uses the name of that server.
 pub const NODE: &str = "fabric/node";
 
-/// Label by which a pod that is not of the chain is let in as a client.
+/// The label that admits a pod outside the chain as a client.
 const CLIENT: &str = "fabric/client";
 
-/// Label of the peers behind the Service of their organisation: its name.
+/// The label that selects the peers behind an organization's Service. Its value is the organization's name.
 pub const PEERS_OF: &str = "fabric/peers";
 
 /// The labels of a subject's pod. Pods that can replace each other form a spread group.
@@ -49,7 +48,7 @@ pub fn pod_labels(
     Ok(labels)
 }
 
-/// What selects the pod of a subject.
+/// Returns the label selector for a subject's pod.
 pub fn selector(network: &Network, subject: &Subject) -> Value {
     json!({HOST_CHAIN: network.topology.chain, NODE: subject.name})
 }
@@ -72,7 +71,10 @@ pub fn server_budget(network: &Network, server: &Subject) -> Value {
 /// The Service in front of all peers of an organization. `None` without peers, or if its name is invalid or a node has it.
 pub fn peer_service(network: &Network, org: &Subject) -> Option<Value> {
     let peer = network.children(&org.id, kind::PEER).next()?;
-    let endpoint = peer.endpoints.iter().find(|it| it.port == port::PEER)?;
+    let endpoint = peer
+        .endpoints
+        .iter()
+        .find(|endpoint| endpoint.port == port::PEER)?;
     let chain = &network.topology.chain;
     let number = endpoint.number;
     let name = names::peer_service(chain, &org.name);
@@ -80,10 +82,10 @@ pub fn peer_service(network: &Network, org: &Subject) -> Option<Value> {
         .topology
         .subjects
         .iter()
-        .filter(|it| !it.foreign && it.namespace == org.namespace);
+        .filter(|subject| !subject.foreign && subject.namespace == org.namespace);
     let is_taken = neighbors
-        .flat_map(|it| &it.endpoints)
-        .any(|it| it.service == name);
+        .flat_map(|subject| &subject.endpoints)
+        .any(|other| other.service == name);
     if is_taken || names::dns_label_error(&name).is_some() {
         return None;
     }
@@ -98,7 +100,7 @@ pub fn peer_service(network: &Network, org: &Subject) -> Option<Value> {
     }))
 }
 
-/// The Service of a subject that has a pod.
+/// Adds the Service of a subject that has a pod.
 pub fn service(builder: RenderedBuilder, network: &Network, subject: &Subject) -> RenderedBuilder {
     let Some(first) = subject.endpoints.first() else {
         return builder;
@@ -106,7 +108,7 @@ pub fn service(builder: RenderedBuilder, network: &Network, subject: &Subject) -
     let ports: Vec<Value> = subject
         .endpoints
         .iter()
-        .map(|it| json!({"name": it.port, "port": it.number, "targetPort": it.number, "protocol": "TCP"}))
+        .map(|endpoint| json!({"name": endpoint.port, "port": endpoint.number, "targetPort": endpoint.number, "protocol": "TCP"}))
         .collect();
     builder.object(&json!({
         "apiVersion": "v1", "kind": "Service",
@@ -119,9 +121,10 @@ pub fn service(builder: RenderedBuilder, network: &Network, subject: &Subject) -
     }))
 }
 
-/// Only pods of the chain reach the pods of an organisation; clients are let in by a label of their own. Where peers start
-/// chaincode as Jobs, which carry no label of the chain, pods of their namespace reach the port at which it dials them. Nodes
-/// that are `open` to the outside are so to everybody: who comes from there has no label.
+/// Builds an organization's network policy, which admits the chain's pods and pods with the client label.
+///
+/// Chaincode that peers start as Jobs has no chain label, so all pods in the namespace may reach the peers' chaincode port. If `open`
+/// is set, anyone may reach the orderer and peer ports, because external traffic has no labels.
 pub fn policy(network: &Network, org: &Subject, open: bool) -> Result<Value, Diagnostics> {
     let chain = &network.topology.chain;
     let own = json!({"matchLabels": {HOST_CHAIN: chain}});
@@ -134,11 +137,11 @@ pub fn policy(network: &Network, org: &Subject, open: bool) -> Result<Value, Dia
         {"podSelector": client, "namespaceSelector": {}},
     ]});
     let mut ingress = vec![trusted_pods(network, org)?, labeled];
-    let dialled = network
+    let dialed = network
         .children(&org.id, kind::PEER)
         .flat_map(|peer| &peer.endpoints)
-        .find(|it| it.port == port::PEER_CHAINCODE);
-    if let Some(endpoint) = dialled {
+        .find(|endpoint| endpoint.port == port::PEER_CHAINCODE);
+    if let Some(endpoint) = dialed {
         ingress.push(json!({
             "from": [{"podSelector": {}}],
             "ports": [{"protocol": "TCP", "port": endpoint.number}],
@@ -149,8 +152,8 @@ pub fn policy(network: &Network, org: &Subject, open: bool) -> Result<Value, Dia
         let mut numbers: Vec<u16> = of(kind::ORDERER)
             .chain(of(kind::PEER))
             .flat_map(|node| &node.endpoints)
-            .filter(|it| [port::ORDERER, port::PEER].contains(&it.port.as_str()))
-            .map(|it| it.number)
+            .filter(|endpoint| [port::ORDERER, port::PEER].contains(&endpoint.port.as_str()))
+            .map(|endpoint| endpoint.number)
             .collect();
         numbers.sort_unstable();
         numbers.dedup();
@@ -191,7 +194,11 @@ mod tests {
         };
         let closed = ingress(&all);
         assert_eq!(closed.as_array().unwrap()[2..], [istio::probe_ingress()]);
-        for subject in all.subjects.iter_mut().filter(|it| it.kind == kind::PEER) {
+        for subject in all
+            .subjects
+            .iter_mut()
+            .filter(|subject| subject.kind == kind::PEER)
+        {
             subject.endpoints.push(Endpoint {
                 port: port::PEER_CHAINCODE.to_owned(),
                 service: "peer0".to_owned(),
@@ -220,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn one_service_leads_to_all_peers_of_an_organisation() {
+    fn one_service_leads_to_all_peers_of_an_organization() {
         let all = topology(Release::V2_5, Size::default(), &ROLES);
         let network = Network::new(all).unwrap();
         let service = |id: &str| peer_service(&network, network.subject(id).unwrap());

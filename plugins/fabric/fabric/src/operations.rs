@@ -1,8 +1,7 @@
-//! What users run by name: `kubectl chain run NAME`. [`OPERATIONS`] says what each is, and which function does it.
+//! The operations that users run with `kubectl chain run NAME`. [`OPERATIONS`] lists each operation and its function.
 //!
-//! Every operation queries the present state before it changes something, so it may be stopped anywhere and started
-//! again. Messages are signed by the Admin of their organisation; its key is read only with the user's consent, and is
-//! part of no report.
+//! Every operation queries the current state before it changes anything, so it can be interrupted at any point and run again. Each
+//! organization's Admin signs its messages. The Admin's key is read only with the user's consent, and never appears in a report.
 
 pub mod addresses;
 pub mod admission;
@@ -68,24 +67,24 @@ use chain_plugin_sdk::descriptor::Changes;
 /// The operation that joins all channels and deploys all chaincodes of the spec.
 pub const BRING_UP: &str = "bring-up";
 
-/// One operation.
+/// An entry in the table of operations.
 struct Operation {
     name: &'static str,
     summary: &'static str,
     /// `None` for a query or an application transaction.
     changes: Option<Changes>,
-    /// Kind of the subject that it works on; empty for the whole chain.
+    /// The kind of subject that the operation works on, or empty for the whole chain.
     kind: &'static str,
     args: fn() -> Value,
     secrets: &'static [&'static str],
     start: fn(Start<'_>) -> Result<AsyncOperation, Diagnostics>,
 }
 
-/// Secrets of an operation that signs as administrators.
+/// The secrets that an operation needs to sign as an admin.
 pub const ADMIN_KEYS: &[&str] = &[item::KEY];
 
-/// Whose secrets an operation reads: those of the whole chain, since administrators are no children of channels or
-/// nodes.
+/// Returns the scope of the secrets that an operation reads. The scope is the whole chain, because admins are not children of channels
+/// or nodes.
 pub fn secrets_of(secrets: &[&str]) -> String {
     if secrets.is_empty() {
         String::new()
@@ -94,19 +93,23 @@ pub fn secrets_of(secrets: &[&str]) -> String {
     }
 }
 
-/// The operations as the plugin's descriptor lists them.
+/// Returns the operation entries for the plugin's descriptor.
 pub fn descriptions() -> impl Iterator<Item = Description> {
     OPERATIONS
         .iter()
-        .map(|it| {
+        .map(|operation| {
             Description {
-                name: it.name.to_owned(),
-                summary: it.summary.to_owned(),
-                kind: it.kind.to_owned(),
-                args: (it.args)(),
-                secrets: it.secrets.iter().map(|it| (*it).to_owned()).collect(),
-                secrets_of: secrets_of(it.secrets),
-                exec: match it.name {
+                name: operation.name.to_owned(),
+                summary: operation.summary.to_owned(),
+                kind: operation.kind.to_owned(),
+                args: (operation.args)(),
+                secrets: operation
+                    .secrets
+                    .iter()
+                    .map(|secret| (*secret).to_owned())
+                    .collect(),
+                secrets_of: secrets_of(operation.secrets),
+                exec: match operation.name {
                     addresses::NAME => kinds(&[dial::CONTAINER]),
                     BRING_UP => kinds(&[dial::CONTAINER, kind::PEER]),
                     "channel-join" | "channel-add-org" | "channel-submit" | "orderer-remove"
@@ -115,7 +118,7 @@ pub fn descriptions() -> impl Iterator<Item = Description> {
                 },
                 ..Description::default()
             }
-            .changing(it.changes)
+            .changing(operation.changes)
         })
         .chain([rotate::description()])
 }
@@ -140,7 +143,7 @@ pub fn start(all: Topology, what: Request, host: &dyn Host) -> Result<AsyncOpera
         }
         name => name,
     };
-    let Some(operation) = OPERATIONS.iter().find(|it| it.name == name) else {
+    let Some(operation) = OPERATIONS.iter().find(|operation| operation.name == name) else {
         let message = format!("unknown operation {}", what.operation);
         return Err(refuse("operation", "", message));
     };
@@ -152,29 +155,29 @@ pub fn start(all: Topology, what: Request, host: &dyn Host) -> Result<AsyncOpera
     })
 }
 
-/// What an operation starts with. Once it runs, it asks the host for nothing but steps.
+/// The inputs of an operation. Once the operation runs, it calls the host only to run steps.
 pub struct Start<'a> {
-    /// The network.
+    /// The topology of the network.
     pub network: Network,
-    /// The request.
+    /// The request, with its subject, arguments and files.
     pub what: Request,
-    /// Whether keys of administrators are read.
+    /// Whether the operation reads the admins' private keys.
     pub signs: bool,
-    /// The host, which has facts and keys.
+    /// The host, which provides facts and keys.
     pub host: &'a dyn Host,
 }
 
-/// An operation that works with the nodes of the network.
+/// The state of a running operation that calls the network's nodes.
 pub struct Run {
     context: OperationContext,
     roster: Roster,
-    /// The request: subject, arguments and files.
+    /// The request, with its subject, arguments and files.
     what: Request,
     args: Value,
 }
 
 impl Start<'_> {
-    /// Starts an operation that works with nodes.
+    /// Gathers the context, and starts `work` as an operation that calls nodes.
     pub fn run<W>(self, work: impl FnOnce(Run) -> W) -> Result<AsyncOperation, Diagnostics>
     where
         W: Future<Output = Result<Report, Diagnostics>> + 'static,
@@ -223,7 +226,7 @@ impl Start<'_> {
 }
 
 impl Run {
-    /// Whether chaincodes have the life cycle of 1.4.
+    /// Returns whether chaincodes use the Fabric 1.4 lifecycle.
     fn is_legacy(&self) -> bool {
         self.context.network.release.system_channel()
     }
@@ -242,7 +245,7 @@ impl Run {
         if self.is_legacy() {
             return legacy::deploy_one(context, on, &self.args, files).await;
         }
-        // A user who started with this command may give it the files that come back from other parties.
+        // A user who started with this command can also pass it the files that other parties send back.
         if !files.is_empty() {
             return self.endorse_files().await;
         }

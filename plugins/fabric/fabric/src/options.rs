@@ -13,14 +13,14 @@ const BY_UPDATE: &str =
 const NAME_TAKEN_HINT: &str = "choose other organization names (--orgs, --orderer-org), or put all organizations in the \
     chain's namespace with --namespaces one";
 
-/// Where organisations live.
+/// How organizations are assigned to namespaces.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Namespaces {
-    /// Each in a namespace of its own.
+    /// Each organization has its own namespace.
     #[default]
     #[serde(rename = "perOrg")]
     PerOrg,
-    /// All in the chain's.
+    /// All organizations share the chain's namespace.
     #[serde(rename = "one")]
     One,
 }
@@ -29,14 +29,14 @@ pub enum Namespaces {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ingress {
-    /// There are none.
+    /// No Ingresses are created.
     #[default]
     None,
     /// ingress-nginx, started with `--enable-ssl-passthrough`.
     Nginx,
     /// The Kubernetes Ingress Controller of `HAProxy` Technologies.
     Haproxy,
-    /// The community's controller, `haproxy-ingress`.
+    /// The community-maintained `haproxy-ingress` controller.
     #[serde(rename = "haproxy-ingress")]
     HaproxyCommunity,
     /// No controller: the host replaces the Ingresses as `spec.routes` asks.
@@ -44,7 +44,7 @@ pub enum Ingress {
 }
 
 impl Ingress {
-    /// The annotation by which the controller passes TLS through, and its usual class.
+    /// Returns the controller's TLS passthrough annotation and its default Ingress class.
     pub fn passthrough(self) -> Option<(&'static str, &'static str)> {
         match self {
             Self::None => None,
@@ -58,7 +58,7 @@ impl Ingress {
     }
 }
 
-/// What the user says.
+/// The stack's options in the user's file.
 #[derive(Debug, Clone, PartialEq, Eq, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[allow(clippy::struct_excessive_bools, reason = "each is an option")]
@@ -129,7 +129,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Reads them; the host has checked them against their schema.
+    /// Parses the options, which the host has already validated against their schema.
     pub fn of(options: &Value) -> Result<Self, Diagnostics> {
         if options.is_null() {
             return Ok(Self::default());

@@ -1,4 +1,4 @@
-//! Notes about a chain that users read at every run.
+//! Warnings and notes about a chain, which are shown on every run.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +15,13 @@ use crate::data;
 use crate::exposure::{ip_address, main_port};
 use crate::names::{self, comma_separated};
 
-/// The state database without indexes of the user's.
+/// The state database that does not support indexes.
 const PLAIN_STATE: &str = "goleveldb";
 
-/// Tells MSP ids that were derived from names in a script that channels do not take.
+/// Returns notes about shared addresses, and about MSP IDs that were derived from non-ASCII names, which channels do not accept.
 pub fn of_orgs(network: &Network) -> Result<Diagnostics, Diagnostics> {
     let mut made = Vec::new();
-    for org in network.of_kind(kind::ORG).filter(|it| !it.foreign) {
+    for org in network.of_kind(kind::ORG).filter(|org| !org.foreign) {
         let about: extra::Org = extra::of(org)?;
         if org.name.starts_with("xn-") && about.msp_id == names::msp_id(&org.name) {
             made.push(format!("{} is {}", org.name, about.msp_id));
@@ -42,11 +42,11 @@ pub fn of_orgs(network: &Network) -> Result<Diagnostics, Diagnostics> {
     Ok(notes)
 }
 
-/// Tells nodes whose address outside is that of another node, of this party or of another: it leads to one of them alone.
-/// These are no errors, since stored chains may have such nodes; no channel is moved there.
+/// Warns if two nodes of any party share an external address, which can reach only one of them. This is not an error, because stored
+/// chains may have such nodes, but `address-update` refuses to write the address to a channel.
 pub fn shared_addresses(network: &Network) -> Diagnostics {
     let mut subjects: Vec<&Subject> = network.topology.subjects.iter().collect();
-    subjects.sort_by_key(|it| !it.foreign);
+    subjects.sort_by_key(|subject| !subject.foreign);
     let mut taken = BTreeMap::new();
     let mut notes = Diagnostics::new();
     for subject in subjects {
@@ -77,7 +77,7 @@ pub fn shared_addresses(network: &Network) -> Diagnostics {
 /// Warns if so many orderers share an IP address that the others have no quorum. Moving an orderer needs a quorum.
 pub fn shared_ip_address(network: &Network) -> Option<Diagnostic> {
     let mut counts = BTreeMap::<_, usize>::new();
-    for orderer in network.of_kind(kind::ORDERER).filter(|it| !it.foreign) {
+    for orderer in network.of_kind(kind::ORDERER).filter(|node| !node.foreign) {
         let host = Network::outside(orderer, port::ORDERER);
         if let Some(address) = host.and_then(|(host, _)| ip_address(&host)) {
             *counts.entry(address).or_default() += 1;
@@ -87,7 +87,7 @@ pub fn shared_ip_address(network: &Network) -> Option<Diagnostic> {
     let all = network.of_kind(kind::ORDERER).count();
     let is_bft = network
         .service(role::ORDERER)
-        .is_some_and(|it| it.plugin == "orderer_bft");
+        .is_some_and(|service| service.plugin == "orderer_bft");
     let needed = if is_bft {
         fabric_channel::tree::bft_quorum(all)
     } else {
@@ -110,7 +110,10 @@ pub fn shared_msp_id(
 ) -> Result<Diagnostics, Diagnostics> {
     let identity = |org: &Subject| fact::<OrgIdentity>(host, &org.id, role::MSP);
     let mut notes = Diagnostics::new();
-    for other in network.of_kind(kind::ORG).filter(|it| it.foreign) {
+    for other in network
+        .of_kind(kind::ORG)
+        .filter(|candidate| candidate.foreign)
+    {
         let (Some(ours), Some(theirs)) = (identity(org)?, identity(other)?) else {
             continue;
         };
@@ -138,17 +141,17 @@ pub fn shared_msp_id(
     Ok(notes)
 }
 
-/// Why a policy has no effect that [`needs_later_release`].
+/// The reason why a policy has no effect if [`needs_later_release`] is true for it.
 pub const LATER_RELEASE_REASON: &str = "it refers to an organization policy that exists only in Fabric 2.0 and later, and Fabric 1.4 does not use it";
 
-/// Whether a rule of a channel asks organisations for a policy that they do not have in a release.
+/// Returns whether a channel rule refers to an organization policy that does not exist in `release`.
 pub fn needs_later_release(release: Release, rule: &str) -> bool {
-    release == Release::V1_4 && parse_implicit(rule).is_ok_and(|it| it.sub_policy == "Endorsement")
+    release == Release::V1_4
+        && parse_implicit(rule).is_ok_and(|implicit| implicit.sub_policy == "Endorsement")
 }
 
-/// Warns about policies and private data collections that name organisations which are no known members of the channel,
-/// and about indexes that no peer reads. These are no errors: other parties may have added members that are not known
-/// here.
+/// Warns about policies and private data collections that name organizations outside the channel, and about indexes that no peer uses.
+/// These are not errors, because other parties may have added members that this party does not know.
 pub fn of_channel(network: &Network, channel: &Subject) -> Result<Diagnostics, Diagnostics> {
     let about: extra::Channel = extra::of(channel)?;
     let mut members = MemberSet::new();
@@ -182,7 +185,7 @@ pub fn of_channel(network: &Network, channel: &Subject) -> Result<Diagnostics, D
             notes.push(warning("indexes", &path, message).hint(data::INDEX_EXAMPLE));
         }
         let state = network.service(role::STATE_DB);
-        let plain = state.filter(|it| it.plugin == PLAIN_STATE);
+        let plain = state.filter(|service| service.plugin == PLAIN_STATE);
         if plain.is_some() && !said.packaged_indexes().is_empty() {
             let message = format!(
                 "chaincode {}: indexes require CouchDB, but peers store their state in {PLAIN_STATE}",
@@ -196,7 +199,7 @@ pub fn of_channel(network: &Network, channel: &Subject) -> Result<Diagnostics, D
 }
 
 fn policy(channel: &Subject, said: &extra::Chaincode, members: &MemberSet) -> Option<Diagnostic> {
-    // A path is looked up in the channel, and what is no policy was refused before.
+    // Skip anything but a signature policy: a path is resolved in the channel, and invalid policies were already rejected.
     let rule = parse_signature(&said.policy).ok()?;
     if satisfiable_signature(&rule, members) {
         return None;
@@ -232,7 +235,7 @@ fn holders(
     Some(warning("collections", "/chaincodes", message).hint(hint))
 }
 
-/// The organisations that a policy names and that are no members. None if there are none.
+/// Lists the non-members that a policy names, or returns `None` if it names only members.
 fn non_members(rule: &SignaturePolicyEnvelope, members: &MemberSet) -> Option<String> {
     let named = policy_members(rule);
     let non_members = comma_separated(named.difference(members));
@@ -267,7 +270,7 @@ mod tests {
         let network = Network::new(all).unwrap();
         let channel = network.subject("channel/mychannel").unwrap();
         let notes = of_channel(&network, channel).unwrap();
-        notes.into_iter().map(|it| it.message).collect()
+        notes.into_iter().map(|note| note.message).collect()
     }
 
     #[test]
@@ -289,9 +292,9 @@ mod tests {
         ] {
             assert!(notes[0].contains(part), "{part}: {notes:?}");
         }
-        // An organisation with orderers alone endorses nothing.
+        // An orderer-only organization cannot endorse.
         assert_eq!(told("OR('OrdererMSP.peer')", none).len(), 1);
-        // A member of another party is one.
+        // Another party's organization counts as a member.
         let away = |subject: &mut Subject| {
             if subject.id == "org/org2" {
                 subject.foreign = true;

@@ -1,9 +1,9 @@
-//! The report of an operation.
+//! Builds the report of an operation.
 
 use chain_plugin_sdk::Report;
 use serde_json::Value;
 
-/// A report without files and notes: text for people, a JSON table for programs.
+/// Builds a report without files or notes. `text` is for people, and `table` is JSON for programs.
 pub fn report(text: impl Into<String>, table: &Value) -> Report {
     Report {
         text: text.into(),

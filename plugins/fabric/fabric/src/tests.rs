@@ -1,4 +1,4 @@
-//! What the stack makes of a spec.
+//! Tests how the stack processes a spec.
 
 mod availability;
 mod chaincode_channels;

@@ -1,4 +1,4 @@
-//! Blocks of a channel, from this party's orderers, or from its peers if other parties order the channel.
+//! Fetches a channel's blocks from this party's orderers, or from its peers if other parties order the channel.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::join_all;
@@ -17,21 +17,21 @@ use crate::client::error::NodeError;
 use crate::client::external;
 use crate::config::parties::{has_foreign_orderers, is_newcomer};
 
-/// Which block.
+/// Selects a block of a channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BlockSelector {
-    /// The newest.
+    /// The newest block.
     Newest,
-    /// The newest that configures the channel.
+    /// The newest config block.
     Config,
     /// Block 0.
     Oldest,
-    /// The block of this number, which must be there.
+    /// The block with this number, which must exist.
     Number(u64),
 }
 
-/// The identity with which blocks are read: an administrator of an organisation with orderers, since orderers in
-/// maintenance mode answer only those; else of one with peers.
+/// Returns the identity used to read blocks. Prefers the admin of an ordering organization, because orderers in maintenance mode answer
+/// no one else. Falls back to the admin of a peer organization.
 pub fn reader_identity<'a>(
     context: &'a OperationContext,
     channel: &'a Channel,
@@ -44,7 +44,7 @@ pub fn reader_identity<'a>(
     ordering.map_or_else(|| context.signer(channel), Ok)
 }
 
-/// The newest configuration of a channel.
+/// Fetches the newest configuration of a channel.
 pub async fn configuration(
     context: &OperationContext,
     channel: &Channel,
@@ -58,7 +58,7 @@ pub async fn configuration(
     open_config_block(block).map_err(fault_at("channel", ""))
 }
 
-/// A block of a channel.
+/// Fetches a block of a channel from this party's orderers, or from its peers if it has no orderers.
 pub async fn fetch(
     context: &OperationContext,
     channel: &Channel,
@@ -91,12 +91,12 @@ fn no_block_yet(channel: &Channel, number: u64, newest: u64) -> NodeError {
     NodeError::new(&channel.name, message, Verdict::GiveUp)
 }
 
-/// The number of a block.
+/// Returns the number in a block's header.
 pub fn number_of(block: &Block) -> u64 {
     block.header.as_ref().map_or(0, |header| header.number)
 }
 
-/// A block from the first of this party's orderers that has it.
+/// Fetches a block from the first of this party's orderers that has it.
 pub async fn from_orderers(
     context: &OperationContext,
     channel: &Channel,
@@ -132,7 +132,7 @@ async fn from_orderer(
         BlockSelector::Oldest => get(Seek::Oldest).await,
         BlockSelector::Newest | BlockSelector::Config => get(Seek::Newest).await,
         BlockSelector::Number(number) => {
-            // An orderer waits for a block that does not exist: so it is asked for the newest first.
+            // An orderer blocks on a request for a future block, so check the newest block first.
             let newest = get(Seek::Newest).await?;
             match number_of(&newest) {
                 at if at == number => Ok(newest),
@@ -143,7 +143,7 @@ async fn from_orderer(
     }
 }
 
-/// A block from the first of this party's peers that has it. A peer may be behind, so all are asked for the config block.
+/// Fetches a block from the first of this party's peers that has it. A peer may be behind, so all are asked for the config block.
 pub async fn from_peers(
     context: &OperationContext,
     channel: &Channel,
@@ -173,7 +173,7 @@ pub async fn from_peers(
     Err(last)
 }
 
-/// A block from one peer.
+/// Fetches a block from one peer.
 pub async fn from_peer(
     context: &OperationContext,
     channel: &Channel,
@@ -208,12 +208,12 @@ pub async fn from_peer(
     }
 }
 
-/// Number of the newest configuration block when this block was cut.
+/// Returns the number of the config block that was current when `block` was cut.
 pub fn last_config_number(block: &Block) -> Option<u64> {
     last_config(block).ok()
 }
 
-/// Parses the argument `block` of `channel-fetch`.
+/// Parses the `block` argument of `channel-fetch`.
 pub fn parse_selector(text: &str) -> Result<BlockSelector, Diagnostics> {
     match text {
         "newest" | "" => Ok(BlockSelector::Newest),
@@ -230,7 +230,7 @@ pub fn parse_selector(text: &str) -> Result<BlockSelector, Diagnostics> {
     }
 }
 
-/// The newest configuration block of a channel. Each orderer is asked once.
+/// Fetches the newest config block of a channel, asking each orderer at most once.
 async fn newest_configuration(
     context: &OperationContext,
     channel: &Channel,
@@ -261,7 +261,7 @@ async fn newest_configuration(
     })
 }
 
-/// The newest configuration block in one orderer's ledger, even if the channel has no leader.
+/// Fetches the newest config block from one orderer's ledger, even if the channel has no leader.
 pub async fn stored_configuration(
     context: &OperationContext,
     channel: &Channel,

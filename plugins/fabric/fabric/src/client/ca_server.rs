@@ -1,7 +1,7 @@
-//! The HTTP API of a Fabric CA server: signed requests, and their responses.
+//! Builds requests for the HTTP API of a Fabric CA server, and parses its responses.
 //!
-//! To enroll one sends name and password and gets a certificate; all other requests are signed with the key of such a
-//! certificate. The signature covers method, path and body, so a request cannot be turned into another one.
+//! An enrollment exchanges a name and password for a certificate. All other requests are signed with the key of such a certificate. The
+//! signature covers the method, path and body, so it cannot be reused for a different request.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -10,21 +10,21 @@ use fabric_identity::request::SigningRequest;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// Path of enrollments: name and password for a certificate.
+/// The enrollment endpoint, which exchanges a name and password for a certificate.
 pub const ENROLL: &str = "/api/v1/enroll";
-/// Path of registrations.
+/// The registration endpoint.
 pub const REGISTER: &str = "/api/v1/register";
-/// Path that adds an affiliation, and with `force` those above it.
+/// The endpoint that adds an affiliation. `force` also creates its parent affiliations.
 pub const ADD_AFFILIATION: &str = "/api/v1/affiliations?force=true";
-/// The server's error code for a name that is registered already.
+/// The server's error code for a name that is already registered.
 const ALREADY_REGISTERED: u32 = 74;
 
-/// The path of one identity. Its name must be one that [`is_name`] accepts.
+/// Returns the API path of an identity. `name` must pass [`is_name`].
 pub fn identity_path(name: &str) -> String {
     format!("/api/v1/identities/{name}")
 }
 
-/// Whether a name needs no escaping in a path, a certificate and on a command line.
+/// Returns whether a name can be used without escaping in a path, in a certificate and on a command line.
 pub fn is_name(name: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || "._@-".contains(c);
     (1..=64).contains(&name.len())
@@ -32,12 +32,12 @@ pub fn is_name(name: &str) -> bool {
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
 }
 
-/// The header `authorization` of an enrollment.
+/// Returns the `authorization` header for an enrollment.
 pub fn basic_authorization(name: &str, password: &str) -> String {
     format!("Basic {}", BASE64.encode(format!("{name}:{password}")))
 }
 
-/// The header `authorization` of any other request: certificate and signature.
+/// Returns the `authorization` header for requests other than enrollment. It consists of the certificate and a signature.
 pub fn signed_authorization(
     certificate: &str,
     key: &PrivateKey,
@@ -57,12 +57,12 @@ pub fn signed_authorization(
     )
 }
 
-/// The body of an enrollment: a certificate signing request for a key.
+/// Returns the body of an enrollment request, which holds a certificate signing request for `key`.
 pub fn enrollment_request(name: &str, key: &PrivateKey) -> Value {
     json!({"certificate_request": SigningRequest::write(name, key)})
 }
 
-/// The body of each response.
+/// The JSON body that all responses share.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct ResponseBody {
@@ -70,7 +70,7 @@ struct ResponseBody {
     errors: Vec<CaError>,
 }
 
-/// An error of the server.
+/// An error that the CA server returned.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct CaError {
@@ -84,37 +84,37 @@ pub struct CaError {
 }
 
 impl CaError {
-    /// The name is registered already.
+    /// Returns whether the name is already registered.
     pub fn is_already_registered(&self) -> bool {
         self.status == 409 || self.code == ALREADY_REGISTERED
     }
 
-    /// The caller may not do that. It is also all that a server says of a registration whose affiliation it does not know.
+    /// Returns whether the caller lacks permission. The server also returns this error for a registration with an unknown affiliation.
     pub fn is_forbidden(&self) -> bool {
         self.status == 403
     }
 
-    /// What was to be added is there.
+    /// Returns whether the item to add already exists.
     pub fn is_already_there(&self) -> bool {
         self.status == 409
     }
 
-    /// There is no such name.
+    /// Returns whether the name was not found.
     pub fn is_absent(&self) -> bool {
         self.status == 404
     }
 
-    /// The server does not accept the credentials.
+    /// Returns whether the server rejected the credentials.
     pub fn is_unauthorized(&self) -> bool {
         self.status == 401
     }
 
-    /// The server or a proxy before it failed, so another attempt may succeed.
+    /// Returns whether the server, or a proxy in front of it, failed in a way that a retry may fix.
     pub fn is_retryable(&self) -> bool {
         matches!(self.status, 502..=504)
     }
 
-    /// The message and the HTTP status.
+    /// Formats the message and the HTTP status for the user.
     pub fn description(&self) -> String {
         if self.message.is_empty() {
             format!("the server returned HTTP {}", self.status)
@@ -124,16 +124,13 @@ impl CaError {
     }
 }
 
-/// Reads a response.
-///
-/// # Errors
-/// The server's error, or that this is no response of a Fabric CA server.
+/// Parses a response and returns its result. Fails if the server reports an error, or if the body is not a Fabric CA response.
 pub fn read_response(status: i32, body: &[u8]) -> Result<Value, CaError> {
     let opened: Option<ResponseBody> = serde_json::from_slice(body).ok();
     match (status, opened) {
         (200..=299, Some(opened)) if opened.errors.is_empty() => Ok(opened.result),
         (_, opened) => {
-            let said = opened.and_then(|it| it.errors.into_iter().next());
+            let said = opened.and_then(|response| response.errors.into_iter().next());
             Err(CaError {
                 status,
                 ..said.unwrap_or_default()
@@ -142,7 +139,7 @@ pub fn read_response(status: i32, body: &[u8]) -> Result<Value, CaError> {
     }
 }
 
-/// The certificate in the response to an [`enrollment_request`], PEM.
+/// Extracts the PEM certificate from the response to an [`enrollment_request`].
 pub fn certificate(result: &Value) -> Option<String> {
     let encoded = result.get("Cert").and_then(Value::as_str)?;
     String::from_utf8(BASE64.decode(encoded).ok()?).ok()

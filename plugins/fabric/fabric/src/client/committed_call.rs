@@ -1,8 +1,8 @@
-//! A user's call that is submitted once, even if the run is killed at any moment and the command typed again.
+//! Submits a user's chaincode call exactly once, even if the command is killed and run again.
 //!
-//! An interrupted call is looked up by the id that is in the [`Journal`], and sent again under the same id if no block has
-//! it. Peers take at most one transaction of an id. The record of a call that ended is deleted, so typing the same call once
-//! more makes another transaction.
+//! An interrupted call is looked up by the transaction ID in the [`Journal`], and resent with the same ID if no block contains it.
+//! Peers accept at most one transaction per ID. The record is deleted when the call finishes, so repeating a finished call creates a
+//! new transaction.
 
 use chain_plugin_sdk::async_operation::join;
 use chain_plugin_sdk::{Act, Diagnostics, Step};
@@ -19,41 +19,41 @@ use crate::client::error::NodeError;
 use crate::client::journal::{Journal, REMEMBER_FOR_MS, StartedCall, hex};
 use crate::client::retry::NodeRetry;
 
-/// For how long an interrupted call is sent again under its old id, in milliseconds. Peers take a proposal for 15
-/// minutes; after that it cannot be on its way any more.
+/// How long an interrupted call is resent with its original ID, in milliseconds. Peers accept a proposal for 15 minutes; after that,
+/// the call can no longer be in flight.
 const RESEND_FOR_MS: i64 = 600_000;
-/// A call that is committed.
+/// The outcome of a committed call.
 #[derive(Debug)]
 pub struct CommittedCall {
-    /// Its transaction.
+    /// The transaction ID.
     pub transaction: String,
-    /// The block, where this run saw it.
+    /// The block number, if this run observed the commit.
     pub block: Option<u64>,
-    /// What the chaincode answered.
+    /// The chaincode's response payload.
     pub result: Vec<u8>,
-    /// Whether an earlier run had started it.
+    /// Whether an earlier run started the call.
     pub resumed: bool,
-    /// Why it could not be recorded while it was on its way.
+    /// The error, if the pending call could not be recorded in the journal.
     pub write_error: Option<String>,
 }
 
-/// Where a call is made: channel, id of the chaincode, signer, endorsers.
+/// The target of a call, and the identities and peers that take part in it.
 #[derive(Debug, Clone, Copy)]
 pub struct CallSite<'a> {
-    /// The channel.
+    /// The channel on which the chaincode is called.
     pub channel: &'a Channel,
-    /// Id of the chaincode.
+    /// The chaincode's subject ID.
     pub chaincode: &'a str,
-    /// The signer.
+    /// The identity that signs the proposal and the transaction.
     pub signer: &'a Identity,
-    /// The endorsers; the first is asked for the outcome.
+    /// The endorsing peers. The first peer is also queried for the outcome.
     pub endorsers: &'a [&'a Node],
     /// The MSP IDs of all endorsing organizations, if some belong to other parties. The Gateway then calls their peers.
     pub gateway_orgs: &'a [String],
 }
 
 impl OperationContext {
-    /// Submits a call and waits until it is committed; or finishes the same call of a run that was interrupted.
+    /// Submits a call and waits until it is committed. If an interrupted run started the same call, resumes that call instead.
     pub async fn call_once(
         &self,
         at: CallSite<'_>,
@@ -67,7 +67,7 @@ impl OperationContext {
         let now = self.now_ms();
         journal
             .calls
-            .retain(|_, it| (0..REMEMBER_FOR_MS).contains(&it.age_ms(now)));
+            .retain(|_, record| (0..REMEMBER_FOR_MS).contains(&record.age_ms(now)));
         let key = journal.key(call, at.signer.creator());
         let mut started = journal.calls.get(&key).cloned();
         let resumed = started.is_some();
@@ -91,7 +91,7 @@ impl OperationContext {
                 }
                 Err(err) => err,
             };
-            // A peer has it in a block already: the next attempt finds it there.
+            // A peer has already committed the transaction, so the next attempt will find it.
             let err = match err.verdict {
                 Verdict::Done => NodeError {
                     verdict: Verdict::TryAgain,
@@ -149,7 +149,7 @@ impl PendingCall<'_> {
                         write_error: None,
                     });
                 }
-                // It is in a block, and invalid.
+                // The earlier transaction was committed as invalid, so start a new one.
                 Some(_) => *started = None,
                 None if earlier.age_ms(self.context.now_ms()) >= RESEND_FOR_MS => *started = None,
                 None => {}
@@ -166,7 +166,7 @@ impl PendingCall<'_> {
                 self.remember(journal).await;
             }
         };
-        // An endorsement changes no state, so it is asked for at the same time.
+        // An endorsement changes no state, so request it while the journal is being written.
         let agreed = async {
             let (context, orgs) = (self.context, self.at.gateway_orgs);
             if orgs.is_empty() {
@@ -208,7 +208,7 @@ impl PendingCall<'_> {
         }
     }
 
-    /// Stores the record. If that is not allowed the call is made all the same, and the user reads a warning.
+    /// Stores the journal. If that fails, the call proceeds and the user gets a warning.
     async fn remember(&self, journal: &mut Journal) {
         let Ok(runner) = self.context.runner() else {
             return;
@@ -226,12 +226,14 @@ impl PendingCall<'_> {
     }
 }
 
-/// The payload of the chaincode's response in a transaction.
+/// Extracts the payload of the chaincode's response from a transaction.
 fn response_payload(found: &ProcessedTransaction) -> Vec<u8> {
     let opened = found
         .transaction_envelope
         .as_ref()
-        .and_then(|it| open::transaction(it).ok());
+        .and_then(|envelope| open::transaction(envelope).ok());
     let response = opened.and_then(|(_, all)| all.into_iter().next()?.response);
-    response.map(|it| it.payload).unwrap_or_default()
+    response
+        .map(|response| response.payload)
+        .unwrap_or_default()
 }

@@ -1,5 +1,4 @@
-//! What an operation works with: organisations with their administrators, peers and orderers; channels and chaincodes;
-//! and what makes messages unique.
+//! The context of an operation: organizations with their admins, peers and orderers, channels, chaincodes, and a source of nonces.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -25,25 +24,25 @@ use crate::files::receipts::Receipts;
 use crate::first_block::CREATION;
 use crate::imported_channel;
 
-/// An organisation.
+/// An organization, with the admin identity and the nodes that this party manages.
 #[derive(Debug)]
 pub struct Org {
-    /// Its id.
+    /// The subject ID.
     pub id: String,
-    /// Its MSP id, which is its name in channels.
+    /// The MSP ID, which identifies the organization in channels.
     pub msp_id: String,
-    /// Its TLS root certificates, PEM.
+    /// The TLS root certificates in PEM format.
     pub tls_ca: Vec<u8>,
-    /// Its administrator, when it is this party's and the key may be read.
+    /// The admin identity, if this party owns the organization and may read the key.
     pub admin: Option<Identity>,
-    /// Its peers, when it is this party's.
+    /// The peers that this party manages.
     pub peers: Vec<Node>,
-    /// Its orderers, when it is this party's.
+    /// The orderers that this party manages.
     pub orderers: Vec<Node>,
 }
 
 impl Org {
-    /// Its name in the chain's file.
+    /// Returns the organization's name in the chain file.
     pub fn name(&self) -> &str {
         self.id.split_once('/').map_or(&self.id, |(_, name)| name)
     }
@@ -52,33 +51,33 @@ impl Org {
 /// An orderer or a peer.
 #[derive(Debug, Clone)]
 pub struct Node {
-    /// Its id.
+    /// The subject ID.
     pub id: String,
-    /// Its name, for messages.
+    /// The name used in messages.
     pub name: String,
-    /// The name of its Service, which stands in its certificate.
+    /// The name of the node's Service, which is also in its certificate.
     pub host: String,
-    /// The host by which channels know it: that of its external address, where it has one.
+    /// The host name that channels use for the node. This is its external host, if it has an external address.
     pub known_as: String,
-    /// The port at that host, which other nodes may share.
+    /// The port that channels use for the node. Several nodes may share a host.
     pub known_port: u16,
-    /// Its TLS certificate, PEM.
+    /// The node's TLS certificate in PEM format.
     pub tls_certificate: String,
-    /// Certificate of the TLS authority above it, PEM.
+    /// The certificate of the node's TLS CA in PEM format.
     pub tls_ca: Vec<u8>,
 }
 
-/// A channel.
+/// A channel that this party manages.
 #[derive(Debug, Clone)]
 pub struct Channel {
-    /// Its id.
+    /// The subject ID.
     pub id: String,
-    /// Its name.
+    /// The channel name in Fabric.
     pub name: String,
-    /// What the stack says about it.
+    /// The stack's description of the channel.
     pub about: extra::Channel,
-    /// Its block 0; or, where orderers make that, the transaction that makes the channel. An imported channel may have
-    /// a later config block.
+    /// The genesis block, or the channel creation transaction if the orderers create that block. An imported channel may have a later
+    /// config block.
     pub first: Vec<u8>,
 }
 
@@ -89,19 +88,19 @@ impl Channel {
     }
 }
 
-/// A chaincode.
+/// A chaincode that this party manages.
 #[derive(Debug, Clone)]
 pub struct Chaincode {
-    /// Its id.
+    /// The subject ID.
     pub id: String,
-    /// What the stack says about it.
+    /// The stack's description of the chaincode.
     pub about: extra::Chaincode,
-    /// Its package in each organisation of this party, by the organisation's id.
+    /// The chaincode's package for each of this party's organizations, keyed by the organization's subject ID.
     pub packages: Vec<(String, Package)>,
 }
 
 impl Chaincode {
-    /// Its name in commands and messages: `NAME`, or `NAME.CHANNEL` if several channels have that name.
+    /// Returns the name used in commands and messages: `NAME`, or `NAME.CHANNEL` if several channels have a chaincode of that name.
     pub fn qualified_name(&self) -> &str {
         self.id.split_once('/').map_or(&self.id, |(_, name)| name)
     }
@@ -112,35 +111,35 @@ impl Chaincode {
         entry.name == self.about.name && entry.channel.as_deref() == channel
     }
 
-    /// Its package in an organisation of this party; none where its code does not run.
+    /// Returns the package for one of this party's organizations, or `None` if that organization does not run the chaincode.
     pub fn package_of(&self, org: &Org) -> Option<&Package> {
         let found = self.packages.iter().find(|(id, _)| *id == org.id);
         found.map(|(_, package)| package)
     }
 }
 
-/// All that an operation knows of the network, and the runner of its steps.
+/// An operation's view of the network, and the runner that executes its steps.
 #[derive(Debug)]
 pub struct OperationContext {
-    /// The network.
+    /// The topology of the network.
     pub network: Network,
-    /// Organisations.
+    /// The organizations of all parties.
     pub orgs: Vec<Org>,
-    /// Channels.
+    /// This party's channels.
     pub channels: Vec<Channel>,
-    /// Chaincodes.
+    /// This party's chaincodes.
     pub chaincodes: Vec<Chaincode>,
-    /// The type of consensus and its settings.
+    /// The consensus type and its settings.
     pub ordering: Ordering,
-    /// `host:port` of each broker, where orderers have some.
+    /// The `host:port` of each Kafka broker, if the orderers use Kafka.
     pub brokers: Vec<String>,
-    /// The recorded votes of each channel, by its id.
+    /// The recorded votes of each channel, by channel ID.
     pub votes: RefCell<BTreeMap<String, Votes>>,
     /// When the operation should end, in milliseconds since 1970. It shortens the timeouts of steps.
     pub deadline_ms: u64,
     /// The recorded orderer endpoints of past configurations.
     pub history: History,
-    /// `None` if the operation does not return the files of its changes to the user.
+    /// The receipt files for the user, or `None` if the operation returns none.
     pub receipts: Option<Receipts>,
     runner: Option<StepRunner>,
     journals: BTreeMap<String, Journal>,
@@ -149,7 +148,7 @@ pub struct OperationContext {
     started_ms: u64,
 }
 
-/// The facts of a role about a subject. None if it gave none.
+/// Returns the facts that a role reported about a subject, or `None` if it reported none.
 pub fn fact<T: DeserializeOwned>(
     host: &dyn Host,
     subject: &str,
@@ -167,7 +166,7 @@ pub fn fact<T: DeserializeOwned>(
     })
 }
 
-/// The same, where a missing fact is an error.
+/// Like [`fact`], but fails if the role reported no facts.
 pub fn required_fact<T: DeserializeOwned>(
     host: &dyn Host,
     subject: &str,
@@ -180,8 +179,8 @@ pub fn required_fact<T: DeserializeOwned>(
 }
 
 impl OperationContext {
-    /// Reads everything that an operation may need, once: after that it asks the host for nothing but steps. Keys are
-    /// read only if it `signs`.
+    /// Reads everything that an operation may need up front. Afterwards, the operation calls the host only to run steps. Private keys
+    /// are read only if `signs` is set.
     pub fn gather(
         network: Network,
         what: &Request,
@@ -193,7 +192,10 @@ impl OperationContext {
             orgs.push(read_org(&network, org, host, signs)?);
         }
         let mut channels = Vec::new();
-        for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
+        for channel in network
+            .of_kind(kind::CHANNEL)
+            .filter(|channel| !channel.foreign)
+        {
             let name = if network.release.system_channel() {
                 CREATION
             } else {
@@ -203,7 +205,7 @@ impl OperationContext {
                 let from: Ref = reference(role::STACK, &channel.id, name);
                 host.kept(&from)
             };
-            // A channel of 1.4 keeps its transaction in later releases.
+            // A channel created with Fabric 1.4 keeps its creation transaction after an upgrade.
             let first = kept(name).or_else(|| kept(CREATION)).ok_or_else(|| {
                 refuse(
                     "channel",
@@ -226,9 +228,15 @@ impl OperationContext {
             });
         }
         let mut chaincodes = Vec::new();
-        for chaincode in network.of_kind(kind::CHAINCODE).filter(|it| !it.foreign) {
+        for chaincode in network
+            .of_kind(kind::CHAINCODE)
+            .filter(|chaincode| !chaincode.foreign)
+        {
             let mut packages = Vec::new();
-            for server in network.of_kind(kind::SERVER).filter(|it| !it.foreign) {
+            for server in network
+                .of_kind(kind::SERVER)
+                .filter(|server| !server.foreign)
+            {
                 let about: extra::Server = extra::of(server)?;
                 if about.chaincode == chaincode.id
                     && !about.draining
@@ -255,7 +263,7 @@ impl OperationContext {
         }
         let journals = chaincodes
             .iter()
-            .map(|it| (it.id.clone(), Journal::of(host, &it.id)))
+            .map(|chaincode| (chaincode.id.clone(), Journal::of(host, &chaincode.id)))
             .collect();
         let votes = channels.iter();
         let votes = votes.map(|channel| (channel.id.clone(), remembered(host, &channel.id)));
@@ -280,7 +288,7 @@ impl OperationContext {
         })
     }
 
-    /// Adds what runs the steps, which is known only when the operation begins.
+    /// Attaches the step runner, which is available only once the operation starts.
     pub fn with_runner(self, runner: StepRunner) -> Self {
         Self {
             runner: Some(runner),
@@ -288,26 +296,26 @@ impl OperationContext {
         }
     }
 
-    /// What runs the steps.
+    /// Returns the step runner. Fails if the operation has not started.
     pub fn runner(&self) -> Result<&StepRunner, Diagnostics> {
         self.runner
             .as_ref()
             .ok_or_else(|| refuse("operation", "", "the operation has not started"))
     }
 
-    /// The calls of a chaincode that were recorded when the operation began.
+    /// Returns the journal of a chaincode as it was when the operation started.
     pub fn journal(&self, chaincode: &str) -> Journal {
         self.journals.get(chaincode).cloned().unwrap_or_default()
     }
 
-    /// Now, in milliseconds since 1970.
+    /// Returns the current time in milliseconds since the Unix epoch.
     pub fn now_ms(&self) -> u64 {
         self.runner
             .as_ref()
             .map_or(self.started_ms, StepRunner::now_ms)
     }
 
-    /// A new nonce, and the time now.
+    /// Returns a fresh nonce with the current time.
     pub fn stamp(&self) -> Stamp {
         let now = self.now_ms();
         let hash = self.unique_bytes();
@@ -325,7 +333,7 @@ impl OperationContext {
         }
     }
 
-    /// Bytes that no other call gives: a hash of the run's seed and a counter.
+    /// Returns different bytes on every call, by hashing the run's seed and a counter.
     pub fn unique_bytes(&self) -> [u8; 32] {
         let number = self.counter.get();
         self.counter.set(number + 1);
@@ -336,10 +344,10 @@ impl OperationContext {
             .into()
     }
 
-    /// Takes an orderer out, so that no later call goes to it.
+    /// Removes an orderer from the context, so that later calls do not use it.
     pub fn remove_orderer(&mut self, orderer: &str) -> Option<Node> {
         self.orgs.iter_mut().find_map(|org| {
-            let place = org.orderers.iter().position(|it| it.id == orderer)?;
+            let place = org.orderers.iter().position(|node| node.id == orderer)?;
             Some(org.orderers.remove(place))
         })
     }
@@ -349,7 +357,7 @@ impl OperationContext {
         channel.is_external() || self.network.of_kind(kind::ORG).any(|org| org.foreign)
     }
 
-    /// A channel by its id.
+    /// Looks up a channel by subject ID.
     pub fn channel(&self, id: &str) -> Result<&Channel, Diagnostics> {
         self.channels
             .iter()
@@ -357,7 +365,7 @@ impl OperationContext {
             .ok_or_else(|| refuse("channel", "", format!("{id} not found")))
     }
 
-    /// A chaincode by its id.
+    /// Looks up a chaincode by subject ID.
     pub fn chaincode(&self, id: &str) -> Result<&Chaincode, Diagnostics> {
         self.chaincodes
             .iter()
@@ -368,11 +376,13 @@ impl OperationContext {
     /// The [qualified name](Chaincode::qualified_name) of the chaincode that a channel knows as `name`.
     pub fn qualified_name<'a>(&'a self, channel: &Channel, name: &'a str) -> &'a str {
         let mut all = self.chaincodes.iter();
-        let found = all.find(|it| it.about.channel == channel.id && it.about.name == name);
+        let found = all.find(|chaincode| {
+            chaincode.about.channel == channel.id && chaincode.about.name == name
+        });
         found.map_or(name, Chaincode::qualified_name)
     }
 
-    /// The organisations of a channel with peers that this party can act for, each with its administrator.
+    /// Returns the channel's peer organizations that this party can act for, each with its admin identity.
     pub fn members<'a>(
         &'a self,
         channel: &'a Channel,
@@ -383,7 +393,7 @@ impl OperationContext {
             .filter_map(|org| Some((org, org.admin.as_ref()?)))
     }
 
-    /// The orderers of a channel that are this party's, each with its organisation.
+    /// Returns this party's orderers in a channel, each with its organization.
     pub fn orderers<'a>(
         &'a self,
         channel: &'a Channel,
@@ -394,7 +404,7 @@ impl OperationContext {
             .flat_map(|org| org.orderers.iter().map(move |node| (org, node)))
     }
 
-    /// An administrator who may read and write in a channel: of an organisation with peers, else of one with orderers.
+    /// Returns an admin identity that can read from and write to a channel. Prefers a peer organization over an ordering organization.
     pub fn signer<'a>(&'a self, channel: &'a Channel) -> Result<&'a Identity, Diagnostics> {
         let ordering = self
             .orgs
@@ -454,7 +464,9 @@ fn read_org(
         None
     };
     let nodes = |of_kind: &str, port: &str| -> Result<Vec<Node>, Diagnostics> {
-        let own = network.children(&org.id, of_kind).filter(|it| !it.foreign);
+        let own = network
+            .children(&org.id, of_kind)
+            .filter(|node| !node.foreign);
         own.map(|node| {
             let facts: Option<NodeIdentity> = fact(host, &node.id, role::MSP)?;
             let (known_as, known_port) = network.published(node, port)?;
@@ -464,7 +476,9 @@ fn read_org(
                 host: network.address(node, port)?.0,
                 known_as,
                 known_port,
-                tls_certificate: facts.map(|it| it.tls_certificate).unwrap_or_default(),
+                tls_certificate: facts
+                    .map(|identity| identity.tls_certificate)
+                    .unwrap_or_default(),
                 tls_ca: tls_ca.clone(),
             })
         })

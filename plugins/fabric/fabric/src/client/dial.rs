@@ -1,12 +1,13 @@
-//! Whether an address leads anywhere from the pod of a node. Only a pod can tell: the workstation has other names and routes.
+//! Tests whether an address is reachable from a node's pod. The test must run in a pod, because the workstation has different DNS and
+//! routes.
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Act, Exec, Step};
 
-/// The container of an orderer's pod from which addresses are tried.
+/// The container in an orderer's pod that runs the connection test.
 pub const CONTAINER: &str = "orderer";
 
-/// Looks the host `$1` up, and connects to its port `$2` if there is one. Fabric's images have either bash or the `nc` of `BusyBox`.
+/// Resolves the host `$1`, and connects to the port `$2` if it is set. Fabric's images have either bash or the `nc` of `BusyBox`.
 const SCRIPT: &str = r#"has() { command -v "$1" >/dev/null; }
 if has getent; then
 getent ahosts "$1" >/dev/null
@@ -19,19 +20,19 @@ elif has nc; then nc -w 5 -- "$1" "$2" </dev/null || exit 21
 else exit 1
 fi"#;
 
-/// Longest wait for the script, in milliseconds.
+/// The timeout of the script, in milliseconds.
 const TIMEOUT_MS: u32 = 30_000;
 
-/// What became of an attempt.
+/// The result of a connection test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialled {
-    /// The name is known, and the port, if one was tried, takes connections.
+    /// The host name resolves, and the port, if one was given, accepts connections.
     Reached,
-    /// The name resolves to nothing.
+    /// The host name does not resolve.
     Unresolved,
-    /// The port takes no connection.
+    /// The port does not accept connections.
     Unanswered,
-    /// The image lacks a program, or the user may not run any in pods.
+    /// The image lacks a required program, or the user may not execute commands in pods.
     NotTried,
 }
 
@@ -48,11 +49,11 @@ impl Dialled {
 
 fn command(host: &str, port: Option<u16>) -> Vec<String> {
     let host = host.trim_matches(['[', ']']);
-    let port = port.map(|it| it.to_string()).unwrap_or_default();
+    let port = port.map(|number| number.to_string()).unwrap_or_default();
     Vec::from(["sh", "-c", SCRIPT, "dial", host, &port].map(str::to_owned))
 }
 
-/// Tries an address from the orderer or peer with the id `from`. Without a port the name is only looked up.
+/// Tests an address from the pod of the orderer or peer `from`. Without a port, only resolves the host name.
 pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>) -> Dialled {
     let step = Step {
         on: from.to_owned(),
@@ -71,7 +72,7 @@ pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>
         }),
     };
     let answer = runner.act(step).await.answer;
-    answer.map_or(Dialled::NotTried, |it| Dialled::of(it.code))
+    answer.map_or(Dialled::NotTried, |response| Dialled::of(response.code))
 }
 
 #[cfg(test)]
@@ -82,8 +83,8 @@ mod tests {
 
     use super::*;
 
-    /// Runs the script here, after some lines of shell.
-    fn dialled(first: &str, host: &str, port: Option<u16>) -> Dialled {
+    /// Runs the script locally, with the shell code `first` prepended.
+    fn dialed(first: &str, host: &str, port: Option<u16>) -> Dialled {
         let mut words = command(host, port);
         words[2].insert_str(0, first);
         let ended = Command::new(&words[0]).args(&words[1..]).output().unwrap();
@@ -94,17 +95,14 @@ mod tests {
     fn the_script_tells_names_ports_and_missing_programs_apart() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = Some(listener.local_addr().unwrap().port());
-        assert_eq!(dialled("", "127.0.0.1", port), Dialled::Reached);
+        assert_eq!(dialed("", "127.0.0.1", port), Dialled::Reached);
         drop(listener);
-        assert_eq!(dialled("", "127.0.0.1", port), Dialled::Unanswered);
-        assert_eq!(dialled("", "127.0.0.1", None), Dialled::Reached);
-        assert_eq!(
-            dialled("PATH=/none\n", "127.0.0.1", port),
-            Dialled::NotTried
-        );
+        assert_eq!(dialed("", "127.0.0.1", port), Dialled::Unanswered);
+        assert_eq!(dialed("", "127.0.0.1", None), Dialled::Reached);
+        assert_eq!(dialed("PATH=/none\n", "127.0.0.1", port), Dialled::NotTried);
         let busybox = "PATH=/none\nnc() { return 1; }\n";
-        assert_eq!(dialled(busybox, "127.0.0.1", port), Dialled::Unanswered);
+        assert_eq!(dialed(busybox, "127.0.0.1", port), Dialled::Unanswered);
         let unknown = "getent() { return 2; }\n";
-        assert_eq!(dialled(unknown, "127.0.0.1", port), Dialled::Unresolved);
+        assert_eq!(dialed(unknown, "127.0.0.1", port), Dialled::Unresolved);
     }
 }

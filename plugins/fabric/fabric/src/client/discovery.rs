@@ -100,8 +100,8 @@ impl DiscoveredPeer {
 }
 
 impl OperationContext {
-    /// The committed definitions of the spec's chaincodes. Other definitions are ignored, because a ledger also keeps those of
-    /// retired chaincodes. A chaincode of the 1.4 lifecycle has only a name.
+    /// Returns the committed definitions of the spec's chaincodes. Other definitions are ignored, because a ledger also keeps retired
+    /// chaincodes. A chaincode of the 1.4 lifecycle has only a name.
     pub async fn deployed_chaincodes(
         &self,
         channel: &Channel,

@@ -1,27 +1,27 @@
-//! Errors of orderers and peers, and whether a retry may help.
+//! Errors from orderers and peers, classified by whether a retry may help.
 
 use std::fmt::Display;
 
 use chain_plugin_sdk::{Diagnostics, error};
 use fabric_transaction::failure::Verdict;
 
-/// A call of a node failed.
+/// A failed call to a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeError {
-    /// Name of the node that was called, or of the channel.
+    /// The name of the node that was called, or of the channel.
     pub node: String,
-    /// What went wrong.
+    /// The error message.
     pub message: String,
-    /// What to do about it.
+    /// How the caller should react, such as by retrying or giving up.
     pub verdict: Verdict,
     /// Whether the call timed out.
     pub timed_out: bool,
-    /// The cause in plain words, where it is known.
+    /// An explanation for the user, if the cause is known.
     pub hint: Option<String>,
 }
 
 impl NodeError {
-    /// An error without a hint.
+    /// Creates an error without a hint.
     pub fn new(node: &str, message: impl Display, verdict: Verdict) -> Self {
         Self {
             node: node.to_owned(),
@@ -32,18 +32,18 @@ impl NodeError {
         }
     }
 
-    /// Adds what helps the user, where that is known.
+    /// Sets the hint for the user.
     pub fn with_hint(mut self, words: Option<&'static str>) -> Self {
         self.hint = words.map(ToOwned::to_owned);
         self
     }
 
-    /// Whether another attempt may succeed.
+    /// Returns whether another attempt may succeed.
     pub fn is_retryable(&self) -> bool {
         self.verdict == Verdict::TryAgain
     }
 
-    /// The error with which an operation ends.
+    /// Converts the error into the diagnostics of a failed operation.
     pub fn into_diagnostics(self) -> Diagnostics {
         let fault = error("fabric", "", format!("{}: {}", self.node, self.message));
         vec![match self.hint {
@@ -59,7 +59,7 @@ impl From<NodeError> for Diagnostics {
     }
 }
 
-/// An error and all its sources, in one line.
+/// Formats an error and all its sources on one line.
 pub fn error_chain(fault: &dyn std::error::Error) -> String {
     let mut text = fault.to_string();
     let mut cause = fault.source();

@@ -2,7 +2,7 @@
 
 use fabric_service::Network;
 
-/// `kubectl chain ARGUMENTS` with the chain's name and namespace.
+/// Returns `kubectl chain ARGUMENTS` with the chain's name and namespace.
 pub fn command(network: &Network, arguments: &str) -> String {
     let chain = &network.topology.chain;
     match network.chain() {
@@ -25,7 +25,7 @@ pub fn add_orderer(network: &Network, orderer: &str) -> String {
     command(network, &format!("run orderer-add org={org} name={name}"))
 }
 
-/// The way back from a ledger that no orderer has anymore.
+/// The hint for recovering a ledger that no orderer has anymore.
 pub const RESTORE: &str =
     "restore the chain from a backup; for instructions, run: kubectl chain restore --help";
 

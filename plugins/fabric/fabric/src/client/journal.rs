@@ -1,6 +1,5 @@
-//! What is recorded of a call before anything is sent: the nonce and time that make up its transaction's id, beside a
-//! salted hash of the call. The same call after an interrupted run is the same transaction, see
-//! [`committed_call`](crate::client::committed_call).
+//! Records a call before it is sent. A record holds a salted hash of the call, and the nonce and time of its transaction. Repeating an
+//! interrupted call therefore produces the same transaction. See [`committed_call`](crate::client::committed_call).
 
 use std::collections::BTreeMap;
 
@@ -10,21 +9,21 @@ use fabric_transaction::proposal::{Call, NONCE, Stamp};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-/// For how long the record of an interrupted call is kept, in milliseconds.
+/// How long the record of an interrupted call is kept, in milliseconds.
 pub(super) const REMEMBER_FOR_MS: i64 = 86_400_000;
 
-/// The calls of a chaincode that were started and have no known end. Nothing in it reveals what was called.
+/// The calls to a chaincode that were started and whose outcome is unknown. The journal does not reveal their contents.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Journal {
     pub(super) salt: String,
     pub(super) calls: BTreeMap<String, StartedCall>,
-    /// Why it could not be stored.
+    /// The error, if the journal could not be stored.
     #[serde(skip)]
     pub(super) write_error: Option<String>,
 }
 
-/// What makes up the id of a transaction, beside its signer.
+/// A transaction's ID, with the nonce and time needed to rebuild the transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct StartedCall {
     pub(super) transaction: String,
@@ -34,7 +33,7 @@ pub(super) struct StartedCall {
 }
 
 pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|it| format!("{it:02x}")).collect()
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn unhex(text: &str) -> Option<[u8; NONCE]> {
@@ -58,7 +57,7 @@ impl StartedCall {
         }
     }
 
-    /// Its stamp.
+    /// Returns the recorded nonce and time, or `None` if the nonce is malformed.
     pub(super) fn stamp(&self) -> Option<Stamp> {
         Some(Stamp {
             nonce: unhex(&self.nonce)?,
@@ -77,11 +76,11 @@ impl StartedCall {
 }
 
 impl Journal {
-    /// The record of a chaincode. One that cannot be read is of another version of this plugin, and is taken as empty.
+    /// Loads the journal of a chaincode. An unparsable journal comes from another version of this plugin and is treated as empty.
     pub fn of(host: &dyn Host, chaincode: &str) -> Self {
         let state = host.state(chaincode);
         state
-            .and_then(|it| serde_json::from_str(&it).ok())
+            .and_then(|text| serde_json::from_str(&text).ok())
             .unwrap_or_default()
     }
 
@@ -113,7 +112,7 @@ mod tests {
     use super::*;
 
     fn call(args: &[&str], secret: &str) -> Call {
-        let args = args.iter().map(|it| it.as_bytes().to_vec()).collect();
+        let args = args.iter().map(|arg| arg.as_bytes().to_vec()).collect();
         let mut call = Call::new("c", "kv", args);
         call.transient
             .insert("k".to_owned(), secret.as_bytes().to_vec());

@@ -1,6 +1,6 @@
-//! Waits until the orderers of a Raft channel work together: a channel has a leader, and all of its orderers here follow it.
+//! Waits until a Raft channel has a leader, and all of this party's orderers follow it.
 //!
-//! Orderers of 1.4 tell only whether they lead; later ones also how many of them are active.
+//! Fabric 1.4 orderers report only whether they are the leader. Later releases also report the number of active orderers.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::join_all;
@@ -13,7 +13,7 @@ use crate::client::error::NodeError;
 use crate::client::metrics::fetch_metrics;
 use crate::client::retry::NodeRetry;
 
-/// Waits until a channel has a leader, and `orderers` take part in it. Without any there is nobody to ask.
+/// Waits until a channel has a leader and all `orderers` are active in it. Returns immediately if `orderers` is empty.
 pub async fn wait_for_leader(
     context: &OperationContext,
     channel: &Channel,
@@ -38,21 +38,23 @@ pub async fn wait_for_leader(
     }
 }
 
-/// Why the orderers of a channel do not work together yet, by what each tells of it. None if they do.
+/// Returns the reason why the channel's orderers are not ready, based on each orderer's metrics, or `None` if they are ready.
 fn not_together(seen: &[Option<metrics::Channel>]) -> Option<String> {
-    let silent = seen.iter().filter(|it| it.is_none()).count();
+    let silent = seen.iter().filter(|report| report.is_none()).count();
     if silent > 0 {
         return Some(format!(
             "{silent} of its orderers do not serve the channel yet"
         ));
     }
     let known = || seen.iter().flatten();
-    if !known().any(|it| it.is_leader == Some(true)) {
+    if !known().any(|report| report.is_leader == Some(true)) {
         return Some("no leader is elected yet".to_owned());
     }
-    let active = known().filter_map(|it| it.raft_active_nodes).min()?;
+    let active = known()
+        .filter_map(|report| report.raft_active_nodes)
+        .min()?;
     usize::try_from(active)
-        .is_ok_and(|it| it < seen.len())
+        .is_ok_and(|count| count < seen.len())
         .then(|| format!("{active} of its {} orderers are active", seen.len()))
 }
 
@@ -72,7 +74,7 @@ mod tests {
     #[test]
     fn a_leader_whom_all_follow_is_waited_for() {
         let why = |seen: &[Option<metrics::Channel>]| not_together(seen).unwrap_or_default();
-        // Those of 1.4 count nobody.
+        // Fabric 1.4 orderers do not report the number of active nodes.
         assert_eq!(why(&[orderer(true, None), orderer(false, None)]), "");
         assert_eq!(why(&[orderer(true, Some(2)), orderer(false, Some(2))]), "");
         for (seen, word) in [

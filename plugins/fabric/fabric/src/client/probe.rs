@@ -38,7 +38,8 @@ pub struct Probe {
     pub availability: Availability,
     /// The metrics of the channels that the node serves.
     pub metrics: Metrics,
-    /// Whether the node listed its channels. Metrics alone also lack the channels that the node is still opening.
+    /// Whether the node listed its channels. Without that list, only the metrics are known, and they omit channels that the node is
+    /// still opening.
     pub has_listed_channels: bool,
     /// Channels whose blocks a peer has, but whose ledger it failed to open.
     pub unloaded: BTreeSet<String>,

@@ -9,7 +9,7 @@ use crate::client::error::NodeError;
 
 /// How long a call is retried, in milliseconds. Elections take up to 8 seconds.
 const TIMEOUT_MS: u64 = 90_000;
-/// Pause between two messages about the same wait, in milliseconds.
+/// The interval between progress messages during a wait, in milliseconds.
 const REPORT_EVERY_MS: u64 = 15_000;
 /// The first pause between two attempts, and the longest. Each is 10% longer than the previous one, so a wait for an election
 /// takes at most about 10% longer than the election.
@@ -56,7 +56,7 @@ impl NodeRetry {
         }
     }
 
-    /// The progress message of an attempt: empty from the second attempt on.
+    /// Returns `text` as the progress message for the first attempt, and an empty string for retries.
     pub fn says<'a>(&self, text: &'a str) -> &'a str {
         match &self.retry {
             Some(retry) if retry.pause_ms() > PAUSES_MS.0 => "",
@@ -70,7 +70,7 @@ impl NodeRetry {
         result.map_err(NodeError::into_diagnostics)
     }
 
-    /// The same for a nested retry: the returned error is final, so that the outer retry ends too.
+    /// Like [`Self::wait_or_fail`], for a nested retry. The returned error is final, so that the outer retry ends too.
     pub async fn wait_or_node_error(
         &mut self,
         on: &str,

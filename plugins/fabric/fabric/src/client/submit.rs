@@ -1,8 +1,8 @@
-//! From a call to a committed transaction: proposals, endorsements, ordering, and the block that has it.
+//! Submits transactions: proposes a call, collects endorsements, sends it to the orderers and waits for the commit.
 //!
-//! An orderer that acknowledged a transaction may lose it when it stops before the block is cut. So a transaction that
-//! does not appear in a block is sent again, byte for byte: of two copies only one is valid. A new proposal is made
-//! only when the transaction is in a block and was found invalid there, since another one changed the same keys before.
+//! An orderer can lose a transaction that it acknowledged, if it stops before the block is cut. A transaction that does not appear in a
+//! block is therefore resent unchanged; only one copy can be valid. A new proposal is made only if the transaction was committed as
+//! invalid because another transaction changed the same keys first.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::{join, join_all};
@@ -24,20 +24,20 @@ use crate::client::error::{NodeError, error_chain};
 use crate::client::retry::{NodeRetry, PAUSES_MS};
 use crate::files::receipts;
 
-/// A proposal whose endorsers gave the same result.
+/// A proposal for which all endorsers returned the same result.
 #[derive(Debug, Clone)]
 pub struct EndorsedProposal {
-    /// The proposal.
+    /// The signed proposal.
     pub prepared: PreparedProposal,
     /// The response of each endorser.
     pub replies: Vec<Reply>,
-    /// The result that all of them endorsed.
+    /// The result that all endorsers signed.
     pub endorsed: Endorsed,
-    /// The height of the first endorser's ledger before: the first block in which the transaction can stand.
+    /// The first endorser's ledger height before the submission, which is the earliest block that can contain the transaction.
     pub height: u64,
 }
 
-/// Whether an identity signed a message.
+/// Returns whether `signature` is a valid signature of `message` by the serialized identity `endorser`.
 pub fn is_signature_valid(endorser: &[u8], message: &[u8], signature: &[u8]) -> bool {
     let Ok(identity) = SerializedIdentity::decode(endorser) else {
         return false;
@@ -52,7 +52,7 @@ pub fn is_signature_valid(endorser: &[u8], message: &[u8], signature: &[u8]) -> 
     key.is_ok_and(|key| key.verify(message, signature).is_ok())
 }
 
-/// The error of endorsements that do not fit together, with a hint where the cause is known.
+/// Converts an endorsement error into a [`NodeError`], with a hint if the cause is known.
 pub fn endorsement_failure(channel: &Channel, fault: &EndorsementError) -> NodeError {
     let explanation = match fault {
         EndorsementError::Refused {
@@ -75,8 +75,8 @@ pub fn lacks_channel(error: &NodeError) -> bool {
 }
 
 impl OperationContext {
-    /// Submits a transaction that brings about a state, and waits until all `endorsers` have its block. If the state is
-    /// there already, that is a success too. The caller queries the state again afterwards.
+    /// Submits a transaction and waits until all `endorsers` have committed its block. Also succeeds if the ledger is already in the
+    /// desired state. The caller queries the state again afterwards.
     pub async fn submit_and_wait(
         &self,
         channel: &Channel,
@@ -101,7 +101,7 @@ impl OperationContext {
             };
             match result {
                 Ok(()) => return Ok(()),
-                // Another run was faster, and some peers may not have its block yet.
+                // A concurrent run made the change first. Some peers may not have its block yet.
                 Err(err) if err.verdict == Verdict::Done => {
                     self.runner()?.sleep(&channel.id, "", PAUSES_MS.1).await;
                     return Ok(());
@@ -111,8 +111,8 @@ impl OperationContext {
         }
     }
 
-    /// Has a call endorsed, to be submitted later or by others. None if the state that it would bring about is there
-    /// already.
+    /// Collects endorsements for a call that is submitted later or by another party. Returns `None` if the ledger is already in the
+    /// desired state.
     pub async fn endorse_with_retries(
         &self,
         channel: &Channel,
@@ -133,7 +133,7 @@ impl OperationContext {
         }
     }
 
-    /// Has a call endorsed, once. The stamp decides the transaction's id.
+    /// Collects endorsements for a call, without retries. `stamp` determines the transaction ID.
     pub async fn endorse(
         &self,
         channel: &Channel,
@@ -164,7 +164,7 @@ impl OperationContext {
         })
     }
 
-    /// The height of a peer's ledger.
+    /// Queries the height of a peer's ledger.
     pub async fn height(
         &self,
         channel: &Channel,
@@ -178,7 +178,7 @@ impl OperationContext {
         Ok(info.height)
     }
 
-    /// Sends a proposal to several peers at once.
+    /// Sends a proposal to several peers concurrently.
     pub async fn propose_to_all(
         &self,
         prepared: &PreparedProposal,
@@ -219,7 +219,7 @@ impl OperationContext {
             .await
     }
 
-    /// Sends an endorsed transaction to the orderers, and waits until the first endorser has it in a block.
+    /// Sends an endorsed transaction to the orderers, and waits until the first endorser has committed it.
     pub async fn submit_endorsed(
         &self,
         channel: &Channel,
@@ -245,7 +245,7 @@ impl OperationContext {
             .await
     }
 
-    /// Waits until the endorsers after the first have a block too: the next call may go to any of them.
+    /// Waits until the remaining endorsers also have `block`, because the next call may go to any of them.
     pub async fn wait_for_endorsers(
         &self,
         channel: &Channel,
@@ -268,7 +268,7 @@ impl OperationContext {
         join_all(others).await.into_iter().collect()
     }
 
-    /// The validation code of a transaction on a peer. None if no block there has it.
+    /// Queries a peer for the validation code of a transaction. Returns `None` if the peer has not committed the transaction.
     pub async fn validation_code_of(
         &self,
         channel: &Channel,
@@ -277,11 +277,11 @@ impl OperationContext {
     ) -> Result<Option<i32>, NodeError> {
         let call = system::transaction(&channel.name, tx_id);
         let found: Option<ProcessedTransaction> = self.find(observer, &call, signer).await?;
-        Ok(found.map(|it| it.validation_code))
+        Ok(found.map(|processed| processed.validation_code))
     }
 
-    /// Sends a transaction that was endorsed before to the orderers; gives its validation code, and the block if it is
-    /// a new one. A transaction that is in a block already is not sent again.
+    /// Sends a previously endorsed transaction to the orderers, and returns its validation code and block number. If the transaction is
+    /// already in a block, it is not resent and the block number is `None`.
     pub async fn submit_envelope(
         &self,
         channel: &Channel,
@@ -290,7 +290,7 @@ impl OperationContext {
         (observer, signer): (&Node, &Identity),
     ) -> Result<(i32, Option<u64>), Diagnostics> {
         let mut retry = NodeRetry::new(self);
-        // The height first: a transaction that no block has after that will be in a later block.
+        // Read the height first: if the lookup then finds nothing, the transaction can only be in a later block.
         let height = loop {
             let look = async {
                 let height = self.height(channel, observer, signer).await?;
@@ -311,8 +311,8 @@ impl OperationContext {
         Ok((found.code, Some(found.block)))
     }
 
-    /// Sends an envelope to the orderers until a peer has it in a block. It stays the same transaction, whatever
-    /// answers are lost: a new one could do the same thing twice.
+    /// Resends an envelope to the orderers until a peer has committed it. Always sends the same transaction, even if responses are
+    /// lost, because a new transaction could apply the change twice.
     async fn order_until_committed(
         &self,
         channel: &Channel,
@@ -334,8 +334,8 @@ impl OperationContext {
         }
     }
 
-    /// Sends an envelope to the orderers, and looks for it on a peer from block `number` on. One that was `sent` before
-    /// is sent again only if the peer does not know it: a second copy in a block is invalid and changes nothing.
+    /// Sends an envelope to the orderers, and searches a peer's blocks for it, starting at `number`. If it was `sent` before, resends
+    /// it only if the peer does not have it. A duplicate is committed as invalid and changes nothing.
     async fn order_and_find(
         &self,
         channel: &Channel,
@@ -399,10 +399,15 @@ impl OperationContext {
             return Err(err);
         }
         if self.ordering.kind == "BFT" {
-            let all = join_all(orderers.iter().map(|it| self.broadcast(it, envelope))).await;
-            // One more than may be faulty makes sure that an honest one has it.
+            let all = join_all(
+                orderers
+                    .iter()
+                    .map(|orderer| self.broadcast(orderer, envelope)),
+            )
+            .await;
+            // If f + 1 orderers accept the transaction, at least one honest orderer has it.
             let enough = orderers.len().saturating_sub(1) / 3 + 1;
-            if all.iter().filter(|it| it.is_ok()).count() >= enough {
+            if all.iter().filter(|result| result.is_ok()).count() >= enough {
                 return Ok(());
             }
             return all.into_iter().collect();

@@ -1,4 +1,4 @@
-//! One call of one node: gRPC with TLS to peers and orderers, HTTP to an orderer's channel participation API.
+//! Makes single calls to a node: gRPC over TLS to peers and orderers, and HTTP to an orderer's channel participation API.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -24,20 +24,20 @@ use serde_json::Value;
 use crate::client::context::{Node, OperationContext};
 use crate::client::error::{NodeError, error_chain};
 
-/// Timeout of calls that are answered at once, in milliseconds.
+/// The timeout of calls that return immediately, in milliseconds.
 const ANSWER_TIMEOUT_MS: u32 = 30_000;
-/// Timeout while a block is not there yet, in milliseconds: a transaction that an orderer acknowledged may still be
-/// lost.
+/// How long to wait for a block, in milliseconds. The block may never come, because an orderer can lose a transaction that it
+/// acknowledged.
 const BLOCK_TIMEOUT_MS: u32 = 20_000;
-/// Timeout while a package is installed or built, in milliseconds.
+/// The timeout for installing or building a package, in milliseconds.
 const INSTALL_TIMEOUT_MS: u32 = 300_000;
 /// Timeout of a step at the operation's deadline, in milliseconds. Steps run in batches, so a call that hangs delays all others.
 const LATE_TIMEOUT_MS: u32 = 3_000;
 
 fn header_pairs(more: &str, name: &str) -> Vec<(String, String)> {
     let more: Value = serde_json::from_str(more).unwrap_or_default();
-    let pair = |it: &Value| {
-        let part = |at: usize| it.get(at).and_then(Value::as_str).map(ToOwned::to_owned);
+    let pair = |entry: &Value| {
+        let part = |at: usize| entry.get(at).and_then(Value::as_str).map(ToOwned::to_owned);
         Some((part(0)?, part(1)?))
     };
     let list = more.get(name).and_then(Value::as_array);
@@ -72,15 +72,15 @@ fn read_outcome(by: &str, outcome: Outcome) -> Result<Response, NodeError> {
     })
 }
 
-/// Whether the input of a proposal calls a chaincode that users deployed, and no system chaincode.
+/// Returns whether a proposal's input calls a user chaincode rather than a system chaincode.
 fn calls_user_chaincode(input: &[u8]) -> bool {
     let spec = ChaincodeInvocationSpec::decode(input).ok();
-    let id = spec.and_then(|it| it.chaincode_spec?.chaincode_id);
-    id.is_some_and(|it| !is_system(&it.name))
+    let id = spec.and_then(|invocation| invocation.chaincode_spec?.chaincode_id);
+    id.is_some_and(|chaincode| !is_system(&chaincode.name))
 }
 
 impl OperationContext {
-    /// One step about a node.
+    /// Runs one step against a node.
     pub async fn act(
         &self,
         node: &Node,
@@ -204,7 +204,7 @@ impl OperationContext {
         prepared: &PreparedProposal,
         says: &str,
     ) -> Result<ProposalResponse, NodeError> {
-        // Peers of 1.4 build chaincode within the first call of it.
+        // Fabric 1.4 peers build chaincode during its first call.
         let builds = self.network.release.system_channel();
         let wait = if builds || says.starts_with("install") {
             INSTALL_TIMEOUT_MS
@@ -224,7 +224,7 @@ impl OperationContext {
             .map_err(|fault| NodeError::new(&peer.name, error_chain(&fault), fault.verdict()))
     }
 
-    /// Sends a proposal to one peer, and gives the payload of its response if that is a success.
+    /// Sends a proposal to one peer, and returns the payload of a successful response.
     pub async fn call_peer(
         &self,
         peer: &Node,
@@ -249,7 +249,7 @@ impl OperationContext {
         }
     }
 
-    /// The same, decoded. None if what the call asks for does not exist.
+    /// Like [`Self::call_peer`], but decodes the payload. Returns `None` if the requested item does not exist.
     pub async fn find<T: Message + Default>(
         &self,
         peer: &Node,
@@ -336,7 +336,7 @@ impl OperationContext {
         ))
     }
 
-    /// Waits until a peer has a block, and gives its transactions with their validation codes.
+    /// Waits until a peer has a block, and returns the block's transactions with their validation codes.
     pub async fn wait_for_block(
         &self,
         peer: &Node,
@@ -367,7 +367,7 @@ impl OperationContext {
         ))
     }
 
-    /// One request to an orderer's channel participation API: status and body.
+    /// Sends a request to an orderer's channel participation API, and returns the HTTP status and body.
     pub async fn participation(
         &self,
         orderer: &Node,
@@ -395,7 +395,7 @@ impl OperationContext {
         Ok((u16::try_from(response.code).unwrap_or(0), response.body))
     }
 
-    /// Joins an orderer to the channel of a block.
+    /// Joins an orderer to the channel that `block` belongs to.
     pub async fn join_orderer(
         &self,
         orderer: &Node,
@@ -405,7 +405,7 @@ impl OperationContext {
         let boundary: String = self
             .unique_bytes()
             .iter()
-            .map(|it| format!("{it:02x}"))
+            .map(|byte| format!("{byte:02x}"))
             .collect();
         let request = participation::join_request(block, &boundary)
             .map_err(|fault| NodeError::new(&orderer.name, fault, Verdict::GiveUp))?;
@@ -416,7 +416,7 @@ impl OperationContext {
         Ok(participation::read_join(status, &body))
     }
 
-    /// The channels of an orderer.
+    /// Lists the channels that an orderer has joined.
     pub async fn orderer_channels(&self, orderer: &Node) -> Result<Channels, NodeError> {
         let (status, body) = self
             .participation(orderer, "", "GET", CHANNELS.to_owned(), None)
@@ -425,7 +425,7 @@ impl OperationContext {
             .map_err(|fault| NodeError::new(&orderer.name, &fault, fault.verdict()))
     }
 
-    /// One channel of an orderer; nothing when it has not joined it.
+    /// Returns an orderer's status in a channel, or `None` if it has not joined the channel.
     pub async fn orderer_channel(
         &self,
         orderer: &Node,

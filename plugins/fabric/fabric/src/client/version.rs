@@ -1,17 +1,14 @@
-//! The version of the program that a node runs, as it tells beside its metrics.
+//! Fetches the Fabric version of a node from its operations endpoint.
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Act, Http, Step};
 use fabric_service::Release;
 use serde_json::Value;
 
-/// Longest wait for an answer, in milliseconds.
+/// The timeout of a version request, in milliseconds.
 const TIMEOUT_MS: u32 = 5_000;
 
-/// The version of a node, such as `3.1.5`.
-///
-/// # Errors
-/// Why it does not tell.
+/// Fetches the version of a node, such as `3.1.5`. Fails if the node is unreachable or reports no version.
 pub async fn fetch_version(runner: &StepRunner, on: &str, port: &str) -> Result<String, String> {
     let http = Http {
         port: port.to_owned(),
@@ -29,17 +26,21 @@ pub async fn fetch_version(runner: &StepRunner, on: &str, port: &str) -> Result<
         timeout_ms: TIMEOUT_MS,
         act: Act::Http(http),
     };
-    let response = runner.act(step).await.answer.map_err(|it| it.message)?;
+    let response = runner
+        .act(step)
+        .await
+        .answer
+        .map_err(|failure| failure.message)?;
     let told: Value = serde_json::from_slice(&response.body).unwrap_or_default();
     let version = told.get("Version").and_then(Value::as_str);
     version
-        .map(|it| it.trim_start_matches('v').to_owned())
-        .filter(|it| !it.is_empty())
+        .map(|text| text.trim_start_matches('v').to_owned())
+        .filter(|text| !text.is_empty())
         .ok_or_else(|| format!("/version returned HTTP {}", response.code))
 }
 
-/// Whether a version is of this release or a later one. One that is no number is taken to be: whoever builds his own
-/// programs names them as he likes.
+/// Returns whether `version` is `release` or later. A non-numeric version counts as recent enough, because custom builds can use any
+/// version string.
 pub fn has_release(version: &str, release: Release) -> bool {
     let numbers = |text: &str| -> Option<(u32, u32)> {
         let mut parts = text.split('.');

@@ -1,4 +1,4 @@
-//! The addresses of this party's nodes in a channel's configuration: how they are moved, and which ones were written last.
+//! Updates the addresses of this party's nodes in a channel's configuration, and finds the address that was last written.
 
 use std::collections::BTreeSet;
 
@@ -20,8 +20,10 @@ use crate::config::consenters::{BFT, Listed, RAFT, listed, listed_as};
 use crate::config::revoked::{IdentityState, remembered};
 use crate::config::roster::Consenter;
 
-/// Moves a consenter to the address that it has in the spec, and its endpoint too. Returns how it was listed before, if that
-/// changes anything. One of two is not moved: if the other one did not reach it, nobody could order that it goes back.
+/// Moves a consenter and its endpoint to the address in the spec. Returns the previous entry, or `None` if nothing changed.
+///
+/// Fails if the channel has exactly two consenters: if the other consenter could not reach the new address, the channel would lack the
+/// quorum to revert the change.
 pub fn move_consenter(
     kind: &str,
     group: &mut ConfigGroup,
@@ -46,20 +48,21 @@ pub fn move_consenter(
     Ok(Some(there))
 }
 
-/// Whether the other consenters dial one at once that has moved. Those of Raft do where its certificate in the channel changes,
-/// too; else, and with BFT, they keep the connections that they have until they start again.
+/// Returns whether the other consenters reconnect to a moved consenter immediately. Raft consenters do so only if its certificate in
+/// the channel also changes. Otherwise, and always with BFT, they keep their existing connections until they restart.
 pub fn is_dialled_at_once(kind: &str, before: &Listed, consenter: &Consenter) -> bool {
     kind == RAFT && before.certificate != consenter.raft.server_tls_cert.as_bytes()
 }
 
-/// Puts a consenter back to where it was.
+/// Restores a consenter's previous address.
 pub fn move_back(
     kind: &str,
     group: &mut ConfigGroup,
     consenter: &Consenter,
     before: &Listed,
 ) -> Result<(), Diagnostics> {
-    let Some(there) = listed_as(group, consenter).filter(|it| it.address() != before.address())
+    let Some(there) =
+        listed_as(group, consenter).filter(|entry| entry.address() != before.address())
     else {
         return Ok(());
     };
@@ -116,16 +119,16 @@ fn place_consenter(
     Ok(())
 }
 
-/// The addresses of orderers that an organisation has in a channel.
+/// Returns the orderer endpoints that a channel lists for an organization.
 fn endpoints(group: &ConfigGroup, organization: &str) -> BTreeSet<String> {
-    let value =
-        organization_group(group, ORDERER, organization).and_then(|it| it.values.get("Endpoints"));
-    let all = value.and_then(|it| OrdererAddresses::decode(it.value.as_slice()).ok());
+    let value = organization_group(group, ORDERER, organization)
+        .and_then(|org| org.values.get("Endpoints"));
+    let all = value.and_then(|value| OrdererAddresses::decode(value.value.as_slice()).ok());
     all.unwrap_or_default().addresses.into_iter().collect()
 }
 
-/// The address by which channels know a node, as far as that can be told without asking them: the one that was written last,
-/// that of block 0, or else the one of the spec. Nothing for a node without an address.
+/// Returns the address that channels use for a node, without querying them. For an orderer, this is the address last written, then the
+/// address in block 0, then the address in the spec. Returns `None` if the node has no address.
 pub fn known_address(network: &Network, host: &dyn Host, node: &Subject) -> Option<String> {
     let is_orderer = node.kind == kind::ORDERER;
     let port = if is_orderer {
@@ -136,10 +139,12 @@ pub fn known_address(network: &Network, host: &dyn Host, node: &Subject) -> Opti
     let (name, number) = network.published(node, port).ok()?;
     let wanted = format!("{name}:{number}");
     let identity: Option<NodeIdentity> = fact(host, &node.id, role::MSP).ok()?;
-    let certificate = identity.map(|it| it.tls_certificate).unwrap_or_default();
+    let certificate = identity
+        .map(|identity| identity.tls_certificate)
+        .unwrap_or_default();
     if !is_orderer {
-        // A peer says its address itself, once its certificate has the name.
-        if Certificate::parse_pem(&certificate).is_ok_and(|it| !it.covers(&name)) {
+        // A peer announces its own address, but only once its certificate covers the host name.
+        if Certificate::parse_pem(&certificate).is_ok_and(|parsed| !parsed.covers(&name)) {
             let (name, number) = network.address(node, port).ok()?;
             return Some(format!("{name}:{number}"));
         }
@@ -149,21 +154,25 @@ pub fn known_address(network: &Network, host: &dyn Host, node: &Subject) -> Opti
     if !state.known_as.is_empty() {
         return Some(state.known_as);
     }
-    let channels = network.of_kind(kind::CHANNEL).filter(|it| !it.foreign);
+    let channels = network
+        .of_kind(kind::CHANNEL)
+        .filter(|channel| !channel.foreign);
     // The block of an imported channel has the addresses from before the import.
-    let channels = channels.filter(|it| {
-        host.kept(&reference(role::STACK, &it.id, item::IMPORTED))
+    let channels = channels.filter(|channel| {
+        host.kept(&reference(role::STACK, &channel.id, item::IMPORTED))
             .is_none()
     });
     let founded = channels.filter_map(|channel| {
         let block = host.kept(&reference(role::STACK, &channel.id, item::BLOCK))?;
         let group = decode_config_block(&block).ok()?.group;
         let all = listed(&group)?;
-        let found = all.into_iter().find(|it| it.has_key_of(&certificate))?;
+        let found = all
+            .into_iter()
+            .find(|entry| entry.has_key_of(&certificate))?;
         Some(found.address())
     });
     let mut founded: Vec<String> = founded.collect();
-    founded.retain(|it| *it != wanted);
+    founded.retain(|address| *address != wanted);
     Some(founded.pop().unwrap_or(wanted))
 }
 
@@ -200,7 +209,7 @@ mod tests {
         }
     }
 
-    /// One is moved in its place, is as many consenters as before, and can go back.
+    /// A moved consenter keeps its position, the consenter count stays the same, and the move can be reverted.
     #[test]
     fn a_consenter_moves_with_its_endpoint_and_back() {
         let bft = include_bytes!("../../../../../tests/fixtures/fabric/31-bft-app-genesis.block");

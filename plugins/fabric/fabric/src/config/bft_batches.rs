@@ -1,8 +1,8 @@
-//! What orderers of BFT read of the settings for blocks.
+//! Maps the batch settings to the options of BFT orderers.
 //!
-//! A block is cut when it has `maxMessageCount` transactions or `absoluteMaxBytes`, or when `requestBatchMaxInterval` of the
-//! consensus has passed. So that stands for `batchTimeout`; there is nothing like `preferredMaxBytes`. Requests wait in a pool,
-//! which must hold those of a block.
+//! A BFT orderer cuts a block when it reaches `maxMessageCount` transactions or `absoluteMaxBytes`, or when `requestBatchMaxInterval`
+//! has passed. That interval replaces `batchTimeout`; `preferredMaxBytes` has no equivalent. Requests wait in a pool, which must be
+//! able to hold a full block.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::edit;
@@ -13,17 +13,17 @@ use serde_json::Value;
 
 use crate::options::Options;
 
-/// How many blocks of requests the pool holds when nobody says its size, as in Fabric's own defaults.
+/// The default size of the request pool, in blocks. It matches Fabric's defaults.
 const BLOCKS_IN_POOL: u64 = 4;
-/// The smallest pool that is made.
+/// The lower bound of the default pool size.
 const LEAST_POOL: u64 = 400;
 
-/// A pool that fits blocks of so many transactions.
+/// Returns the default pool size for blocks of `count` transactions.
 fn usual_pool(count: u32) -> u64 {
     LEAST_POOL.max(BLOCKS_IN_POOL * u64::from(count))
 }
 
-/// Refuses what no orderer of BFT reads.
+/// Returns the error for `preferredMaxBytes`, which BFT orderers ignore.
 fn no_preferred_bytes(path: &str) -> Diagnostics {
     let message =
         "preferredMaxBytes: BFT orderers ignore this setting and cut a block at absoluteMaxBytes";
@@ -35,7 +35,7 @@ fn no_preferred_bytes(path: &str) -> Diagnostics {
     )
 }
 
-/// The options of a new channel, from those of the consensus and those of the stack.
+/// Builds the BFT options of a new channel from the consensus settings and the stack's options.
 pub fn options(settings: Value, said: &Options) -> Result<BftOptions, Diagnostics> {
     let usual = Options::default();
     let has_pool = settings.get("requestPoolSize").is_some();
@@ -64,7 +64,7 @@ pub fn options(settings: Value, said: &Options) -> Result<BftOptions, Diagnostic
         }
         interval.clone_from(&said.batch_timeout);
     }
-    // Chains of earlier versions have stored the smallest pool, which nobody has said.
+    // Chains created by earlier versions store the minimum pool size even though the user did not set it.
     let is_too_small = options.request_pool_size < u64::from(said.max_message_count);
     let was_usual = options.request_pool_size == LEAST_POOL && is_too_small;
     if !has_pool || was_usual {
@@ -86,19 +86,19 @@ pub fn options(settings: Value, said: &Options) -> Result<BftOptions, Diagnostic
     Ok(options)
 }
 
-/// What a change says about the blocks of a channel.
+/// A change to the batch settings of a channel.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Batches<'a> {
-    /// How long a block is waited for.
+    /// How long an orderer waits before it cuts a block.
     pub timeout: Option<&'a str>,
-    /// Transactions of a block.
+    /// The maximum number of transactions in a block.
     pub count: Option<u32>,
-    /// Bytes after which no transaction is added.
+    /// The preferred maximum size of a block, in bytes.
     pub preferred_bytes: Option<u32>,
 }
 
 impl Batches<'_> {
-    /// Changes the options of a channel's consensus, and grows its pool where a block would not fit.
+    /// Updates a channel's BFT options, and grows the request pool if a full block would not fit.
     pub fn apply(self, group: &mut ConfigGroup) -> Result<(), Diagnostics> {
         if self.preferred_bytes.is_some() {
             return Err(no_preferred_bytes("/preferredMaxBytes"));
@@ -141,7 +141,7 @@ mod tests {
         let made = options(json!({}), &usual).unwrap();
         assert_eq!(made.request_pool_size, 2_000);
         assert_eq!(made.request_batch_max_interval, "50ms");
-        let few = said(|it| it.max_message_count = 10);
+        let few = said(|stack| stack.max_message_count = 10);
         assert_eq!(options(json!({}), &few).unwrap().request_pool_size, 400);
         let stored = options(json!({"requestPoolSize": 400}), &usual).unwrap();
         assert_eq!(stored.request_pool_size, 2_000);
@@ -156,12 +156,12 @@ mod tests {
 
     #[test]
     fn what_is_said_of_blocks_is_what_orderers_read_or_refused() {
-        let slow = said(|it| "1s".clone_into(&mut it.batch_timeout));
+        let slow = said(|stack| "1s".clone_into(&mut stack.batch_timeout));
         let made = options(json!({}), &slow).unwrap();
         assert_eq!(made.request_batch_max_interval, "1s");
         let fault = options(json!({"requestBatchMaxInterval": "2s"}), &slow).unwrap_err();
         assert_eq!(fault[0].path, "/options/batchTimeout");
-        let preferred = said(|it| it.preferred_max_bytes = 4096);
+        let preferred = said(|stack| stack.preferred_max_bytes = 4096);
         let fault = options(json!({}), &preferred).unwrap_err();
         assert!(
             fault[0]

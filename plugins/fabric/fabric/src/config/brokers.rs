@@ -1,7 +1,7 @@
-//! Kafka brokers, and the orderers that use them, in the configuration of channels.
+//! Adds new Kafka brokers, and the orderers that use them, to the configuration of channels.
 //!
-//! An orderer finds Kafka by the brokers that are listed there when it starts, and a peer gets blocks from the orderers that
-//! are. No consensus adds later ones: so that is done here, before the first ones may be down.
+//! An orderer connects to the brokers that the configuration lists when it starts, and a peer pulls blocks from the listed orderers.
+//! Fabric does not add new nodes to these lists, so this module does, before the original nodes can go down.
 
 use chain_plugin_sdk::{Diagnostics, warning};
 use fabric_channel::edit::{self, Endpoint};
@@ -16,31 +16,34 @@ use crate::config::change::{self, ChangeOutcome};
 use crate::config::consenters::has_endpoint;
 use crate::config::system_channel::system_channel;
 
-/// The configuration value with the addresses of brokers.
+/// The key of the config value that lists the brokers.
 const BROKERS: &str = "KafkaBrokers";
-/// The configuration value with the addresses of all orderers, at the root.
+/// The key of the channel-level config value that lists all orderers.
 const ADDRESSES: &str = "OrdererAddresses";
 
-/// An orderer's address, with the name of its organisation in channels.
+/// An orderer's address, with the MSP ID of its organization.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct OrdererAddress {
     organization: String,
     address: String,
-    /// The address of its Service, by which it may be listed since before it had a `host`.
+    /// The address of the orderer's Service. A channel may still list this address from before the orderer had a `host`.
     service: String,
 }
 
-/// Whether subjects of a kind were added after the first ones, so that a channel may lack them.
+/// Returns whether any subject of `kind` was added after the initial ones, and so may be missing from a channel.
 fn has_later(network: &Network, kind: &str) -> bool {
-    let created = || network.of_kind(kind).map(|it| it.born_ms);
+    let created = || network.of_kind(kind).map(|subject| subject.born_ms);
     created().min() != created().max()
 }
 
-/// The addresses of orderers that came after the first ones. Those are listed from the beginning on, and stay as they are.
+/// Returns the addresses of orderers that were added later. The initial orderers are already listed, and their entries stay unchanged.
 fn later_orderers(network: &Network) -> Result<Vec<OrdererAddress>, Diagnostics> {
-    let first = network.of_kind(kind::ORDERER).map(|it| it.born_ms).min();
+    let first = network
+        .of_kind(kind::ORDERER)
+        .map(|orderer| orderer.born_ms)
+        .min();
     let later = network.of_kind(kind::ORDERER);
-    let later = later.filter(|it| !it.foreign && Some(it.born_ms) != first);
+    let later = later.filter(|orderer| !orderer.foreign && Some(orderer.born_ms) != first);
     let mut all = Vec::new();
     for orderer in later {
         let about: extra::Org = extra::of(network.parent(orderer)?)?;
@@ -55,14 +58,14 @@ fn later_orderers(network: &Network) -> Result<Vec<OrdererAddress>, Diagnostics>
     Ok(all)
 }
 
-/// Writes all brokers and orderers into the system channel and all other channels.
+/// Writes all brokers and orderers to the system channel and to every application channel.
 pub async fn name_later_nodes(
     context: &OperationContext,
     notes: &mut Diagnostics,
 ) -> Result<Vec<String>, Diagnostics> {
     let network = &context.network;
     let kinds = [kind::KAFKA, kind::ORDERER];
-    if context.brokers.is_empty() || !kinds.iter().any(|it| has_later(network, it)) {
+    if context.brokers.is_empty() || !kinds.iter().any(|kind| has_later(network, kind)) {
         return Ok(Vec::new());
     }
     let orderers = later_orderers(network)?;
@@ -92,7 +95,7 @@ pub async fn name_later_nodes(
     Ok(lines)
 }
 
-/// Replaces the brokers of a configuration that has some.
+/// Replaces the broker list, if the configuration has one.
 fn set_brokers(group: &mut ConfigGroup, brokers: &[String]) {
     let value = group
         .groups
@@ -104,16 +107,19 @@ fn set_brokers(group: &mut ConfigGroup, brokers: &[String]) {
     }
 }
 
-/// Adds the addresses of orderers wherever a configuration lists some: at its root, and at their organisations. Those of
-/// other parties stay.
+/// Adds orderer addresses to each list that the configuration already has, at the channel level and per organization. Keeps the
+/// addresses of other parties.
 fn add_orderers(group: &mut ConfigGroup, orderers: &[OrdererAddress]) -> Result<(), Diagnostics> {
     let fault = fault_at("orderer", "");
     if let Some(value) = group.values.get_mut(ADDRESSES) {
         let mut all = OrdererAddresses::decode(value.value.as_slice())
-            .map_err(|it| fault_at("orderer", "")(it))?;
+            .map_err(|error| fault_at("orderer", "")(error))?;
         for orderer in orderers {
             let known = [&orderer.address, &orderer.service];
-            if !known.into_iter().any(|it| all.addresses.contains(it)) {
+            if !known
+                .into_iter()
+                .any(|address| all.addresses.contains(address))
+            {
                 all.addresses.push(orderer.address.clone());
             }
         }
@@ -123,8 +129,8 @@ fn add_orderers(group: &mut ConfigGroup, orderers: &[OrdererAddress]) -> Result<
         let lists_own = group
             .groups
             .get(ORDERER)
-            .and_then(|it| it.groups.get(&orderer.organization))
-            .is_some_and(|it| it.values.contains_key("Endpoints"));
+            .and_then(|section| section.groups.get(&orderer.organization))
+            .is_some_and(|org| org.values.contains_key("Endpoints"));
         if lists_own && !has_endpoint(group, &orderer.organization, &orderer.service) {
             let endpoint = Endpoint {
                 organization: &orderer.organization,
@@ -168,7 +174,7 @@ mod tests {
             expected.push("orderer3.orderer:7050".to_owned());
             assert_eq!(addresses(&group), expected);
         }
-        // A `host` that it got since changes nothing.
+        // Giving the orderer a `host` later changes nothing.
         let [mut moved] = later;
         "o.example:443".clone_into(&mut moved.address);
         let before = group.clone();

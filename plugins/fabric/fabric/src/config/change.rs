@@ -1,8 +1,7 @@
-//! A change of a channel's configuration: computed from the newest one, checked, signed, submitted and waited for; or
-//! written into a file for the organisations whose signatures are missing.
+//! Changes a channel's configuration. An update is computed from the newest configuration, validated, signed, submitted and awaited. If
+//! signatures are missing, it is written to a file for the other organizations instead.
 //!
-//! If nothing differs there is nothing to do, so a run that stopped anywhere is finished by the next. If the channel
-//! changes meanwhile, the update is computed again.
+//! Changes are idempotent, so the next run completes an interrupted one. If the channel changes concurrently, the update is recomputed.
 
 use std::collections::BTreeMap;
 
@@ -33,27 +32,27 @@ use crate::names::comma_separated;
 use crate::report::report;
 use crate::{first_block, hosts};
 
-/// How long to wait for a change that an orderer took, in milliseconds, before it is submitted again.
+/// How long to wait for an accepted update to be committed before resubmitting it, in milliseconds.
 const COMMIT_TIMEOUT_MS: u64 = 20_000;
 /// How much later than the orderers a peer may have a block, in milliseconds.
 const PEER_DELAY_MS: u64 = 3_000;
-/// Pause between two queries, in milliseconds.
+/// The polling interval, in milliseconds.
 const PAUSE_MS: u32 = 300;
-/// How often an update is computed again when others change the channel at the same time.
+/// The maximum number of times that an update is computed when the channel changes concurrently.
 const MAX_DRAFTS: u32 = 6;
 
 /// The outcome of a change.
 #[derive(Debug)]
 pub enum ChangeOutcome {
-    /// The channel had this configuration already.
+    /// The channel already had this configuration.
     Unchanged,
-    /// The channel has it now.
+    /// The change was committed.
     Applied(ChangeSummary),
-    /// Other parties must sign or submit it.
+    /// Other parties must sign or submit the change.
     Pending(Box<PendingChange>),
 }
 
-/// A change in words, and warnings about the resulting configuration.
+/// A description of a change, with warnings about the resulting configuration.
 #[derive(Debug, Clone, Default)]
 pub struct ChangeSummary {
     /// One line for each difference.
@@ -65,29 +64,29 @@ pub struct ChangeSummary {
 /// A change that this party cannot submit alone.
 #[derive(Debug)]
 pub struct PendingChange {
-    /// The change in words.
+    /// The description of the change.
     pub summary: ChangeSummary,
-    /// The change, with the signatures that it has.
+    /// The update, with the signatures collected so far.
     pub file: UpdateFile,
-    /// MSP ids of the organisations that have signed.
+    /// The MSP IDs of the organizations that have signed.
     pub signed: MemberSet,
-    /// MSP ids of those that must sign besides. None if no signatures would be enough.
+    /// The MSP IDs of the organizations that must still sign, or `None` if no set of signatures would be enough.
     pub missing: Option<MemberSet>,
 }
 
-/// Signatures under a change.
+/// The signing status of a change.
 #[derive(Debug)]
 pub struct Signatures {
-    /// MSP ids of all organisations that have signed.
+    /// The MSP IDs of all organizations that have signed.
     pub by: MemberSet,
-    /// Those of this party that signed in this run.
+    /// This party's organizations that signed in this run.
     pub added: Vec<String>,
-    /// Those that must sign besides. None if no signatures would be enough.
+    /// The organizations that must still sign, or `None` if no set of signatures would be enough.
     pub missing: Option<MemberSet>,
 }
 
-/// Changes a channel: `edit` turns the present configuration into the wanted one, and leaves it alone if nothing is to
-/// change.
+/// Changes a channel's configuration. `edit` turns the current configuration into the desired one, and must leave it untouched if no
+/// change is needed.
 pub async fn apply<E>(
     context: &OperationContext,
     channel: &Channel,
@@ -170,8 +169,8 @@ pub fn can_sign(
     )
 }
 
-/// Refuses a result that nodes would reject, or accept and never work with. Faults that the channel had before are not
-/// blamed on the change.
+/// Fails if nodes would reject the new configuration, or accept it and then stop working. Ignores problems that the channel already
+/// had.
 fn check_result(
     context: &OperationContext,
     channel: &Channel,
@@ -185,14 +184,13 @@ fn check_result(
     Ok(notes)
 }
 
-/// What a configuration is checked against: the release of the chain, and the time now for the validity of
-/// certificates.
+/// Returns the lint target: the chain's release, and the current time for checking certificate validity.
 pub fn lint_target(context: &OperationContext) -> lint::Target {
     let now = i64::try_from(context.now_ms() / 1000).unwrap_or(i64::MAX);
     lint::Target::new(first_block::channel_release(context.network.release)).at(now)
 }
 
-/// The findings that the configuration before did not have.
+/// Returns the lint findings that `after` has and `before` does not.
 pub fn new_findings(
     channel: &str,
     before: &ConfigGroup,
@@ -202,18 +200,18 @@ pub fn new_findings(
     let old = lint::lint_config(channel, before, target);
     let fresh: Vec<lint::Diagnostic> = lint::lint_config(channel, after, target)
         .into_iter()
-        .filter(|it| it.severity > Severity::Note && !old.contains(it))
+        .filter(|finding| finding.severity > Severity::Note && !old.contains(finding))
         .collect();
     let findings = fresh
         .iter()
-        .map(|it| {
-            let text = format!("channel {channel}: {}: {}", it.path, it.message);
-            let note = if it.severity >= Severity::Broken {
-                error(it.code, "", text)
+        .map(|finding| {
+            let text = format!("channel {channel}: {}: {}", finding.path, finding.message);
+            let note = if finding.severity >= Severity::Broken {
+                error(finding.code, "", text)
             } else {
-                warning(it.code, "", text)
+                warning(finding.code, "", text)
             };
-            note.hint(it.hint.clone())
+            note.hint(finding.hint.clone())
         })
         .collect();
     if lint::is_faulty(&fresh) {
@@ -223,7 +221,7 @@ pub fn new_findings(
     }
 }
 
-/// Adds those signatures of this party that a change needs.
+/// Adds the signatures that a change needs from this party's organizations.
 pub fn sign(
     context: &OperationContext,
     config: &Config,
@@ -236,7 +234,7 @@ pub fn sign(
     let already: MemberSet = signers(envelope)
         .map_err(&fault)?
         .into_iter()
-        .map(|it| it.mspid)
+        .map(|signer| signer.mspid)
         .collect();
     let own: BTreeMap<&str, &Identity> = context
         .orgs
@@ -244,7 +242,7 @@ pub fn sign(
         .filter(|org| members.contains(&org.msp_id) && !already.contains(&org.msp_id))
         .filter_map(|org| Some((org.msp_id.as_str(), org.admin.as_ref()?)))
         .collect();
-    let available: MemberSet = own.keys().map(|it| (*it).to_owned()).collect();
+    let available: MemberSet = own.keys().map(|msp_id| (*msp_id).to_owned()).collect();
     let (chosen, missing) = choose_signers(config, update, &already, &available).map_err(&fault)?;
     for name in &chosen {
         if let Some(identity) = own.get(name.as_str()) {
@@ -258,7 +256,7 @@ pub fn sign(
     })
 }
 
-/// Those organisations of `available` whose signatures the change needs, and the ones that are missing after that.
+/// Returns the organizations in `available` that need to sign, and the organizations that are still missing afterwards.
 fn choose_signers(
     config: &Config,
     update: &ConfigUpdate,
@@ -276,8 +274,8 @@ fn choose_signers(
     Ok((all.difference(already).cloned().collect(), missing))
 }
 
-/// Sends a signed change to the orderers, and waits until the channel has another configuration than `before`: by this
-/// change, or by another one.
+/// Sends a signed change to the orderers, and waits until the channel's configuration is newer than `before`. The newer configuration
+/// may come from a different change.
 pub async fn submit(
     context: &OperationContext,
     channel: &Channel,
@@ -291,8 +289,8 @@ pub async fn submit(
         if now.config.sequence > before.config.sequence {
             return parties::record(context, channel, &now.group).await;
         }
-        // A change whose response was lost may still have been taken. One that was refused while the channel stayed the
-        // same is refused for good.
+        // A change may have been accepted even though its response was lost. If it was rejected and the channel is still unchanged, the
+        // rejection is final.
         if context.orderers(channel).next().is_some() || retry.elapsed_ms() >= PEER_DELAY_MS {
             sent.clone()?;
         }
@@ -309,7 +307,7 @@ pub async fn send_update(
     envelope: &ConfigUpdateEnvelope,
     root: &ConfigGroup,
 ) -> Result<(), Diagnostics> {
-    // In maintenance mode orderers take changes only from organisations with orderers.
+    // In maintenance mode, orderers accept changes only from ordering organizations.
     let ordering = context
         .orgs
         .iter()
@@ -331,12 +329,12 @@ pub async fn send_update(
     }
 }
 
-/// Indented lines.
+/// Joins lines, putting a newline and an indent before each.
 pub fn indented(lines: &[String]) -> String {
     lines.iter().map(|line| format!("\n  {line}")).collect()
 }
 
-/// The report of an operation that changes a channel.
+/// Builds the report of an operation that changes a channel.
 pub fn change_report(channel: &Channel, changed: ChangeOutcome) -> Report {
     let name = &channel.name;
     match changed {
@@ -423,7 +421,7 @@ mod tests {
         let all = set(&["OrdererMSP", "Org1MSP", "Org2MSP"]);
         let (chosen, missing) = choose_signers(&config, &update, &set(&[]), &all).unwrap();
         assert_eq!((chosen, missing), (set(&["OrdererMSP"]), Some(set(&[]))));
-        // Members alone cannot: none of them signs in vain.
+        // Peer organizations cannot authorize this change, so none of them signs.
         let (chosen, missing) =
             choose_signers(&config, &update, &set(&[]), &set(&["Org1MSP"])).unwrap();
         assert_eq!((chosen, missing), (set(&[]), Some(set(&["OrdererMSP"]))));
@@ -442,7 +440,7 @@ mod tests {
             (chosen, missing),
             (set(&["Org1MSP"]), Some(set(&["Org2MSP"])))
         );
-        // Who signed before is not asked again.
+        // An organization that has already signed does not sign again.
         let (chosen, missing) =
             choose_signers(&config, &update, &set(&["Org1MSP"]), &set(&["Org2MSP"])).unwrap();
         assert_eq!((chosen, missing), (set(&["Org2MSP"]), Some(set(&[]))));
@@ -456,10 +454,12 @@ mod tests {
         edit::set_capabilities(&mut after, edit::Level::Channel, &["V3_0"]).unwrap();
         let faults = new_findings("mychannel", &before, &after, target).unwrap_err();
         assert!(
-            faults.iter().any(|it| it.message.contains("/Channel")),
+            faults
+                .iter()
+                .any(|finding| finding.message.contains("/Channel")),
             "{faults:?}"
         );
-        // The same fault in both, and something else changes.
+        // A problem that already existed does not block an unrelated change.
         let mut again = after.clone();
         edit::set_batch_timeout(&mut again, "1s").unwrap();
         assert!(new_findings("mychannel", &after, &again, target).is_ok());

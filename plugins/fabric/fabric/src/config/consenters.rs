@@ -1,4 +1,4 @@
-//! The consenters of a channel's configuration: the orderers that take part in its consensus.
+//! Reads and edits a channel's consenters, the orderers that take part in consensus.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::block::decode_config_block;
@@ -16,28 +16,28 @@ use fabric_service::fault::{at as fault_at, refuse_with};
 use crate::client::context::{Channel, Node};
 use crate::config::roster::Consenter;
 
-/// A consensus type whose consenters are listed in the channel's configuration.
+/// The Raft consensus type. Its consenters are listed in the channel's configuration.
 pub const RAFT: &str = "etcdraft";
-/// See [`RAFT`].
+/// The BFT consensus type. Its consenters are listed in the channel's configuration.
 pub const BFT: &str = "BFT";
 
-/// Fewest consenters of BFT: with less, a single faulty one stops the channel.
+/// The minimum number of BFT consenters. With fewer, one faulty consenter halts the channel.
 const MIN_BFT_CONSENTERS: usize = 4;
 
 /// A consenter in a channel's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listed {
-    /// The host at which the other consenters dial it.
+    /// The host that the other consenters connect to.
     pub host: String,
-    /// The port.
+    /// The port that the other consenters connect to.
     pub port: u32,
-    /// The certificate that it serves with, PEM.
+    /// The TLS server certificate in PEM format.
     pub certificate: Vec<u8>,
 }
 
 impl Listed {
-    /// Whether this is the orderer with a TLS certificate: one over the same key, since that is how it finds itself. Its
-    /// address may have changed, and its certificate may have been renewed.
+    /// Returns whether this entry has the same public key as a TLS certificate. An orderer identifies its own entry by key, because its
+    /// address may change and its certificate may be renewed.
     pub fn has_key_of(&self, certificate: &str) -> bool {
         if certificate.is_empty() {
             return false;
@@ -53,20 +53,21 @@ impl Listed {
         own.is_some() && own == key(certificate)
     }
 
-    /// Whether this is an orderer, by its TLS key or by a host at which it is reached. One whose key was replaced is still
-    /// listed at its host.
+    /// Returns whether this entry refers to `orderer`, by TLS key or by host. The host still matches after the orderer's key is
+    /// replaced.
     pub fn is(&self, orderer: &Node) -> bool {
         self.host == orderer.host
             || (self.host == orderer.known_as && self.port == u32::from(orderer.known_port))
             || self.has_key_of(&orderer.tls_certificate)
     }
 
-    /// `host:port`.
+    /// Returns the address as `host:port`.
     pub fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// Whether this consenter belongs to one of `organizations`: they list its address, or no other organization orders.
+    /// Returns whether this consenter belongs to one of `organizations`. It does if they list its address, or if the channel has no
+    /// other ordering organization.
     pub fn belongs_to<'a>(
         &self,
         group: &ConfigGroup,
@@ -102,60 +103,64 @@ pub fn is_in_maintenance(group: &ConfigGroup) -> bool {
         .is_some_and(|consensus| consensus.state == ConsensusState::Maintenance as i32)
 }
 
-/// The consenters of a channel, in their order. None if the consensus type has no consenters in the configuration.
+/// Returns a channel's consenters in order, or `None` if its consensus type does not list consenters.
 pub fn listed(group: &ConfigGroup) -> Option<Vec<Listed>> {
     let orderer = group.groups.get(ORDERER)?;
     let consensus = consensus_type(group)?;
     match consensus.r#type.as_str() {
         RAFT => {
             let metadata = etcdraft::ConfigMetadata::decode(consensus.metadata.as_slice()).ok()?;
-            let all = metadata.consenters.into_iter().map(|it| Listed {
-                host: it.host,
-                port: it.port,
-                certificate: it.server_tls_cert,
+            let all = metadata.consenters.into_iter().map(|consenter| Listed {
+                host: consenter.host,
+                port: consenter.port,
+                certificate: consenter.server_tls_cert,
             });
             Some(all.collect())
         }
         BFT => {
             let value = orderer.values.get("Orderers")?;
             let orderers = Orderers::decode(value.value.as_slice()).ok()?;
-            let all = orderers.consenter_mapping.into_iter().map(|it| Listed {
-                host: it.host,
-                port: it.port,
-                certificate: it.server_tls_cert,
-            });
+            let all = orderers
+                .consenter_mapping
+                .into_iter()
+                .map(|consenter| Listed {
+                    host: consenter.host,
+                    port: consenter.port,
+                    certificate: consenter.server_tls_cert,
+                });
             Some(all.collect())
         }
         _ => None,
     }
 }
 
-/// Host and port of each consenter. None if the consensus type has no consenters in the configuration.
+/// Returns the host and port of each consenter, or `None` if the consensus type does not list consenters.
 pub fn consenters(group: &ConfigGroup) -> Option<Vec<(String, u32)>> {
     let all = listed(group)?.into_iter();
-    Some(all.map(|it| (it.host, it.port)).collect())
+    Some(all.map(|entry| (entry.host, entry.port)).collect())
 }
 
-/// An orderer as the channel lists it: at its present address, or at an earlier one.
+/// Finds the channel's entry for an orderer, which may still have an earlier address.
 pub fn listed_as(group: &ConfigGroup, consenter: &Consenter) -> Option<Listed> {
     let all = listed(group)?;
-    let here =
-        |it: &&Listed| it.host == consenter.raft.host && it.port == u32::from(consenter.raft.port);
+    let here = |entry: &&Listed| {
+        entry.host == consenter.raft.host && entry.port == u32::from(consenter.raft.port)
+    };
     let found = all.iter().find(here);
     let by_key = || {
         all.iter()
-            .find(|it| it.has_key_of(&consenter.raft.server_tls_cert))
+            .find(|entry| entry.has_key_of(&consenter.raft.server_tls_cert))
     };
     found.or_else(by_key).cloned()
 }
 
-/// Whether an organisation has an address among its orderers.
+/// Returns whether `address` is one of an organization's orderer endpoints.
 pub fn has_endpoint(group: &ConfigGroup, organization: &str, address: &str) -> bool {
-    let value =
-        organization_group(group, ORDERER, organization).and_then(|it| it.values.get("Endpoints"));
+    let value = organization_group(group, ORDERER, organization)
+        .and_then(|org| org.values.get("Endpoints"));
     let Some(value) = value else { return false };
     OrdererAddresses::decode(value.value.as_slice())
-        .is_ok_and(|all| all.addresses.iter().any(|it| it == address))
+        .is_ok_and(|all| all.addresses.iter().any(|endpoint| endpoint == address))
 }
 
 /// Makes an orderer a consenter without announcing it to clients. Returns its address in the channel.
@@ -194,7 +199,7 @@ pub fn add_consenter(
     edit::add_endpoint(group, endpoint).map_err(fault_at("orderer", ""))
 }
 
-/// Removes an orderer from the consenters, and its address from its organisation.
+/// Removes an orderer from the consenters, and its address from its organization's endpoints.
 pub fn remove_consenter(
     kind: &str,
     group: &mut ConfigGroup,
@@ -263,15 +268,14 @@ fn too_few(left: usize) -> Diagnostics {
     refuse_with("orderer", "", message, hint)
 }
 
-/// Whether block 0 lists an orderer as a consenter. One that it does not list is a follower until a change of the
-/// channel adds it.
+/// Returns whether block 0 lists an orderer as a consenter. Any other orderer is a follower until a config update adds it.
 pub fn is_founding_consenter(channel: &Channel, orderer: &Node) -> bool {
-    is_consenter_in_block(&channel.first, |it| it.is(orderer))
+    is_consenter_in_block(&channel.first, |entry| entry.is(orderer))
 }
 
-/// Whether one of the consenters in block 0 is the one that is looked for.
+/// Returns whether any consenter in the block `first` satisfies `is_wanted`.
 pub fn is_consenter_in_block(first: &[u8], is_wanted: impl Fn(&Listed) -> bool) -> bool {
-    // Where orderers made block 0 themselves, the channel alone says who is a consenter.
+    // If the orderers created block 0, `first` is not a block, and only the running channel knows its consenters.
     let Ok(block) = decode_config_block(first) else {
         return false;
     };
@@ -309,13 +313,13 @@ mod tests {
         }
     }
 
-    /// With four consenters.
+    /// Returns a BFT channel with four consenters.
     fn bft() -> ConfigGroup {
         let bytes = include_bytes!("../../../../../tests/fixtures/fabric/31-bft-app-genesis.block");
         decode_config_block(bytes).unwrap().group
     }
 
-    /// As the organisation is called in a channel.
+    /// Returns the fourth orderer, with the organization name that the `kind` fixture uses.
     fn of(kind: &str) -> Consenter {
         let mut fourth = fourth();
         if kind == BFT {
@@ -336,7 +340,7 @@ mod tests {
             let once = group.clone();
             add_consenter(kind, &mut group, &fourth).unwrap();
             assert_eq!(group, once);
-            // A consenter whose address is not known gets one.
+            // Adding an existing consenter restores its missing endpoint.
             let endpoint = Endpoint {
                 organization: org,
                 address: "orderer9.orderer:7050",
@@ -369,7 +373,7 @@ mod tests {
 
     #[test]
     fn founders_stand_in_block_0() {
-        let mut it = Channel {
+        let mut channel = Channel {
             id: String::new(),
             name: String::new(),
             about: extra::Channel::default(),
@@ -378,7 +382,7 @@ mod tests {
             )
             .to_vec(),
         };
-        let hosts = consenters(&decode_config_block(&it.first).unwrap().group).unwrap();
+        let hosts = consenters(&decode_config_block(&channel.first).unwrap().group).unwrap();
         let node = |host: &str, certificate: &str| Node {
             id: String::new(),
             name: String::new(),
@@ -389,19 +393,19 @@ mod tests {
             tls_ca: Vec::new(),
         };
         let stranger = node("orderer9.orderer", "c");
-        assert!(is_founding_consenter(&it, &node(&hosts[0].0, "")));
-        assert!(!is_founding_consenter(&it, &stranger));
-        // One that has moved is known by its key.
-        let first = listed(&decode_config_block(&it.first).unwrap().group)
+        assert!(is_founding_consenter(&channel, &node(&hosts[0].0, "")));
+        assert!(!is_founding_consenter(&channel, &stranger));
+        // An orderer that has moved is recognized by its key.
+        let first = listed(&decode_config_block(&channel.first).unwrap().group)
             .unwrap()
             .remove(0);
         let certificate = String::from_utf8(first.certificate).unwrap();
         let moved = node("orderer.example", &certificate);
-        assert!(is_founding_consenter(&it, &moved));
-        it.first =
+        assert!(is_founding_consenter(&channel, &moved));
+        channel.first =
             include_bytes!("../../../../../tests/fixtures/fabric/14-solo-genesis.block").to_vec();
         assert!(
-            is_founding_consenter(&it, &stranger),
+            is_founding_consenter(&channel, &stranger),
             "who is no consenter is none from the beginning on"
         );
     }

@@ -14,7 +14,7 @@ use crate::client::context::{Channel, Node, OperationContext, Org};
 pub struct Source<'a> {
     context: &'a OperationContext,
     channel: &'a Channel,
-    /// The node.
+    /// The node that blocks are read from.
     pub node: &'a Node,
     /// The administrator.
     pub admin: &'a Identity,

@@ -1,4 +1,4 @@
-//! The differences between two configurations of a channel, in words.
+//! Describes the differences between two configurations of a channel.
 
 mod facts;
 
@@ -9,7 +9,7 @@ use fabric_channel::policy::{self, to_text};
 use fabric_channel::tree::{ADMINS, CHANNEL};
 use fabric_proto::configuration::{ConfigGroup, ConfigPolicy, ConfigValue};
 
-/// One line for each difference; versions are ignored.
+/// Returns one line of text for each difference. Ignores version numbers.
 pub fn differences(before: &ConfigGroup, after: &ConfigGroup) -> Vec<String> {
     let mut lines = Vec::new();
     compare(&format!("/{CHANNEL}"), before, after, &mut lines);
@@ -163,14 +163,14 @@ mod tests {
             "changes the modification policy of /Channel/Application from Admins to Org1MSP",
         ] {
             assert!(
-                lines.iter().any(|it| it == wanted),
+                lines.iter().any(|line| line == wanted),
                 "{wanted:?} in {lines:#?}"
             );
         }
         assert!(
             lines
                 .iter()
-                .any(|it| it.contains("BatchSize") && it.contains("\"max_message_count\":9")),
+                .any(|line| line.contains("BatchSize") && line.contains("\"max_message_count\":9")),
             "{lines:#?}"
         );
         let (details, others): (Vec<_>, Vec<_>) =

@@ -9,7 +9,7 @@ use fabric_proto::configuration::ConfigGroup;
 const BLOCK: &[u8] =
     include_bytes!("../../../../../tests/fixtures/fabric/25-etcdraft-app-genesis.block");
 
-/// A channel of three orderers of `OrdererMSP`, `Org1MSP` with an anchor, and `Org2MSP`.
+/// Returns a channel with three orderers in `OrdererMSP`, `Org1MSP` with an anchor peer, and `Org2MSP`.
 pub fn channel() -> ConfigGroup {
     let block = decode_config_block(BLOCK).unwrap();
     let mut model = channel_model("mychannel", &block.group).unwrap();
@@ -17,7 +17,7 @@ pub fn channel() -> ConfigGroup {
         let mut org = model
             .organizations
             .iter()
-            .find(|it| it.role.has_orderer() == ordering)
+            .find(|org| org.role.has_orderer() == ordering)
             .unwrap()
             .clone();
         name.clone_into(&mut org.name);
@@ -35,13 +35,13 @@ pub fn channel() -> ConfigGroup {
     channel_group(&model).unwrap()
 }
 
-/// One more.
+/// Returns `Org3MSP`, a peer organization that is not in [`channel`].
 pub fn org3() -> Organization {
     let model = channel_model("mychannel", &channel()).unwrap();
     let mut org = model
         .organizations
         .into_iter()
-        .find(|it| it.name == "Org2MSP")
+        .find(|org| org.name == "Org2MSP")
         .unwrap();
     "Org3MSP".clone_into(&mut org.name);
     "Org3MSP".clone_into(&mut org.msp_id);

@@ -1,5 +1,5 @@
-//! What a channel of 1.4 gets when its nodes run a later release: the policies without which no chaincode can be approved, and
-//! addresses of orderers at their organisations alone.
+//! Adapts a Fabric 1.4 channel after its nodes are upgraded. Adds the policies that chaincode approval requires, and keeps orderer
+//! addresses only at the organization level.
 
 use std::collections::BTreeMap;
 
@@ -11,32 +11,32 @@ use fabric_channel::tree::{APPLICATION, ORDERER, guarded};
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::at as fault_at;
 
-/// Whose peers may endorse for an organisation, and who endorses for the channel.
+/// The policy that defines which peers may endorse for an organization, or for the channel.
 const ENDORSEMENT: &str = "Endorsement";
-/// Who endorses the definition of a chaincode.
+/// The policy that defines who must endorse a chaincode definition.
 const LIFECYCLE_ENDORSEMENT: &str = "LifecycleEndorsement";
-/// Addresses of orderers for all organisations. Capability `V3_0` forbids them.
+/// The channel-level list of orderer addresses. Capability `V3_0` forbids it.
 const COMMON_ADDRESSES: &str = "OrdererAddresses";
 
-/// Whether chaincodes of a channel follow the lifecycle of 1.4, which later releases leave alone until a capability says
-/// otherwise.
+/// Returns whether a channel still uses the 1.4 chaincode lifecycle. Later releases keep that lifecycle until the channel enables a
+/// `V2_` application capability.
 pub fn has_old_lifecycle(root: &ConfigGroup) -> bool {
     let names = root.groups.get(APPLICATION).map(capability_names);
     !names
         .unwrap_or_default()
         .iter()
-        .any(|it| it.starts_with("V2_"))
+        .any(|name| name.starts_with("V2_"))
 }
 
-/// Prepares a channel for the lifecycle of 2.0. `said` are the policies in the user's file, by name: nothing in 1.4 reads those
-/// of endorsement, so the channel was made without them.
+/// Prepares a channel for the 2.0 lifecycle. `said` holds the policies from the user's file, by name. The channel was created without
+/// the endorsement policies, because Fabric 1.4 does not use them.
 pub fn adapt(root: &mut ConfigGroup, said: &BTreeMap<String, String>) -> Result<(), Diagnostics> {
     let model = channel_model("", root).map_err(fault_at("channel", ""))?;
     let release = Release::V2_5;
     let usual = application_policies(release);
     if let Some(application) = root.groups.get_mut(APPLICATION) {
         for name in [ENDORSEMENT, LIFECYCLE_ENDORSEMENT] {
-            let own = said.get(name).filter(|it| !it.is_empty());
+            let own = said.get(name).filter(|rule| !rule.is_empty());
             add_policy(application, name, own.or_else(|| usual.get(name)))?;
         }
         for org in model.application_organizations() {
@@ -46,16 +46,16 @@ pub fn adapt(root: &mut ConfigGroup, said: &BTreeMap<String, String>) -> Result<
             }
         }
     }
-    // Peers look for orderers at organisations as soon as one has an address there.
-    let orderers = root.groups.get(ORDERER).map(|it| &it.groups);
-    let has_own = |it: &ConfigGroup| it.values.contains_key("Endpoints");
+    // Once any organization lists an endpoint, peers use only the per-organization endpoints.
+    let orderers = root.groups.get(ORDERER).map(|section| &section.groups);
+    let has_own = |org: &ConfigGroup| org.values.contains_key("Endpoints");
     if orderers.is_some_and(|all| !all.is_empty() && all.values().all(has_own)) {
         root.values.remove(COMMON_ADDRESSES);
     }
     Ok(())
 }
 
-/// Adds a policy, unless there is one of that name.
+/// Adds a policy, unless the group already has a policy with that name.
 fn add_policy(
     group: &mut ConfigGroup,
     name: &str,
@@ -76,7 +76,7 @@ mod tests {
     use crate::config::describe::differences;
     use crate::config::fixture::channel;
 
-    /// A channel as 1.4 has it.
+    /// Returns a channel with a Fabric 1.4 configuration.
     fn old() -> ConfigGroup {
         let mut root = channel();
         for (level, name) in [
@@ -113,7 +113,7 @@ mod tests {
             "removes /Channel/OrdererAddresses",
         ] {
             assert!(
-                lines.iter().any(|it| it.starts_with(part)),
+                lines.iter().any(|line| line.starts_with(part)),
                 "{part}: {lines:#?}"
             );
         }
@@ -134,7 +134,7 @@ mod tests {
         adapt(&mut root, &said).unwrap();
         let lines = differences(&before, &root);
         let wanted = "sets policy /Channel/Application/Endorsement to ANY Endorsement";
-        assert!(lines.iter().any(|it| it == wanted), "{lines:#?}");
+        assert!(lines.iter().any(|line| line == wanted), "{lines:#?}");
         assert!(root.values.contains_key(COMMON_ADDRESSES));
     }
 }

@@ -1,7 +1,6 @@
-//! Checks the first block of a channel before it is sent to nodes: a faulty one crashes peers, and stays on an
-//! orderer's disk.
+//! Validates a channel's genesis block before it is sent to nodes. An invalid block crashes peers and stays on an orderer's disk.
 //!
-//! A block that was made here was checked then; one that came from another party was not.
+//! Blocks built by this plugin were validated when they were built, but blocks from another party were not.
 
 use chain_plugin_sdk::{Diagnostics, error};
 use fabric_channel::block::decode_config_block;
@@ -13,11 +12,11 @@ use crate::client::context::{Channel, OperationContext};
 use crate::config::change::lint_target;
 use crate::hosts;
 
-/// The hint when a block is refused.
+/// The hint for a rejected block.
 const EXPORT_AGAIN: &str = "nothing was sent to a node; ask the party that exported the block to run `kubectl chain export -n NAMESPACE` \
  again, then run `kubectl chain join -f FILE` with the new file";
 
-/// Refuses a block that nodes would reject, crash on, or accept and never work with; and one of another channel.
+/// Fails if nodes would reject the block, crash on it, or accept it and then not work. Also fails if it belongs to another channel.
 pub fn check(context: &OperationContext, channel: &Channel) -> Result<(), Diagnostics> {
     if context.network.release.system_channel() {
         return Ok(());
@@ -39,10 +38,13 @@ fn check_block(name: &str, first: &[u8], target: lint::Target) -> Result<(), Dia
     }
     let bad: Diagnostics = lint::lint_block(&block, target)
         .into_iter()
-        .filter(|it| it.severity >= Severity::Broken)
-        .map(|it| {
-            let message = format!("block 0 of channel {name}: {}: {}", it.path, it.message);
-            error(it.code, "", message).hint(EXPORT_AGAIN)
+        .filter(|finding| finding.severity >= Severity::Broken)
+        .map(|finding| {
+            let message = format!(
+                "block 0 of channel {name}: {}: {}",
+                finding.path, finding.message
+            );
+            error(finding.code, "", message).hint(EXPORT_AGAIN)
         })
         .collect();
     if !bad.is_empty() {

@@ -23,12 +23,12 @@ use crate::operations::amend::amend;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct History {
-    /// By channel ID.
+    /// The history of each channel, by channel ID.
     pub channels: BTreeMap<String, EndpointHistory>,
 }
 
-/// Returns the endpoints of each configuration, except those that include all endpoints of the stored block or of an older
-/// configuration. Returns `None` if a block cannot be read.
+/// Returns the orderer endpoints of each past configuration. Skips a configuration that includes all endpoints of an older one, or of
+/// the stored block. Returns `None` if a block cannot be read.
 async fn read(source: &Source<'_>, channel: &Channel) -> Option<Vec<BTreeSet<String>>> {
     let (mut newest_first, mut number) = (Vec::new(), source.height);
     while number > 0 {
@@ -100,8 +100,8 @@ pub async fn record(context: &OperationContext) -> Result<Diagnostics, Diagnosti
 }
 
 impl History {
-    /// Stores the history and updates the peers, if a repaired peer cannot catch up without that. If the peer `is_stuck`, an interrupted
-    /// repair may have only stored the history.
+    /// Stores the history and updates the peers, if a repaired peer needs that to catch up. `is_stuck` covers an interrupted repair
+    /// that stored the history but did not update the peers.
     pub async fn redirect_peers(
         &self,
         context: &OperationContext,

@@ -1,5 +1,4 @@
-//! Checks that a signer belongs to a channel: by a certificate that an organisation of the channel's configuration has
-//! issued.
+//! Checks that a signer belongs to a channel: one of the channel's organizations must have issued the signer's certificate.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +13,7 @@ use fabric_proto::msp::{FabricMspConfig, MspConfig, SerializedIdentity};
 use crate::client::context::OperationContext;
 use crate::config::revocation;
 
-/// CA certificates of an organisation.
+/// The CA certificates and revocation lists of an organization.
 #[derive(Debug, Default)]
 struct Authorities {
     roots: Vec<Certificate>,
@@ -22,7 +21,7 @@ struct Authorities {
     revoked: Vec<RevocationList>,
 }
 
-/// The organisations of a channel, by MSP id.
+/// The CAs of a channel's organizations, by MSP ID.
 #[derive(Debug, Default)]
 pub struct Membership {
     all: BTreeMap<String, Authorities>,
@@ -32,14 +31,14 @@ pub struct Membership {
 /// A signer that belongs to the channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
-    /// MSP id of the organisation.
+    /// The MSP ID of the signer's organization.
     pub msp_id: String,
     /// The common name in the certificate.
     pub name: String,
 }
 
 impl Membership {
-    /// Reads the organisations of a configuration. Certificates must be valid at `now_ms`.
+    /// Reads the organizations from a channel's configuration. Certificates must be valid at `now_ms`.
     pub fn of(root: &ConfigGroup, now_ms: u64) -> Self {
         let mut membership = Self {
             all: BTreeMap::new(),
@@ -99,10 +98,8 @@ impl Membership {
         }
     }
 
-    /// Verifies the signature of a message, and gives its signer.
-    ///
-    /// # Errors
-    /// Why the signer does not belong to the channel, or that the signature is wrong.
+    /// Verifies the signature of a message and returns the signer. Fails if the signer does not belong to the channel, or if the
+    /// signature is invalid.
     pub fn verify_signer(
         &self,
         creator: &[u8],
@@ -117,10 +114,10 @@ impl Membership {
             .get(&msp_id)
             .ok_or_else(|| format!("{msp_id} is not a member of the channel"))?;
         let fault = |why: &dyn std::fmt::Display| format!("{msp_id}: {why}");
-        let text = String::from_utf8(identity.id_bytes).map_err(|it| fault(&it))?;
-        let certificate = Certificate::parse_pem(&text).map_err(|it| fault(&it))?;
+        let text = String::from_utf8(identity.id_bytes).map_err(|error| fault(&error))?;
+        let certificate = Certificate::parse_pem(&text).map_err(|error| fault(&error))?;
         check::chain(&certificate, &authorities.roots, &authorities.intermediates)
-            .map_err(|it| fault(&it))?;
+            .map_err(|error| fault(&error))?;
         let subject = certificate.subject();
         let name = subject
             .common_name()
@@ -138,11 +135,11 @@ impl Membership {
         if authorities
             .revoked
             .iter()
-            .any(|it| it.revokes(&certificate))
+            .any(|list| list.revokes(&certificate))
         {
             return Err(fault(&format!("the certificate of {name} is revoked")));
         }
-        let key = certificate.public_key().map_err(|it| fault(&it))?;
+        let key = certificate.public_key().map_err(|error| fault(&error))?;
         key.verify(message, signature).map_err(|_| {
             format!("the signature does not match the certificate of {name} of {msp_id}")
         })?;

@@ -51,14 +51,14 @@ impl OrgDefinition {
             .groups
             .get(section)
             .into_iter()
-            .flat_map(|it| &it.groups);
+            .flat_map(|parent| &parent.groups);
         let mut members = groups.filter_map(|(name, group)| Some((name, msp_of(group)?)));
         match members.find(|(name, member)| **name == self.name || member.name == msp.name) {
             Some((_, member))
                 if !member.root_certs.iter().any(|ca| {
                     msp.root_certs
                         .iter()
-                        .any(|it| it.trim_ascii() == ca.trim_ascii())
+                        .any(|certificate| certificate.trim_ascii() == ca.trim_ascii())
                 }) =>
             {
                 let message = format!(
@@ -167,8 +167,12 @@ mod tests {
             edit(&mut org);
             OrgDefinition::new(&org, Release::V2_5, false).unwrap()
         };
-        let messages =
-            |notes: Vec<Diagnostic>| notes.into_iter().map(|it| it.message).collect::<String>();
+        let messages = |notes: Vec<Diagnostic>| {
+            notes
+                .into_iter()
+                .map(|note| note.message)
+                .collect::<String>()
+        };
         let (member, mut root) = (define(|_| {}), ConfigGroup::default());
         let without_tls = define(|org| org.msp.tls_root_certs.clear());
         assert!(messages(without_tls.check(&root, "Application").unwrap()).contains("no TLS root"));

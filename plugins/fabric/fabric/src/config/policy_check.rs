@@ -1,5 +1,5 @@
-//! Checks that a channel's organisations can satisfy the endorsement policy of a chaincode. Without that it could be
-//! approved and committed, but never called.
+//! Checks that a channel's organizations can satisfy a chaincode's endorsement policy. Otherwise, the chaincode could be approved and
+//! committed, but never invoked.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::policy::{self, MemberSet, policy_members, resolve, satisfiable};
@@ -12,7 +12,7 @@ use crate::client::blocks;
 use crate::client::context::{Channel, OperationContext};
 use crate::names::comma_separated;
 
-/// Refuses a definition whose policy no set of the channel's organisations can satisfy.
+/// Fails if no set of the channel's organizations can satisfy the definition's endorsement policy.
 pub async fn check_satisfiable(
     context: &OperationContext,
     channel: &Channel,
@@ -35,7 +35,7 @@ pub async fn check_satisfiable(
     }
 }
 
-/// Why no set of organisations satisfies a policy in a channel. None if one does.
+/// Explains why no set of the channel's organizations satisfies a policy. Returns `None` if the policy is satisfiable.
 fn unsatisfiable_reason(root: &ConfigGroup, wanted: &EndorsementPolicy) -> Option<String> {
     let peers = root.groups.get(APPLICATION);
     let members: MemberSet = peers.map(policy::members).unwrap_or_default();
@@ -58,7 +58,7 @@ fn unsatisfiable_reason(root: &ConfigGroup, wanted: &EndorsementPolicy) -> Optio
         }
         EndorsementPolicy::Channel(reference) => {
             let policy = resolve(&[APPLICATION.to_owned()], reference);
-            let met = policy.is_some_and(|it| satisfiable(root, &it, &members));
+            let met = policy.is_some_and(|resolved| satisfiable(root, &resolved, &members));
             (!met).then(|| {
                 format!(
                     "policy {reference} does not exist, or the channel's organizations ({}) cannot satisfy it",
@@ -107,7 +107,7 @@ mod tests {
         ] {
             assert!(why.contains(part), "{part}: {why}");
         }
-        // An organisation with orderers alone has no peers.
+        // An orderer-only organization has no peers.
         assert!(reason("OR('OrdererMSP.peer')").is_some());
         assert!(reason("OutOf(3, 'Org1MSP.peer', 'Org2MSP.peer')").is_some());
         let why = reason("/Channel/Application/Nowhere").unwrap();

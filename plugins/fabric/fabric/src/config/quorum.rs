@@ -1,4 +1,4 @@
-//! How many consenters of a channel must run, and whether one may be removed.
+//! Determines how many of a channel's consenters must run, and whether a consenter can be removed safely.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ pub fn args() -> Value {
     json!({"type": "object", "additionalProperties": false, "properties": {ALLOW_QUORUM_LOSS: override_schema()}})
 }
 
-/// The quorum of a consensus type. None if it has no consenters.
+/// Returns the quorum rule of a consensus type, or `None` if the type has no consenters.
 pub fn quorum_rule(kind: &str) -> Option<Needed> {
     match kind {
         RAFT => Some(Needed::Majority),
@@ -129,7 +129,7 @@ impl Absent {
         }
     }
 
-    /// Returns the name and state of each absent consenter that a removal leaves.
+    /// Returns the name and state of each absent consenter that remains after a removal.
     fn remaining(&self, before: &[Listed], after: &[Listed]) -> Vec<(&str, Liveness)> {
         let own = self
             .own
@@ -147,7 +147,7 @@ impl Absent {
 
     fn shortage(&self, needed: Needed, before: &[Listed], after: &[Listed]) -> Option<String> {
         let (size, absent) = (after.len(), self.remaining(before, after));
-        // The entries have no names, so each absent consenter takes the place of one entry.
+        // The entries have no names, so number them, and let each absent consenter stand for one entry.
         let mut states = self.remaining(before, before);
         states.sort_by_key(|consenter| !absent.contains(consenter));
         let leaving_absent = states.len().saturating_sub(absent.len());

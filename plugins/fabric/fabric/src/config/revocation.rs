@@ -1,5 +1,5 @@
-//! Revoked certificates in a channel's configuration. Each definition of an organisation has its revocation lists; orderers
-//! and peers refuse a configuration in which two definitions of one organisation differ.
+//! Edits the revocation lists in a channel's configuration. An organization can be defined in several places, each with its own lists.
+//! Orderers and peers reject a configuration in which those definitions differ.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_identity::revocation::RevocationList;
@@ -7,15 +7,15 @@ use fabric_proto::Message as _;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_proto::msp::{FabricMspConfig, MSP_TYPE_FABRIC, MspConfig};
 
-/// The revocation lists that can be read. Those in DER, which other tools may write, are left out.
+/// Parses revocation lists in PEM format. Skips lists in DER format, which other tools may write.
 pub fn lists(all: &[Vec<u8>]) -> Vec<RevocationList> {
     all.iter()
         .filter_map(|text| RevocationList::parse_pem(str::from_utf8(text).ok()?).ok())
         .collect()
 }
 
-/// Adds what `wanted` revokes to an organisation, in all of its definitions. `sign` writes the list of its authority. A
-/// configuration that has all of it stays as it is, and so does one without the organisation.
+/// Adds the revocations in `wanted` to every definition of an organization. `sign` signs the merged list with the organization's CA.
+/// Does nothing if all revocations are already present, or if the organization is not in the configuration.
 pub fn revoke(
     root: &mut ConfigGroup,
     msp_id: &str,
@@ -47,19 +47,19 @@ pub fn revoke(
     each_definition(root, msp_id, &mut |msp| {
         msp.revocation_list.retain(|old| {
             let read = lists(std::slice::from_ref(old));
-            !read.iter().any(|it| is_of_same(it, wanted))
+            !read.iter().any(|list| is_of_same(list, wanted))
         });
         msp.revocation_list.push(text.clone().into_bytes());
     });
     Ok(())
 }
 
-/// Whether two lists are of one authority.
+/// Returns whether two lists come from the same CA.
 fn is_of_same(one: &RevocationList, other: &RevocationList) -> bool {
     one.key_id() == other.key_id()
 }
 
-/// Calls `change` with each definition of an organisation, and writes back what it changed.
+/// Calls `change` on each definition of an organization, and writes back the definitions that changed.
 pub fn each_definition(
     group: &mut ConfigGroup,
     msp_id: &str,
@@ -128,7 +128,7 @@ mod tests {
         let (one, two) = (ca(1), ca(2));
         let before = channel();
         let mut group = before.clone();
-        // The organisation orders as well.
+        // Make the organization an ordering organization too.
         let own = group.groups["Application"].groups["Org1MSP"].clone();
         let orderer = group.groups.get_mut("Orderer").unwrap();
         orderer.groups.insert("Org1MSP".to_owned(), own);
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_without_the_organisation_stays_as_it_is() {
+    fn a_channel_without_the_organization_stays_as_it_is() {
         let mut group = channel();
         let application = group.groups.get_mut("Application").unwrap();
         application.groups.remove("Org1MSP");

@@ -1,5 +1,5 @@
-//! What operations remember of identities that were revoked, or whose certificates were replaced. It is public: numbers of
-//! certificates, and a list that the organisation's authority has signed.
+//! Stored state about revoked identities and replaced certificates. The state is public: it holds certificate serial numbers and a
+//! revocation list that the organization's CA signed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,14 +15,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-/// Remembered about an organisation.
+/// The stored state of an organization.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RevokedIdentities {
-    /// Its revocation list, PEM; empty while nobody is revoked. Channels that are made later begin with it.
+    /// The revocation list in PEM format, or empty if nothing is revoked. New channels are created with this list.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub list: String,
-    /// Who was revoked, by the serial number of the certificate.
+    /// The names of the revoked identities, by certificate serial number.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, String>,
     /// The list from the last revocation of an administrator. Peers restart with it, because they do not use a channel's list for
@@ -72,7 +72,7 @@ pub fn administrators<'a>(
 }
 
 impl RevokedIdentities {
-    /// Each name once.
+    /// Returns the distinct names of the revoked identities.
     pub fn who(&self) -> BTreeSet<&str> {
         self.names.values().map(String::as_str).collect()
     }
@@ -90,24 +90,24 @@ pub struct IdentityState {
     pub known_as: String,
 }
 
-/// A serial number as it is remembered.
+/// Encodes a serial number for storage.
 pub fn serial_text(serial: &[u8]) -> String {
     BASE64.encode(serial)
 }
 
-/// The bytes of a remembered serial number.
+/// Decodes a stored serial number.
 pub fn serial_bytes(text: &str) -> Option<Vec<u8>> {
     BASE64.decode(text).ok()
 }
 
-/// What is remembered about a subject. Nothing where that is something else.
+/// Loads the stored state of a subject. Returns the default if the state is missing or does not parse as `T`.
 pub fn remembered<T: DeserializeOwned + Default>(host: &dyn Host, subject: &str) -> T {
     let text = host.state(subject);
     text.and_then(|text| serde_json::from_str(&text).ok())
         .unwrap_or_default()
 }
 
-/// Remembers something about a subject, in place of what was remembered.
+/// Replaces the stored state of a subject.
 pub async fn remember<T: Serialize>(
     runner: &StepRunner,
     subject: &str,

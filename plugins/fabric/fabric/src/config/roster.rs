@@ -1,4 +1,4 @@
-//! The organisations and orderers that can be added to a channel, as its configuration describes them.
+//! The organizations and orderers that can be added to a channel, in the form that its configuration needs.
 
 use std::collections::BTreeMap;
 
@@ -11,28 +11,28 @@ use fabric_service::{Network, extra, kind, port, role};
 use crate::first_block::FirstBlockBuilder;
 use crate::options::Options;
 
-/// An organisation as a member and as one with orderers. Either can be an error, since addresses of another party may
-/// be unknown; it is returned only when that part is used.
+/// An organization's definitions as a peer organization and as an ordering organization. Either may be an error, because another
+/// party's addresses may be unknown. The error is returned only when that definition is used.
 #[derive(Debug)]
 struct OrgParts {
     peers: Result<Organization, Diagnostics>,
     orderers: Result<Organization, Diagnostics>,
 }
 
-/// An orderer as a consenter.
+/// The entries that make an orderer a consenter.
 #[derive(Debug, Clone)]
 pub struct Consenter {
-    /// MSP id of its organisation.
+    /// The MSP ID of the orderer's organization.
     pub organization: String,
-    /// `host:port`.
+    /// The orderer's address as `host:port`.
     pub address: String,
-    /// Its entry in a Raft channel.
+    /// The entry for a Raft channel.
     pub raft: RaftConsenter,
-    /// Its entry in a BFT channel.
+    /// The entry for a BFT channel.
     pub bft: BftConsenter,
 }
 
-/// All organisations and orderers, by id.
+/// All organizations and orderers, by subject ID.
 #[derive(Debug)]
 pub struct Roster {
     orgs: BTreeMap<String, OrgParts>,
@@ -40,7 +40,7 @@ pub struct Roster {
 }
 
 impl Roster {
-    /// Reads certificates and addresses of all of them, once.
+    /// Reads the certificates and addresses of all organizations and orderers.
     pub fn gather(network: &Network, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
         let options = Options::of(&network.session.options)?;
         let call = Call {
@@ -73,7 +73,7 @@ impl Roster {
                 Ok(Consenter {
                     address: format!("{host}:{port}"),
                     bft: BftConsenter {
-                        // As in block 0: ordinals are used once.
+                        // Block 0 derives IDs the same way. Ordinals are never reused.
                         id: orderer.ordinal.saturating_add(1),
                         host: host.clone(),
                         port,
@@ -105,17 +105,17 @@ impl Roster {
             .ok_or_else(|| refuse("org", "/org", format!("{org} not found")))
     }
 
-    /// An organisation as one with peers.
+    /// Returns an organization's definition as a peer organization.
     pub fn member(&self, org: &str) -> Result<&Organization, Diagnostics> {
         self.parts(org)?.peers.as_ref().map_err(Clone::clone)
     }
 
-    /// An organisation as one that orders.
+    /// Returns an organization's definition as an ordering organization.
     pub fn ordering(&self, org: &str) -> Result<&Organization, Diagnostics> {
         self.parts(org)?.orderers.as_ref().map_err(Clone::clone)
     }
 
-    /// An orderer as a consenter.
+    /// Returns the consenter entries of an orderer.
     pub fn consenter(&self, orderer: &str) -> Result<&Consenter, Diagnostics> {
         match self.consenters.get(orderer) {
             Some(Ok(consenter)) => Ok(consenter),

@@ -1,4 +1,4 @@
-//! The system channel, out of which orderers of 1.4 make all others.
+//! The system channel, from which Fabric 1.4 orderers create all other channels.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::{CHAIN, Network, Release, extra, kind};
@@ -6,7 +6,7 @@ use fabric_service::{CHAIN, Network, Release, extra, kind};
 use crate::client::context::{Channel, OperationContext};
 use crate::options::Options;
 
-/// The system channel as one whose configuration can be changed: no subject of the spec stands for it.
+/// Builds a [`Channel`] for the system channel, so that its configuration can be changed. The spec has no subject for it.
 pub fn system_channel(context: &OperationContext) -> Result<Channel, Diagnostics> {
     let orders = context.orgs.iter().filter(|org| !org.orderers.is_empty());
     Ok(Channel {
@@ -20,9 +20,12 @@ pub fn system_channel(context: &OperationContext) -> Result<Channel, Diagnostics
     })
 }
 
-/// The name of the system channel where orderers leave it. Its last metrics stay until they start again, and mean nothing.
+/// Returns the name of the system channel in release 2.5, where orderers leave it. An orderer reports stale metrics for that channel
+/// until it restarts.
 pub fn ended_system_channel(network: &Network) -> Result<Option<String>, Diagnostics> {
     let name = Options::of(&network.session.options)?.system_channel;
-    let is_listed = network.of_kind(kind::CHANNEL).any(|it| it.name == name);
+    let is_listed = network
+        .of_kind(kind::CHANNEL)
+        .any(|channel| channel.name == name);
     Ok((network.release == Release::V2_5 && !is_listed).then_some(name))
 }

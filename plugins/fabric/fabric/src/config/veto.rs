@@ -1,4 +1,4 @@
-//! Finds the organizations without whose keys the other members of a channel could never change the channel again, or commit.
+//! Finds organizations with a veto: without their keys, the other members could never again change the channel or commit a definition.
 
 use chain_plugin_sdk::{Diagnostic, warning};
 use fabric_channel::policy::{MemberSet, members, resolve, satisfiable};
@@ -10,7 +10,7 @@ use crate::client::context::{Channel, OperationContext, Org};
 use crate::client::hint;
 use crate::hooks::health::survey::ChannelState;
 
-/// Returns the first of these application policies that the members satisfy, but only with the organizations in `leaving`.
+/// Returns the first application policy in `policies` that the members satisfy now, but could not satisfy without `leaving`.
 fn needing<'a>(root: &ConfigGroup, leaving: &MemberSet, policies: &[&'a str]) -> Option<&'a str> {
     let all = members(root.groups.get(APPLICATION)?);
     let others: MemberSet = all.difference(leaving).cloned().collect();

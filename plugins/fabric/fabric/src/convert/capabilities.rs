@@ -1,4 +1,4 @@
-//! Capabilities, from which the release follows.
+//! Derives the Fabric release from the capabilities in `configtx.yaml`.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::model::Release as Line;
@@ -7,15 +7,15 @@ use fabric_service::Release;
 use super::notes::Notes;
 use super::place::Place;
 
-/// The names under `Capabilities` that are `true`.
+/// Returns the entries under `Capabilities` that are `true`.
 fn required<'a>(at: &Place<'a>) -> Vec<(&'a str, Place<'a>)> {
-    let all = at.get("Capabilities").map(|it| it.entries());
+    let all = at.get("Capabilities").map(|section| section.entries());
     let all = all.unwrap_or_default().into_iter();
     all.filter(|(_, place)| place.node.boolean() == Some(true))
         .collect()
 }
 
-/// The oldest release that has what a group requires.
+/// Returns the oldest release that supports the capabilities that a group requires.
 pub fn release(at: &Place<'_>) -> Option<Release> {
     let of = |name: &str| match name.get(..3) {
         Some("V3_") => Some(Release::V3_1),
@@ -26,7 +26,7 @@ pub fn release(at: &Place<'_>) -> Option<Release> {
     required(at).iter().filter_map(|(name, _)| of(name)).max()
 }
 
-/// The release as the crate `fabric-channel` names it.
+/// Converts a release to the corresponding type of the `fabric-channel` crate.
 pub const fn line(release: Release) -> Line {
     match release {
         Release::V1_4 => Line::V1_4,
@@ -35,18 +35,18 @@ pub const fn line(release: Release) -> Line {
     }
 }
 
-/// A group of a channel.
+/// A config group that has capabilities.
 #[derive(Debug, Clone, Copy)]
 pub enum Group {
-    /// The channel.
+    /// The top-level `Channel` group.
     Channel,
-    /// Its orderers.
+    /// The `Orderer` group.
     Orderer,
-    /// Its peers.
+    /// The `Application` group.
     Application,
 }
 
-/// Notes the required capabilities that channels of this release do not get here.
+/// Adds a note for required capabilities that this stack does not set on channels of `release`.
 pub fn compare(
     at: &Place<'_>,
     group: Group,

@@ -1,9 +1,8 @@
-//! `configtx.yaml`, from which configtxgen makes blocks and transactions: organisations as channels name them, and
-//! profiles.
+//! Reads the organizations and profiles in `configtx.yaml`, from which configtxgen creates blocks and transactions.
 //!
-//! A profile with `Orderer` is the first block of a channel, or of a system channel if it has `Consortiums`; one with
-//! `Application` alone is the transaction that makes a channel of release 1.4. One way of ordering is taken, that of the
-//! first profile that says one, and each profile with `Application` that fits it is a channel.
+//! A profile with `Orderer` describes the genesis block of a channel, or of a system channel if it has `Consortiums`. A profile with
+//! only `Application` describes a Fabric 1.4 channel creation transaction. The chain uses the consensus type of the first profile that
+//! specifies one. Each compatible profile with `Application` becomes a channel.
 
 use std::collections::BTreeMap;
 
@@ -22,58 +21,58 @@ use super::policies;
 use crate::names;
 use crate::remarks::{self, LATER_RELEASE_REASON};
 
-/// An organisation as channels name it.
+/// An organization in `configtx.yaml`.
 #[derive(Debug)]
 pub struct TxOrg<'a> {
-    /// Where it stands.
+    /// The location in the file.
     pub place: Place<'a>,
-    /// Its MSP.
+    /// The MSP ID.
     pub id: &'a str,
-    /// Index of the same organisation in cryptogen's file.
+    /// The index of the same organization in cryptogen's file.
     pub crypto: Option<usize>,
-    /// The domain in the path of its MSP.
+    /// The domain in the organization's MSP path.
     pub domain: Option<&'a str>,
-    /// Whether that path is below `ordererOrganizations`.
+    /// Whether the MSP path is under `ordererOrganizations`.
     pub of_orderers: bool,
-    /// Whether it orders in a profile that is taken.
+    /// Whether a converted profile lists it as an ordering organization.
     pub orders: bool,
-    /// Whether it has peers there.
+    /// Whether a converted profile lists it as a peer organization.
     pub has_peers: bool,
-    /// Its anchor peers: host, port, place.
+    /// The host, port and file location of each anchor peer.
     pub anchors: Vec<(&'a str, Option<u64>, Place<'a>)>,
-    /// Addresses of its orderers.
+    /// The orderer endpoints, with their file locations.
     pub endpoints: Vec<(&'a str, Place<'a>)>,
 }
 
-/// A channel.
+/// A channel derived from a profile.
 #[derive(Debug)]
 pub struct TxChannel<'a> {
-    /// Its name.
+    /// The channel name.
     pub name: String,
-    /// Its organisations, by MSP.
+    /// The MSP IDs of the member organizations.
     pub orgs: Vec<&'a str>,
-    /// Its policies that are not the usual ones.
+    /// The policies that differ from the defaults.
     pub policies: BTreeMap<&'a str, &'a str>,
-    /// Where its profile stands.
+    /// The location of the profile in the file.
     pub place: Place<'a>,
 }
 
-/// What the file says.
+/// The parsed contents of `configtx.yaml`.
 #[derive(Debug, Default)]
 pub struct Configtx<'a> {
-    /// The release, if anything in the file decides it.
+    /// The release, if the file determines it.
     pub release: Option<Release>,
-    /// Organisations that profiles name, and those of cryptogen's file.
+    /// The organizations that a profile uses or that cryptogen's file also defines.
     pub orgs: Vec<TxOrg<'a>>,
-    /// The consensus and its settings.
+    /// The consensus type and its settings.
     pub ordering: Option<Ordering<'a>>,
-    /// The consortium, where the release has one.
+    /// The consortium name, if the release uses consortiums.
     pub consortium: Option<&'a str>,
-    /// Channels.
+    /// The channels derived from the profiles.
     pub channels: Vec<TxChannel<'a>>,
 }
 
-/// Reads the file, beside the organisations of cryptogen's.
+/// Reads `configtx.yaml`, and matches its organizations with those in cryptogen's file.
 pub fn read<'a>(
     root: &Place<'a>,
     crypto: &[CryptoOrg<'_>],
@@ -156,7 +155,7 @@ impl<'a> Reader<'a, '_> {
         Ok(())
     }
 
-    /// The oldest release that has all that is required.
+    /// Selects the oldest release that supports everything the profiles require.
     fn release(
         &mut self,
         taken: &[(&str, Place<'a>)],
@@ -354,14 +353,14 @@ impl<'a> Reader<'a, '_> {
         Ok(())
     }
 
-    /// The policies that an organisation has here.
+    /// Returns the default policies that this stack gives an organization.
     fn usual(&self, org: &TxOrg<'_>, ordering: bool) -> model::Policies {
         let crypto = org.crypto.and_then(|at| self.crypto.get(at));
-        let node_ous = crypto.is_none_or(|it| it.node_ous);
+        let node_ous = crypto.is_none_or(|matched| matched.node_ous);
         policies::of_org(org.id, node_ous, ordering, line(self.release))
     }
 
-    /// Reads an organisation where a profile uses it, for its orderers or its peers. Gives its index in `made.orgs`.
+    /// Reads an ordering or peer organization of a profile, and returns its index in `made.orgs`.
     fn org(
         &mut self,
         place: &Place<'a>,
@@ -442,8 +441,8 @@ impl<'a> Reader<'a, '_> {
         })
     }
 
-    /// The index of the same organisation in cryptogen's file: by the path of its MSP in cryptogen's tree, else by its
-    /// names, or by a folder of that name. Of two that fit, the one with nodes of the wanted kind.
+    /// Returns the index of the same organization in cryptogen's file. Matches by MSP path in cryptogen's tree first, then by name,
+    /// then by folder name. If two organizations match, prefers the one with the wanted kind of nodes.
     fn matching_crypto_org(
         &self,
         names: &[Option<&str>],
@@ -476,8 +475,8 @@ impl<'a> Reader<'a, '_> {
         })
     }
 
-    /// Two organisations of channels stay two, even if both have the MSP path of one. The second becomes the
-    /// organisation of cryptogen's file with the other kind of nodes, or one that is not in that file.
+    /// Keeps two organizations separate even if they share an MSP path. The second is matched to its [`counterpart`] in cryptogen's
+    /// file, or left unmatched.
     fn separate_shared_msps(&mut self) {
         let mut taken = std::collections::BTreeSet::new();
         let said: Vec<Option<usize>> = self.made.orgs.iter().map(|org| org.crypto).collect();
@@ -490,7 +489,7 @@ impl<'a> Reader<'a, '_> {
         }
     }
 
-    /// Organisations that no profile names: of cryptogen's file, or left out.
+    /// Reads the organizations that no profile uses. Keeps those that cryptogen's file defines, and skips the rest.
     fn read_unused_orgs(&mut self, root: &Place<'a>, notes: &mut Notes) -> Result<(), Diagnostics> {
         for item in notes.list(root, "Organizations")? {
             let word = |key: &str| item.get(key).and_then(|place| place.node.text());
@@ -520,17 +519,19 @@ impl<'a> Reader<'a, '_> {
     }
 }
 
-/// The organisation of cryptogen's file with the same domain, else the same name, and the other kind of nodes.
+/// Finds the organization in cryptogen's file that has the other kind of nodes and the same domain or, failing that, the same name.
 pub fn counterpart(crypto: &[CryptoOrg<'_>], at: usize) -> Option<usize> {
     let org = crypto.get(at)?;
     let find = |same: &dyn Fn(&CryptoOrg<'_>) -> bool| {
-        let other = |it: &CryptoOrg<'_>| it.ordering != org.ordering && same(it);
+        let other =
+            |candidate: &CryptoOrg<'_>| candidate.ordering != org.ordering && same(candidate);
         crypto.iter().position(other)
     };
-    find(&|it| it.domain == org.domain).or_else(|| find(&|it| plain(&it.name) == plain(&org.name)))
+    find(&|candidate| candidate.domain == org.domain)
+        .or_else(|| find(&|candidate| plain(&candidate.name) == plain(&org.name)))
 }
 
-/// The domain in the path of an MSP in cryptogen's tree, and whether its nodes are orderers.
+/// Parses an MSP path in cryptogen's tree. Returns the domain, and whether the organization's nodes are orderers.
 fn of_tree(path: &str) -> Option<(&str, bool)> {
     let mut parts = path.split('/');
     let ordering = parts.find_map(|part| match part {
@@ -542,7 +543,7 @@ fn of_tree(path: &str) -> Option<(&str, bool)> {
     Some((domain, ordering))
 }
 
-/// The options of the stack that the file says.
+/// Returns the stack options that the file sets.
 pub fn options(read: &Configtx<'_>) -> serde_json::Map<String, serde_json::Value> {
     let mut options = read
         .ordering

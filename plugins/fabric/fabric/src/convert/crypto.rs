@@ -1,4 +1,4 @@
-//! `crypto-config.yaml`, from which cryptogen makes keys and certificates: organisations, their nodes and users.
+//! Reads the organizations, nodes and users in `crypto-config.yaml`, from which cryptogen creates keys and certificates.
 
 use chain_plugin_sdk::Diagnostics;
 
@@ -7,48 +7,48 @@ use super::notes::Notes;
 use super::place::Place;
 use super::template::render;
 
-/// Most nodes that an organisation may have, and most users.
+/// The maximum number of nodes, and of users, in one organization.
 const MOST: u64 = 1000;
-/// Most nodes of all organisations.
+/// The maximum number of nodes in all organizations.
 const MOST_NODES: usize = 10_000;
-/// Most names that a certificate may have beside the usual ones.
+/// The maximum number of additional names in a certificate.
 const MOST_NAMES: usize = 100;
 
-/// A node.
+/// A node in `crypto-config.yaml`.
 #[derive(Debug, Clone)]
 pub struct Member {
-    /// Its host name without domain.
+    /// The host name without the domain.
     pub hostname: String,
-    /// Its name in certificates.
+    /// The common name in the node's certificates.
     pub common_name: String,
-    /// Further names.
+    /// Additional subject alternative names.
     pub sans: Vec<String>,
 }
 
-/// An organisation.
+/// An organization in `crypto-config.yaml`.
 #[derive(Debug)]
 pub struct CryptoOrg<'a> {
-    /// Where it stands.
+    /// The location in the file.
     pub place: Place<'a>,
-    /// Whether its nodes are orderers.
+    /// Whether the organization's nodes are orderers.
     pub ordering: bool,
-    /// Its name.
+    /// The value of `Name`.
     pub name: String,
-    /// Its domain, as certificates have it.
+    /// The domain as it appears in certificates.
     pub domain: String,
-    /// The domain as a label.
+    /// The domain converted to a DNS label.
     pub namespace: String,
-    /// Whether roles stand in its certificates.
+    /// Whether certificates encode roles as organizational units (node OUs).
     pub node_ous: bool,
-    /// Its orderers or peers.
+    /// The orderers or peers.
     pub members: Vec<Member>,
-    /// How many users it has beside its Admin.
+    /// The number of users besides Admin.
     pub users: u64,
-    /// Country, province and locality of its certificates.
+    /// The country, province and locality in the organization's certificates.
     pub subject: [Option<String>; 3],
 }
 
-/// Reads the organisations of a file, those that order first.
+/// Reads the organizations in a file, ordering organizations first.
 pub fn read<'a>(root: &Place<'a>, notes: &mut Notes) -> Result<Vec<CryptoOrg<'a>>, Diagnostics> {
     let mut orgs = Vec::new();
     let mut count = 0usize;
@@ -113,14 +113,14 @@ fn org<'a>(
     })
 }
 
-/// The name of a host as certificates and DNS have it.
+/// Converts a host name to the ASCII form that certificates and DNS use.
 pub fn in_ascii(host: &str) -> String {
     let written = plugin_names::domain(host).unwrap_or_else(|| plugin_names::label(host));
     written.into_owned()
 }
 
-/// Tells that keys of another algorithm are not made. From 3.0 on it stands beside what has the keys: the CA, an entry of
-/// `Specs`, the `Template` and the `Users`.
+/// Warns if `PublicKeyAlgorithm` is not ECDSA, the only supported algorithm. Since Fabric 3.0, this key can appear in `CA`, `Template`,
+/// `Users` and each entry of `Specs`.
 fn check_algorithm(of: &Place<'_>, notes: &mut Notes) -> Result<(), Diagnostics> {
     if let Some((algorithm, at)) = notes.text(of, "PublicKeyAlgorithm")?
         && !algorithm.eq_ignore_ascii_case("ecdsa")
@@ -130,8 +130,7 @@ fn check_algorithm(of: &Place<'_>, notes: &mut Notes) -> Result<(), Diagnostics>
     Ok(())
 }
 
-/// Country, province and locality of the CA, which all certificates of the organisation repeat. Other fields have no
-/// effect.
+/// Reads the CA's country, province and locality, which all of the organization's certificates inherit. Other fields have no effect.
 fn authority(place: &Place<'_>, notes: &mut Notes) -> Result<[Option<String>; 3], Diagnostics> {
     let Some(ca) = notes.map(place, "CA")? else {
         return Ok([None, None, None]);
@@ -164,7 +163,7 @@ fn authority(place: &Place<'_>, notes: &mut Notes) -> Result<[Option<String>; 3]
     Ok([said("Country")?, said("Province")?, said("Locality")?])
 }
 
-/// The nodes: those that are listed, then those of the template, as cryptogen has them.
+/// Reads the nodes in cryptogen's order: the entries of `Specs`, then the nodes that `Template` generates.
 fn members(
     place: &Place<'_>,
     domain: &str,
@@ -208,7 +207,11 @@ fn members(
     };
     check_algorithm(&template, notes)?;
     let number = |key: &str, most: u64, notes: &mut Notes| {
-        Ok::<u64, Diagnostics>(notes.number(&template, key, most)?.map_or(0, |it| it.0))
+        Ok::<u64, Diagnostics>(
+            notes
+                .number(&template, key, most)?
+                .map_or(0, |found| found.0),
+        )
     };
     let count = number("Count", MOST, notes)?;
     let start = number("Start", u64::from(u32::MAX), notes)?;
@@ -259,7 +262,10 @@ fn member(
 }
 
 fn push(members: &mut Vec<Member>, member: Member, at: &Place<'_>, notes: &mut Notes) {
-    if members.iter().any(|it| it.hostname == member.hostname) {
+    if members
+        .iter()
+        .any(|existing| existing.hostname == member.hostname)
+    {
         let reason = format!("{} is listed twice and becomes one node", member.hostname);
         notes.warn(at, &reason, "");
     } else {

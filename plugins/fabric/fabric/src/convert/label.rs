@@ -1,11 +1,11 @@
-//! Names of other tools as DNS labels.
+//! Converts names from other tools to DNS labels.
 
 use std::collections::BTreeSet;
 
 use crate::names;
 
-/// The label nearest to a name, which begins with `prefix` where the name does not begin with a letter: dots and capitals
-/// do not stand in one. Other scripts are written as DNS writes them.
+/// Converts a name to the closest DNS label, which cannot contain dots or uppercase letters. Prepends `prefix` if the name does not
+/// start with a letter. Non-ASCII names are encoded as in DNS.
 pub fn label(name: &str, prefix: &str) -> String {
     let name = plugin_names::label(name);
     let clean = |c: char| match c {
@@ -23,7 +23,7 @@ pub fn label(name: &str, prefix: &str) -> String {
     short.trim_end_matches('-').to_owned()
 }
 
-/// A name in a form for comparison: without capitals, hyphens, and `MSP` at its end.
+/// Normalizes a name for comparison: lowercases it, and removes punctuation and a trailing `MSP`.
 pub fn plain(name: &str) -> String {
     let name = plugin_names::label(name).to_ascii_lowercase();
     let text: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
@@ -33,13 +33,13 @@ pub fn plain(name: &str) -> String {
     }
 }
 
-/// The name of an organisation of which only its MSP is known: `Org1MSP` is `org1`.
+/// Derives an organization's name from its MSP ID. For example, `Org1MSP` becomes `org1`.
 pub fn of_msp(id: &str) -> String {
     let short = id.strip_suffix("MSP").unwrap_or(id);
     label(if short.is_empty() { id } else { short }, "org")
 }
 
-/// The first of `wanted` that is not taken, or the last of them with a number; taken from then on.
+/// Returns the first free name in `wanted`, or the last name with a numeric suffix. Adds the result to `taken`.
 pub fn distinct(taken: &mut BTreeSet<String>, wanted: &[String]) -> String {
     let free = wanted.iter().find(|name| !taken.contains(*name)).cloned();
     let name = free.unwrap_or_else(|| {

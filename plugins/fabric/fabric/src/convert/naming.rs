@@ -1,7 +1,7 @@
-//! What organisations are called: under `orgs`, which Kubernetes must take, and in channels.
+//! Chooses each organization's name under `orgs`, which must be valid in Kubernetes, and its MSP ID.
 //!
-//! An MSP id in a file is kept. One that has to be made follows from the organisation alone, so that it does not depend
-//! on the rest of the files; the user gets a note if it is not the obvious one.
+//! An MSP ID from a file is kept. A generated ID is derived from the organization alone, so that it does not depend on the rest of the
+//! files. The user gets a note if the ID is not the obvious one.
 
 use std::collections::BTreeSet;
 
@@ -12,26 +12,26 @@ use super::notes::Notes;
 use super::place::Place;
 use crate::names;
 
-/// Names that are given.
+/// Tracks the names and MSP IDs that are already assigned.
 #[derive(Debug)]
 pub struct Naming {
     names: BTreeSet<String>,
     ids: BTreeSet<String>,
-    /// Names of organisations with peers: one with orderers of the same name gets another id.
+    /// The names of the peer organizations. An ordering organization with the same name gets a different MSP ID.
     peers: BTreeSet<String>,
 }
 
-/// An organisation's names.
+/// The names chosen for an organization.
 #[derive(Debug)]
 pub struct Named {
-    /// Under `orgs`.
+    /// The name under `orgs`.
     pub name: String,
-    /// In channels.
+    /// The MSP ID.
     pub id: String,
 }
 
 impl Naming {
-    /// No name is taken yet. Ids in the files are reserved for their organisations.
+    /// Starts with no names assigned, and reserves the MSP IDs in the files for their organizations.
     pub fn new(crypto: &[CryptoOrg<'_>], tx: &Configtx<'_>) -> Self {
         let said = tx.orgs.iter().map(|org| org.id);
         let with_peers = crypto.iter().filter(|org| !org.ordering);
@@ -42,7 +42,7 @@ impl Naming {
         }
     }
 
-    /// The names of an organisation of cryptogen's file, which configtx.yaml may know as `tx`.
+    /// Chooses the names for an organization from cryptogen's file. `tx` is its entry in `configtx.yaml`, if any.
     pub fn names_of_crypto_org(
         &mut self,
         org: &CryptoOrg<'_>,
@@ -61,7 +61,7 @@ impl Naming {
         };
         let at = org.place.get("Name").unwrap_or_else(|| org.place.clone());
         let id = self.id(tx, &usual, &name, notes);
-        // Other capitals, and characters between words that are left out, need no note.
+        // Changes in case and dropped separators do not need a note.
         let letters = org.name.chars().filter(char::is_ascii_alphanumeric);
         let expected = letters.collect::<String>() + "MSP";
         let made = tx.is_none() && id != org.name && !id.eq_ignore_ascii_case(&expected);
@@ -71,7 +71,7 @@ impl Naming {
         Named { name, id }
     }
 
-    /// The names of an organisation of which configtx.yaml alone tells.
+    /// Chooses the names for an organization that appears only in `configtx.yaml`.
     pub fn names_of_configtx_org(
         &mut self,
         org: &TxOrg<'_>,
@@ -90,7 +90,7 @@ impl Naming {
         Named { name, id }
     }
 
-    /// The id in the file if a channel can have it; else the default one, or one that is free.
+    /// Returns the MSP ID from the file if it is valid. Otherwise returns the default ID, or another free ID.
     fn id(&mut self, tx: Option<&TxOrg<'_>>, usual: &str, name: &str, notes: &mut Notes) -> String {
         let unfit = tx.and_then(|org| names::not_an_msp_id(org.id));
         if let (Some(org), None) = (tx, &unfit) {
@@ -116,7 +116,7 @@ impl Naming {
     }
 }
 
-/// The name that an organisation should get: its own, or that of its domain if its own is not ASCII.
+/// Returns an organization's preferred name: its own name, or its domain if the name is not ASCII.
 fn wanted_name(org: &CryptoOrg<'_>) -> String {
     if org.name.is_ascii() {
         label(&org.name, "org")

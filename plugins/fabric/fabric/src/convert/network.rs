@@ -1,4 +1,4 @@
-//! Organisations of both files as the stack's own: names, namespaces, nodes, who is an anchor.
+//! Merges the organizations of both files into chain entries with names, namespaces, nodes and anchor peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,21 +15,21 @@ use super::org::{Node, Org};
 use super::peers::{USERS, anchors, take_from_peers, usual_peers};
 use super::place::Place;
 
-/// Where orderers listen.
+/// The port that orderers listen on.
 const ORDERER_PORT: u64 = 7050;
 /// The plugin for a single orderer without consensus.
 const SOLO: &str = "orderer_solo";
 
-/// The organisations, and their names by MSP id.
+/// The converted organizations.
 #[derive(Debug)]
 pub struct Orgs {
-    /// As they stand under `orgs`.
+    /// The entries for `orgs`.
     pub entries: Vec<Value>,
-    /// Names by MSP as the file has it, of those that have peers.
+    /// The names of the peer organizations, keyed by their MSP IDs in the file.
     pub with_peers: BTreeMap<String, String>,
 }
 
-/// Puts both files together.
+/// Merges the organizations of `crypto-config.yaml` and `configtx.yaml`.
 pub fn orgs(
     crypto: &[CryptoOrg<'_>],
     tx: &Configtx<'_>,
@@ -47,14 +47,14 @@ pub fn orgs(
             continue;
         }
         let other = joined.get(&index).copied();
-        let of_channels = tx.orgs.iter().find(|it| {
-            let meant = it.crypto == Some(index) || (other.is_some() && it.crypto == other);
-            meant && (other.is_none() || (it.orders && it.has_peers))
+        let of_channels = tx.orgs.iter().find(|entry| {
+            let meant = entry.crypto == Some(index) || (other.is_some() && entry.crypto == other);
+            meant && (other.is_none() || (entry.orders && entry.has_peers))
         });
         let other = other.and_then(|at| crypto.get(at));
         builder.add_crypto_org(org, other, of_channels, notes);
     }
-    for org in tx.orgs.iter().filter(|it| it.crypto.is_none()) {
+    for org in tx.orgs.iter().filter(|org| org.crypto.is_none()) {
         if !crypto.is_empty() {
             let reason = "no organization in crypto-config.yaml matches this one, so its nodes are derived from this file";
             notes.warn(&org.place, reason, "");
@@ -86,15 +86,15 @@ pub fn orgs(
     }
 }
 
-/// Pairs of organisations in cryptogen's file that channels have as one: the index of the one with peers, and of the
-/// one with orderers.
+/// Finds pairs of organizations in cryptogen's file that `configtx.yaml` treats as one. Maps the index of the peer organization to the
+/// index of the ordering organization.
 fn split_organizations(crypto: &[CryptoOrg<'_>], tx: &Configtx<'_>) -> BTreeMap<usize, usize> {
     let used = || tx.orgs.iter().filter(|org| org.orders || org.has_peers);
     let both = used().filter(|org| org.orders && org.has_peers);
     let pair = |org: &TxOrg<'_>| {
         let at = org.crypto?;
         let other = counterpart(crypto, at)?;
-        if used().any(|it| it.crypto == Some(other)) {
+        if used().any(|entry| entry.crypto == Some(other)) {
             return None;
         }
         let orders = crypto.get(at)?.ordering;
@@ -110,7 +110,7 @@ struct Builder<'a> {
 }
 
 impl<'a> Builder<'a> {
-    /// An organisation of cryptogen's file; `orderers` is the part of it that orders, where that stands there by itself.
+    /// Adds an organization from cryptogen's file. `orderers` is its ordering part, if the file lists that part separately.
     fn add_crypto_org(
         &mut self,
         org: &CryptoOrg<'_>,
@@ -118,8 +118,8 @@ impl<'a> Builder<'a> {
         tx: Option<&'a TxOrg<'a>>,
         notes: &mut Notes,
     ) {
-        let some_order = self.tx.orgs.iter().any(|it| it.orders);
-        if org.ordering && some_order && !tx.is_some_and(|it| it.orders) {
+        let some_order = self.tx.orgs.iter().any(|entry| entry.orders);
+        if org.ordering && some_order && !tx.is_some_and(|entry| entry.orders) {
             let reason = "skipped: no converted profile uses this organization for ordering";
             notes.ignore(&org.place, reason, "");
             return;
@@ -136,7 +136,8 @@ impl<'a> Builder<'a> {
             notes.inform(&at, &message);
         }
         let mut members = org.members.clone();
-        let mut other = orderers.map(|it| self.nodes(&it.members, &namespace, &it.place, notes));
+        let mut other =
+            orderers.map(|part| self.nodes(&part.members, &namespace, &part.place, notes));
         if let Some(tx) = tx.filter(|tx| tx.orders && !org.ordering && other.is_none()) {
             other = self.orderers(tx, &namespace, &org.domain, notes);
             for orderer in other.iter_mut().flatten() {
@@ -144,7 +145,7 @@ impl<'a> Builder<'a> {
             }
         }
         let made = self.nodes(&members, &namespace, &org.place, notes);
-        let orders = org.ordering || tx.is_some_and(|it| it.orders);
+        let orders = org.ordering || tx.is_some_and(|entry| entry.orders);
         let (orderers, peers) = if org.ordering {
             (Some(made), None)
         } else {
@@ -164,7 +165,7 @@ impl<'a> Builder<'a> {
         self.orgs.push(Org {
             name,
             id,
-            said: tx.map(|it| it.id),
+            said: tx.map(|entry| entry.id),
             namespace,
             domain: org.domain.clone(),
             ordering: orders,
@@ -198,7 +199,7 @@ impl<'a> Builder<'a> {
             }
             let host = format!("{name}.{namespace}");
             let hostname = in_ascii(&member.hostname);
-            // These stand in each certificate anyway.
+            // Every certificate already includes these names.
             let own = [
                 name.clone(),
                 host.clone(),
@@ -224,7 +225,7 @@ impl<'a> Builder<'a> {
         made
     }
 
-    /// An organisation of which only configtx.yaml tells.
+    /// Adds an organization that appears only in `configtx.yaml`.
     fn add_configtx_org(&mut self, org: &'a TxOrg<'a>, notes: &mut Notes) {
         let namespace = org.domain.map(|domain| label(domain, "org"));
         let Named { name, id } =
@@ -237,13 +238,13 @@ impl<'a> Builder<'a> {
         } else {
             None
         };
-        // Samples have their organisation of orderers under Application as well, where it has nothing to do.
+        // Fabric's samples also list their ordering organization under `Application`, although it has no peers.
         let has_peers = org.has_peers && !(org.of_orderers && org.anchors.is_empty());
         if has_peers {
             let reason = "no crypto-config.yaml defines the peers of this organization; using the default number";
             notes.inform(&org.place, reason);
         }
-        // Who orders has peers and users only where they are said.
+        // An ordering organization has no peers or users by default, so set them explicitly.
         let both = org.orders && has_peers;
         self.orgs.push(Org {
             name,
@@ -261,7 +262,8 @@ impl<'a> Builder<'a> {
         });
     }
 
-    /// The orderers of an organisation of which cryptogen's file names none; nothing where configtx.yaml tells none either.
+    /// Derives an organization's orderers from `configtx.yaml` when cryptogen's file lists none. Returns `None` if neither file lists
+    /// any.
     fn orderers(
         &self,
         org: &TxOrg<'_>,
@@ -280,7 +282,7 @@ impl<'a> Builder<'a> {
         Some(told)
     }
 
-    /// The orderers of an organisation by the consenters' certificates and hosts, else by addresses.
+    /// Derives an organization's orderers from the consenters' certificates and hosts, or else from the orderer addresses.
     fn orderers_of_file(
         &self,
         org: &TxOrg<'_>,
@@ -291,7 +293,7 @@ impl<'a> Builder<'a> {
         let Some(ordering) = &self.tx.ordering else {
             return Vec::new();
         };
-        let alone = self.tx.orgs.iter().filter(|it| it.orders).count() == 1;
+        let alone = self.tx.orgs.iter().filter(|entry| entry.orders).count() == 1;
         let known = org.domain.is_some() || org.crypto.is_some();
         let mut hosts: Vec<&str> = Vec::new();
         for consenter in &ordering.consenters {
@@ -323,7 +325,7 @@ impl<'a> Builder<'a> {
                     .any(|other| other.hostname == first && other.common_name != host);
                 String::from(if is_taken { short } else { first })
             };
-            if !members.iter().any(|it| it.hostname == hostname) {
+            if !members.iter().any(|member| member.hostname == hostname) {
                 members.push(Member {
                     hostname,
                     common_name: host.to_owned(),
@@ -334,7 +336,8 @@ impl<'a> Builder<'a> {
         self.nodes(&members, namespace, &org.place, notes)
     }
 
-    /// Notes consenters that are no known orderer, and orderers that are no consenter: here every orderer is one.
+    /// Adds notes for consenters that match no orderer, and for orderers that are not consenters. In this stack, every orderer is a
+    /// consenter.
     fn compare_consenters(&mut self, notes: &mut Notes) {
         let Some(ordering) = &self.tx.ordering else {
             return;
@@ -385,9 +388,13 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// Notes the addresses of orderers that have no effect.
+    /// Adds notes for orderer addresses that have no effect.
     fn compare_addresses(&self, notes: &mut Notes) {
-        let addresses = self.tx.ordering.iter().flat_map(|it| &it.addresses);
+        let addresses = self
+            .tx
+            .ordering
+            .iter()
+            .flat_map(|ordering| &ordering.addresses);
         let endpoints = self.tx.orgs.iter().filter(|org| org.orders);
         let endpoints = endpoints.flat_map(|org| &org.endpoints);
         for (text, place) in addresses.chain(endpoints) {
@@ -415,8 +422,8 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// Keeps a single orderer with solo: the one at the address in the file, else the first. The files of samples list
-    /// more, for their other profiles.
+    /// Keeps only one orderer for solo: the orderer at the address in the file, or else the first. Fabric's sample files list more
+    /// orderers for their other profiles.
     fn keep_one_solo_orderer(&mut self, notes: &mut Notes) {
         let Some(ordering) = &self.tx.ordering else {
             return;
@@ -444,7 +451,12 @@ impl<'a> Builder<'a> {
             orderers.and_then(|all| all.get(*n))
         };
         let said = |place: &&(usize, usize)| {
-            node(place).is_some_and(|it| it.known.iter().any(|name| hosts.contains(&name.as_str())))
+            node(place).is_some_and(|orderer| {
+                orderer
+                    .known
+                    .iter()
+                    .any(|name| hosts.contains(&name.as_str()))
+            })
         };
         let Some(chosen) = all.iter().find(said).or_else(|| all.first()).copied() else {
             return;
@@ -454,9 +466,16 @@ impl<'a> Builder<'a> {
                 .orgs
                 .get(place.0)
                 .map_or("", |org| org.namespace.as_str());
-            format!("{}.{org}", node(place).map_or("", |it| it.name.as_str()))
+            format!(
+                "{}.{org}",
+                node(place).map_or("", |orderer| orderer.name.as_str())
+            )
         };
-        let left: Vec<String> = all.iter().filter(|it| **it != chosen).map(name).collect();
+        let left: Vec<String> = all
+            .iter()
+            .filter(|position| **position != chosen)
+            .map(name)
+            .collect();
         let reason = format!(
             "solo runs only one orderer, {}; skipped: {}",
             name(&chosen),
@@ -480,7 +499,7 @@ impl<'a> Builder<'a> {
     }
 }
 
-/// The name of a consenter in its certificate, else the host that is dialled.
+/// Returns the common name of a consenter's certificate, or else its host.
 fn common_name<'a>(consenter: &Consenter<'a>) -> Option<&'a str> {
     let host = || consenter.host.as_ref().map(|(host, _)| *host);
     consenter.path.map(|(name, _)| name).or_else(host)

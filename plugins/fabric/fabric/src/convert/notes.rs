@@ -1,7 +1,7 @@
-//! Notes for the user about the files: which key has no effect, on which line, and why.
+//! Collects notes for the user about the converted files, such as which key has no effect, on which line, and why.
 //!
-//! A key that was read is marked; in the end there is a note for every key without a mark. Marks are of places in the
-//! text, so a YAML anchor that one profile uses counts as read everywhere.
+//! Each key is marked when it is read, and every unmarked key produces a note at the end. Marks refer to positions in the text, so a
+//! YAML anchor that one profile uses counts as read everywhere.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +11,13 @@ use plugin_yaml::Kind;
 
 use super::place::{Id, Place};
 
-/// Code of all of them.
+/// The diagnostic code of all notes.
 const CODE: &str = "convert";
 
-/// Most items of a list, and most profiles.
+/// The maximum number of items in a list, and of profiles.
 pub const MOST: usize = 1000;
 
-/// Sections of configtx.yaml that are there to be referred to.
+/// Sections of `configtx.yaml` that exist only to be referenced by profiles.
 const SHARED: [&str; 5] = [
     "Capabilities",
     "Application",
@@ -37,7 +37,7 @@ pub struct Notes {
 }
 
 impl Notes {
-    /// None yet, about files of these names.
+    /// Creates an empty set of notes for the named files.
     pub fn new(files: Vec<String>) -> Self {
         Self {
             files,
@@ -45,7 +45,7 @@ impl Notes {
         }
     }
 
-    /// The value under a key, which thereby is read.
+    /// Returns the value of a key, and marks the key as read.
     pub fn take<'a>(&mut self, at: &Place<'a>, key: &str) -> Option<Place<'a>> {
         let place = at.get(key)?;
         self.read.insert(place.id());
@@ -57,7 +57,7 @@ impl Notes {
         self.read.insert(place.id());
     }
 
-    /// A text under a key; a number counts as one.
+    /// Reads a key as a string. A number is also accepted.
     pub fn text<'a>(
         &mut self,
         at: &Place<'a>,
@@ -72,7 +72,7 @@ impl Notes {
         }
     }
 
-    /// A number under a key.
+    /// Reads a key as a number from 0 to `most`.
     pub fn number<'a>(
         &mut self,
         at: &Place<'a>,
@@ -91,7 +91,7 @@ impl Notes {
         }
     }
 
-    /// A truth value under a key.
+    /// Reads a key as a Boolean.
     pub fn boolean(&mut self, at: &Place<'_>, key: &str) -> Result<Option<bool>, Diagnostics> {
         let Some(place) = self.take(at, key) else {
             return Ok(None);
@@ -102,7 +102,7 @@ impl Notes {
         }
     }
 
-    /// The items of a list under a key. One map is a list of it; an empty one is an empty list.
+    /// Reads a key as a list. A single mapping counts as a one-item list, and an empty mapping as an empty list.
     pub fn list<'a>(&mut self, at: &Place<'a>, key: &str) -> Result<Vec<Place<'a>>, Diagnostics> {
         let Some(place) = self.take(at, key) else {
             return Ok(Vec::new());
@@ -114,12 +114,12 @@ impl Notes {
             }
             Kind::List(_) => Ok(place.items()),
             Kind::Map(entries) if entries.is_empty() => Ok(Vec::new()),
-            // The readers of Go take one thing for the list of it.
+            // Fabric's Go parsers accept a single value in place of a list.
             _ => Ok(vec![place]),
         }
     }
 
-    /// The words of a list under a key, or the only one, which needs no list.
+    /// Reads a key as a list of strings. A single string counts as a one-item list.
     pub fn words<'a>(
         &mut self,
         at: &Place<'a>,
@@ -140,13 +140,13 @@ impl Notes {
             .collect()
     }
 
-    /// A map under a key; an empty list is none.
+    /// Reads a key as a mapping. An empty list counts as a missing key.
     pub fn map<'a>(&mut self, at: &Place<'a>, key: &str) -> Result<Option<Place<'a>>, Diagnostics> {
         let Some(mut place) = self.take(at, key) else {
             return Ok(None);
         };
         match place.items().as_slice() {
-            // And a list of one for that.
+            // Fabric's Go parsers also accept a one-item list in place of a mapping.
             [only] => place = only.clone(),
             [] if matches!(place.node.kind, Kind::List(_)) => return Ok(None),
             _ => {}
@@ -155,7 +155,7 @@ impl Notes {
         Ok(Some(place))
     }
 
-    /// Whether something is a map.
+    /// Fails if the value is not a mapping.
     pub fn is_map(&self, place: &Place<'_>) -> Result<(), Diagnostics> {
         match &place.node.kind {
             Kind::Map(_) => Ok(()),
@@ -163,24 +163,24 @@ impl Notes {
         }
     }
 
-    /// Warns that a key has no effect, with all below it.
+    /// Warns that a key and everything under it have no effect.
     pub fn ignore(&mut self, place: &Place<'_>, reason: &str, hint: &str) {
         if self.ignored.insert(place.id()) {
             self.warn(place, reason, hint);
         }
     }
 
-    /// A warning about something that is read.
+    /// Adds a warning about a value that was read.
     pub fn warn(&mut self, place: &Place<'_>, reason: &str, hint: &str) {
         self.add(place, Severity::Warning, reason, hint);
     }
 
-    /// Information about one place in a file.
+    /// Adds an informational note about a location in a file.
     pub fn inform(&mut self, place: &Place<'_>, message: &str) {
         self.add(place, Severity::Info, message, "");
     }
 
-    /// Information about the files as a whole.
+    /// Adds an informational note about the files as a whole.
     pub fn inform_about_all(&mut self, message: &str) {
         let note = Diagnostic {
             severity: Severity::Info,
@@ -190,7 +190,7 @@ impl Notes {
     }
 
     fn add(&mut self, place: &Place<'_>, severity: Severity, reason: &str, hint: &str) {
-        // Several profiles may bring one thing.
+        // Several profiles may refer to the same value; report it once.
         if !self.said.insert((place.id(), reason.to_owned())) {
             return;
         }
@@ -210,7 +210,7 @@ impl Notes {
         format!("{file} line {line}: {pointer}{colon}{reason}")
     }
 
-    /// The error for something that cannot be read.
+    /// Returns the error for an invalid value, with its file location.
     pub fn refuse(&self, place: &Place<'_>, message: &str, hint: &str) -> Diagnostics {
         let mut all = refuse_with(CODE, &place.pointer, self.located(place, message), hint);
         for one in all.iter_mut().filter(|_| hint.is_empty()) {
@@ -254,7 +254,7 @@ impl Notes {
         })
     }
 
-    /// All of them, in the order of files and lines.
+    /// Returns all notes, sorted by file and line.
     pub fn done(mut self) -> Diagnostics {
         self.all.sort_by_key(|(file, line, _)| (*file, *line));
         self.all.into_iter().map(|(_, _, note)| note).collect()

@@ -1,4 +1,4 @@
-//! The section `Orderer` of a profile: consensus type, consenters and batches.
+//! Reads the `Orderer` section of a profile: consensus type, consenters and batch settings.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::Release;
@@ -7,21 +7,21 @@ use serde_json::{Map, Value, json};
 use super::notes::Notes;
 use super::place::Place;
 
-/// Kinds of ordering.
+/// A consensus type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Consensus {
-    /// One orderer.
+    /// A single orderer.
     Solo,
-    /// Brokers order.
+    /// Ordering through Kafka brokers.
     Kafka,
-    /// Raft.
+    /// Raft (`etcdraft`).
     Raft,
     /// `SmartBFT`.
     Bft,
 }
 
 impl Consensus {
-    /// What a section says; `solo` when it does not say, as with configtxgen.
+    /// Reads `OrdererType` from a section. Defaults to `solo`, as configtxgen does.
     pub fn of(at: &Place<'_>, notes: &mut Notes) -> Result<Self, Diagnostics> {
         let Some((text, place)) = notes.text(at, "OrdererType")? else {
             return Ok(Self::Solo);
@@ -57,42 +57,42 @@ impl Consensus {
     }
 }
 
-/// An orderer of a channel.
+/// A consenter in a profile.
 #[derive(Debug)]
 pub struct Consenter<'a> {
-    /// Where it stands.
+    /// The location in the file.
     pub place: Place<'a>,
-    /// What others dial.
+    /// The host that other nodes connect to.
     pub host: Option<(&'a str, Place<'a>)>,
-    /// The port of that.
+    /// The port that other nodes connect to.
     pub port: Option<(u64, Place<'a>)>,
-    /// Its organisation, where that is said.
+    /// The MSP ID of the consenter's organization, if specified.
     pub msp_id: Option<&'a str>,
-    /// Its name in certificates and its domain, of the path of its certificate in cryptogen's tree.
+    /// The common name and the domain, parsed from the certificate's path in cryptogen's tree.
     pub path: Option<(&'a str, &'a str)>,
 }
 
-/// What a section says.
+/// The parsed contents of an `Orderer` section.
 #[derive(Debug)]
 pub struct Ordering<'a> {
-    /// The service `orderer`.
+    /// The entry for the `orderer` service.
     pub service: Value,
-    /// How many brokers there are, where brokers order.
+    /// The number of brokers, if the consensus type is Kafka.
     pub brokers: Option<usize>,
-    /// Options of the stack.
+    /// The stack options that the section sets.
     pub options: Map<String, Value>,
-    /// Orderers.
+    /// The listed consenters.
     pub consenters: Vec<Consenter<'a>>,
-    /// Their addresses.
+    /// The orderer addresses, with their file locations.
     pub addresses: Vec<(&'a str, Place<'a>)>,
 }
 
-/// Most bytes that a block may be asked to have here.
+/// The largest block size that can be configured, in bytes.
 const MOST_BYTES: u64 = 102_760_448;
-/// Fewest.
+/// The smallest block size that can be configured, in bytes.
 const LEAST_BYTES: u64 = 1024;
 
-/// Reads the section of the profile that is taken.
+/// Reads the `Orderer` section of the selected profile.
 pub fn read<'a>(
     at: &Place<'a>,
     consensus: Consensus,
@@ -178,10 +178,10 @@ fn ignore_section(section: &Place<'_>, consensus: Consensus, notes: &mut Notes) 
     notes.ignore(section, &reason, "");
 }
 
-/// Why an option for cutting blocks is left out with BFT.
+/// The note for a batch setting that BFT ignores.
 const NOT_OF_BFT: &str = "ignored: BFT orderers cut blocks by RequestBatchMaxInterval, MaxMessageCount and AbsoluteMaxBytes";
 
-/// The options for cutting blocks, with configtxgen's defaults. BFT reads some of them only.
+/// Reads the batch settings, with configtxgen's defaults. BFT uses only some of them.
 fn batch(at: &Place<'_>, bft: bool, notes: &mut Notes) -> Result<Map<String, Value>, Diagnostics> {
     let mut options = Map::new();
     let timeout = match notes.text(at, "BatchTimeout")? {
@@ -257,7 +257,7 @@ fn duration(text: &str) -> bool {
             .all(|part| ["", ".", "ms", "s", "m", "h"].contains(&part))
 }
 
-/// Bytes, as `98 MB`, `512k` or a number.
+/// Parses a size in bytes, such as `98 MB`, `512k` or a plain number.
 fn size(text: &str) -> Option<u64> {
     let digits = text.trim_start_matches(|c: char| c.is_ascii_digit());
     let number = text.get(..text.len().saturating_sub(digits.len()))?;
@@ -272,24 +272,22 @@ fn size(text: &str) -> Option<u64> {
     number.checked_mul(unit)
 }
 
-/// What kind of value an option has.
+/// The type of a consensus option's value.
 #[derive(Debug, Clone, Copy)]
 enum ValueKind {
-    /// A length of time.
     Duration,
-    /// A number.
     Number,
-    /// Bytes.
+    /// A size in bytes.
     Size,
-    /// A switch.
+    /// A Boolean.
     Switch,
-    /// Whether leaders change, by number or by word.
+    /// The leader rotation mode, as a number or a name.
     Rotation,
-    /// No option here.
+    /// The key has no corresponding option in this stack.
     None,
 }
 
-/// Options of Raft: key, name, form.
+/// The Raft options: key in `configtx.yaml`, option name and value type.
 const RAFT: [(&str, &str, ValueKind); 5] = [
     ("TickInterval", "tickInterval", ValueKind::Duration),
     ("ElectionTick", "electionTick", ValueKind::Number),
@@ -302,10 +300,10 @@ const RAFT: [(&str, &str, ValueKind); 5] = [
     ),
 ];
 
-/// What a batch is when nothing is said: requests, bytes.
+/// The default batch limits: the number of requests and the size in bytes.
 const BATCH: [Option<u64>; 2] = [Some(100), Some(10 * 1024 * 1024)];
 
-/// Options of `SmartBFT`.
+/// The `SmartBFT` options, in the same form as [`RAFT`].
 const BFT: [(&str, &str, ValueKind); 18] = [
     ("RequestBatchMaxCount", "", ValueKind::None),
     ("RequestBatchMaxBytes", "", ValueKind::None),
@@ -439,7 +437,7 @@ fn consenters<'a>(
     Ok(all)
 }
 
-/// The name of the orderer and its domain in a path of cryptogen's tree.
+/// Extracts the orderer's name and domain from a path in cryptogen's tree.
 fn of_tree(path: &str) -> Option<(&str, &str)> {
     let mut parts = path
         .split('/')

@@ -1,4 +1,4 @@
-//! An organisation as it stands under `orgs`.
+//! Builds an organization's entry under `orgs`.
 
 use std::collections::BTreeSet;
 
@@ -6,50 +6,50 @@ use serde_json::{Map, Value, json};
 
 use crate::names;
 
-/// A node.
+/// A converted orderer or peer.
 #[derive(Debug)]
 pub struct Node {
-    /// Its name.
+    /// The name in the chain file.
     pub name: String,
-    /// Names by which other files know it.
+    /// The names that the source files use for the node.
     pub known: Vec<String>,
-    /// Further names of its certificate.
+    /// Additional subject alternative names.
     pub sans: Vec<String>,
-    /// Whether it is an anchor peer.
+    /// Whether the node is an anchor peer.
     pub anchor: bool,
 }
 
-/// An organisation.
+/// A converted organization.
 #[derive(Debug)]
 pub struct Org<'a> {
-    /// Its name.
+    /// The name in the chain file.
     pub name: String,
-    /// Its name in channels.
+    /// The MSP ID.
     pub id: String,
-    /// What configtx.yaml calls it there.
+    /// The original MSP ID in `configtx.yaml`.
     pub said: Option<&'a str>,
-    /// Its namespace.
+    /// The Kubernetes namespace.
     pub namespace: String,
-    /// Its domain.
+    /// The domain used in certificates.
     pub domain: String,
-    /// Whether it orders.
+    /// Whether this is an ordering organization.
     pub ordering: bool,
-    /// Its orderers, where they are known.
+    /// The orderers, if the files define them.
     pub orderers: Option<Vec<Node>>,
-    /// Its peers, where they are known.
+    /// The peers, if the files define them.
     pub peers: Option<Vec<Node>>,
-    /// How many users it has, where that is known.
+    /// The number of users, if the files define it.
     pub users: Option<u64>,
     /// The names of the users in the folder with existing keys, without Admin.
     pub imported_users: BTreeSet<String>,
-    /// Whether roles stand in its certificates.
+    /// Whether certificates encode roles as organizational units (node OUs).
     pub node_ous: bool,
-    /// Country, province and locality of its certificates.
+    /// The country, province and locality in the organization's certificates.
     pub subject: [Option<String>; 3],
 }
 
 impl Org<'_> {
-    /// As it stands under `orgs`: what is usual is not said.
+    /// Returns the entry for `orgs`, omitting default values.
     pub fn entry(&self) -> Value {
         let mut entry = Map::new();
         let mut put = |key: &str, value: Value| {
@@ -73,7 +73,7 @@ impl Org<'_> {
             ("peers", "peer", &self.peers),
         ] {
             if let Some(nodes) = nodes {
-                // Who orders has no peers unless some are said.
+                // An ordering organization has no peers by default.
                 if !(nodes.is_empty() && self.ordering && key == "peers") {
                     put(key, listed(word, nodes));
                 }
@@ -99,7 +99,7 @@ impl Org<'_> {
     }
 }
 
-/// A number if all nodes have default settings, else a list.
+/// Returns the node count if all nodes have default settings, or else a list of the nodes.
 fn listed(word: &str, nodes: &[Node]) -> Value {
     let plain = |(index, node): (usize, &Node)| {
         node.name == format!("{word}{index}") && node.sans.is_empty() && !node.anchor

@@ -1,4 +1,4 @@
-//! Peers that only configtx.yaml mentions, and anchor peers.
+//! Handles anchor peers, and peers that only `configtx.yaml` mentions.
 
 use super::configtx::{Configtx, TxOrg};
 use super::crypto::Member;
@@ -6,13 +6,13 @@ use super::notes::Notes;
 use super::org::{Node, Org};
 use super::place::Place;
 
-/// Where peers listen.
+/// The port that peers listen on.
 const PEER_PORT: u64 = 7051;
-/// Most peers that are made up to the one that is an anchor.
+/// The maximum number of peers to infer from an anchor peer's name.
 const MOST_PEERS: u32 = 1000;
-/// How many peers an organisation has that says nothing.
+/// The default number of peers in an organization.
 const PEERS: u32 = 2;
-/// How many users such an organisation has beside its Admin.
+/// The default number of users besides Admin.
 pub const USERS: u64 = 1;
 
 /// Removes an orderer from the nodes under `PeerOrgs`, where Fablo lists it. The orderer keeps the names of that entry.
@@ -72,7 +72,7 @@ pub fn anchors(tx: &Configtx<'_>, orgs: &mut [Org<'_>], notes: &mut Notes) {
             .filter(|(_, node)| node.anchor)
             .map(|(index, _)| index)
             .collect();
-        // The first one is the anchor anyway.
+        // The first peer is the anchor peer by default.
         if anchors == [0]
             && let Some(first) = org.peers.iter_mut().flatten().next()
         {
@@ -81,8 +81,8 @@ pub fn anchors(tx: &Configtx<'_>, orgs: &mut [Org<'_>], notes: &mut Notes) {
     }
 }
 
-/// The peers of an organisation of which only anchor peers are known: all up to the last of them. None if that is the
-/// first peer.
+/// Infers an organization's peers from its anchor peers: `peer0` up to the highest-numbered anchor. Returns `None` if that anchor is
+/// `peer0`.
 fn peers_up_to_last_anchor(
     anchors: &[(&str, Option<u64>, Place<'_>)],
     namespace: &str,
@@ -97,13 +97,13 @@ fn peers_up_to_last_anchor(
     (last > 0).then(|| first_peers(last.saturating_add(1), namespace, domain))
 }
 
-/// The default number of peers, or all up to the last anchor peer.
+/// Returns all peers up to the highest-numbered anchor peer, or else the default number of peers.
 pub fn usual_peers(org: &TxOrg<'_>, namespace: &str, domain: &str) -> Vec<Node> {
     peers_up_to_last_anchor(&org.anchors, namespace, domain)
         .unwrap_or_else(|| first_peers(PEERS, namespace, domain))
 }
 
-/// The first peers, which are known by their old names too.
+/// Returns `count` peers, starting with `peer0`. Each also keeps its cryptogen host name.
 fn first_peers(count: u32, namespace: &str, domain: &str) -> Vec<Node> {
     let node = |n: u32| {
         let name = format!("peer{n}");

@@ -1,28 +1,28 @@
-//! A value of a file, and where it stands.
+//! A YAML value together with its location.
 
 use plugin_yaml::{Kind, Mark, Node};
 
-/// What is one thing in the files.
+/// Identifies a value by its file, its position, and whether it is a list item.
 pub type Id = (usize, Mark, bool);
 
-/// A value of one of the files.
+/// A value in one of the input files, with its location.
 #[derive(Debug, Clone)]
 pub struct Place<'a> {
-    /// The value.
+    /// The YAML value.
     pub node: &'a Node,
-    /// Which file.
+    /// The index of the file.
     pub file: usize,
-    /// Where its key stands, or where it begins in a list. What an alias or a merge key brought is where it was written,
-    /// so one place is one thing in the file.
+    /// The position of the value's key, or of the value itself if it is a list item. A value from an alias or a merge key has the
+    /// position of its definition, so all of its uses share one position.
     pub mark: Mark,
-    /// Whether it is an item of a list: a map in a list begins where its first key does.
+    /// Whether the value is a list item. This distinguishes a mapping in a list from its first key, which has the same position.
     item: bool,
-    /// Where it is used, as a JSON pointer.
+    /// The JSON pointer to where the value is used.
     pub pointer: String,
 }
 
 impl<'a> Place<'a> {
-    /// A whole file.
+    /// Returns the top-level value of a file.
     pub fn root(file: usize, node: &'a Node) -> Self {
         Self {
             node,
@@ -33,8 +33,8 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// The value under a key that has one; of a list of one map, that map. Fabric's tools tell capitals and small letters of
-    /// their own keys apart no more than this, and one thing from a list of it as little.
+    /// Returns the value of a key, unless it is null. Like Fabric's tools, ignores the case of the key and unwraps a list that contains
+    /// a single mapping.
     pub fn get(&self, key: &str) -> Option<Self> {
         self.entries()
             .into_iter()
@@ -43,7 +43,7 @@ impl<'a> Place<'a> {
             .filter(|place| !place.node.is_null())
     }
 
-    /// The map in a list that holds nothing else.
+    /// Returns the only item of a list, if that item is a mapping.
     fn only(&self) -> Option<Self> {
         let [only] = self.node.items() else {
             return None;
@@ -52,7 +52,7 @@ impl<'a> Place<'a> {
         is_map.then(|| self.items()).and_then(|mut all| all.pop())
     }
 
-    /// All keys of a map with their values.
+    /// Returns the keys and values of a mapping.
     pub fn entries(&self) -> Vec<(&'a str, Self)> {
         let entries = self.node.entries().iter();
         entries
@@ -70,7 +70,7 @@ impl<'a> Place<'a> {
             .collect()
     }
 
-    /// The items of a list.
+    /// Returns the items of a list.
     pub fn items(&self) -> Vec<Self> {
         let items = self.node.items().iter().enumerate();
         items
@@ -84,7 +84,7 @@ impl<'a> Place<'a> {
             .collect()
     }
 
-    /// What is one thing, however often it is used.
+    /// Returns an ID that is the same for all uses of this value.
     pub fn id(&self) -> Id {
         (self.file, self.mark, self.item)
     }

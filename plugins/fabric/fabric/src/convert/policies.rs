@@ -1,4 +1,4 @@
-//! Compares policies and ACLs with those that channels have here.
+//! Compares the policies and ACLs in `configtx.yaml` with this stack's defaults.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use fabric_channel::policy;
 use super::notes::Notes;
 use super::place::Place;
 
-/// The policies under a key that are not the usual ones: name, rule, place.
+/// Returns the name, rule and location of each policy under `at` that differs from `usual`.
 pub fn unusual<'a>(
     at: &Place<'a>,
     usual: &Policies,
@@ -54,7 +54,7 @@ pub fn unusual<'a>(
     Ok(found)
 }
 
-/// Notes the policies under a key that have no effect.
+/// Adds a note for each policy under `at` that has no effect.
 pub fn compare(at: &Place<'_>, usual: &Policies, notes: &mut Notes) -> Result<(), Diagnostics> {
     for (name, _, place) in unusual(at, usual, notes)? {
         let reason = match usual.get(name) {
@@ -66,7 +66,7 @@ pub fn compare(at: &Place<'_>, usual: &Policies, notes: &mut Notes) -> Result<()
     Ok(())
 }
 
-/// The policies that an organisation has here.
+/// Returns the policies that this stack gives an organization.
 pub fn of_org(msp_id: &str, node_ous: bool, ordering: bool, release: Release) -> Policies {
     let org = Organization {
         name: msp_id.to_owned(),
@@ -87,7 +87,7 @@ pub fn of_org(msp_id: &str, node_ous: bool, ordering: bool, release: Release) ->
     }
 }
 
-/// Calls that writers may make by default; all others are for readers.
+/// The resources that require the `Writers` policy by default. All others require `Readers`.
 const WRITERS: [&str; 7] = [
     "_lifecycle/CheckCommitReadiness",
     "_lifecycle/CommitChaincodeDefinition",
@@ -97,10 +97,10 @@ const WRITERS: [&str; 7] = [
     "peer/ChaincodeToChaincode",
     "cscc/SimulateConfigTreeUpdate",
 ];
-/// Prefixes of calls that readers may make by default.
+/// The prefixes of the resources that require the `Readers` policy by default.
 const READERS: [&str; 4] = ["lscc/", "qscc/", "cscc/", "event/"];
 
-/// Notes the ACLs that are not the default ones.
+/// Adds a note for each ACL that differs from the default.
 pub fn access(application: &Place<'_>, notes: &mut Notes) -> Result<(), Diagnostics> {
     let Some(all) = notes.map(application, "ACLs")? else {
         return Ok(());

@@ -1,12 +1,10 @@
-//! The part of Go's templates that names of hosts are made of: text with `{{.Variable}}` in it.
+//! The subset of Go templates that cryptogen's host names use: text with `{{.Variable}}` placeholders.
 
-/// Longest text that one may make; no name of a host is longer.
+/// The maximum length of the output, which is the maximum length of a host name.
 const MOST: usize = 253;
 
-/// The text with the values of its variables.
-///
-/// # Errors
-/// Why not, as half a sentence: an action that is no variable, a variable that is not there, a text that is too long.
+/// Substitutes `variables` into a template. Fails if an action is not a variable, if a variable is unknown, or if the output is too
+/// long. The error is a sentence fragment.
 pub fn render(template: &str, variables: &[(&str, &str)]) -> Result<String, String> {
     let mut made = String::new();
     let mut rest = template;
@@ -15,7 +13,7 @@ pub fn render(template: &str, variables: &[(&str, &str)]) -> Result<String, Stri
         let Some((action, after)) = after.split_once("}}") else {
             return Err("`{{` without `}}`".to_owned());
         };
-        // A dash takes the white space beside the action away.
+        // A dash trims the whitespace next to the action.
         let (trims_before, action) = match action.strip_prefix("- ") {
             Some(action) => (true, action),
             None => (false, action),

@@ -70,7 +70,7 @@ fn named_prefix(folder: &Folder) -> &str {
         .unwrap_or_default()
 }
 
-/// Adds the indexes of the named folder, and of the main package below it. A main package without indexes uses those of its module.
+/// Adds the indexes of the named folder, and of the main package below it. A main package without indexes uses its module's indexes.
 fn read_source_indexes(
     folder: &Folder,
     chaincode: &mut Chaincode,
@@ -103,7 +103,8 @@ fn read_source_indexes(
     Ok(())
 }
 
-/// The part of the entry that cannot be derived from the chaincode, for amendments. The host knows folders by their digests.
+/// Returns the keys of the entry that an amendment cannot reconstruct from the chaincode. Folders are reduced to their digests, by
+/// which the host identifies them.
 fn file_keys(entry: &input::Chaincode) -> input::Chaincode {
     let reference = |folder: &Folder| Folder {
         digest: folder.digest.clone(),

@@ -1,4 +1,4 @@
-//! Checks for name clashes between Services of a namespace, and for names that Kubernetes refuses.
+//! Checks for Service name clashes within a namespace, and for names that Kubernetes rejects.
 
 use std::collections::BTreeMap;
 
@@ -9,20 +9,21 @@ use fabric_service::{Network, kind};
 use super::orgs::Org;
 use crate::exposure::main_port;
 
-/// Refuses a new organisation in the namespace of an existing one that is no longer listed: its pods and volumes would
-/// have the same names. Most likely it is the same organisation under another name, since earlier releases named those
-/// differently whose own name is not ASCII.
+/// Rejects a new organization in the namespace of an existing organization that is no longer listed, because their pods and volumes
+/// would have the same names. It is most likely the same organization: earlier releases derived different names for organizations with
+/// non-ASCII names.
 pub fn namespaces(orgs: &[Org], existing: &[Subject], chain: &str) -> Result<(), Diagnostics> {
     let there = |name: &str| {
         existing
             .iter()
-            .any(|it| it.id == format!("{}/{name}", kind::ORG))
+            .any(|subject| subject.id == format!("{}/{name}", kind::ORG))
     };
     for org in orgs
         .iter()
         .filter(|org| org.has_own_namespace && !there(&org.entry.name))
     {
-        let own = |it: &&Subject| it.kind == kind::ORG && it.namespace == org.namespace;
+        let own =
+            |subject: &&Subject| subject.kind == kind::ORG && subject.namespace == org.namespace;
         let Some(other) = existing.iter().find(own) else {
             continue;
         };
@@ -39,7 +40,7 @@ pub fn namespaces(orgs: &[Org], existing: &[Subject], chain: &str) -> Result<(),
     Ok(())
 }
 
-/// Refuses two subjects with the same Service.
+/// Fails if two subjects would use the same Service.
 pub fn names(subjects: &[Subject]) -> Result<(), Diagnostics> {
     let mut taken: BTreeMap<(&str, &str), &str> = BTreeMap::new();
     for subject in subjects
@@ -61,16 +62,19 @@ pub fn names(subjects: &[Subject]) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// Refuses a new node at an address outside that another one has: it leads to one of them alone.
+/// Fails if a new node has the same external address as another node, because an address can reach only one node.
 pub fn addresses(subjects: &[Subject], existing: &[Subject]) -> Result<(), Diagnostics> {
-    let is_new = |subject: &Subject| existing.iter().all(|it| it.id != subject.id);
+    let is_new = |subject: &Subject| existing.iter().all(|old| old.id != subject.id);
     let mut taken: BTreeMap<&str, &Subject> = BTreeMap::new();
     for subject in subjects {
         let Some(main) = main_port(&subject.kind) else {
             continue;
         };
-        let endpoint = subject.endpoints.iter().find(|it| it.port == main);
-        let Some(address) = endpoint.and_then(|it| it.outside.as_deref()) else {
+        let endpoint = subject
+            .endpoints
+            .iter()
+            .find(|endpoint| endpoint.port == main);
+        let Some(address) = endpoint.and_then(|endpoint| endpoint.outside.as_deref()) else {
             continue;
         };
         let Some(other) = taken.insert(address, subject) else {

@@ -1,4 +1,4 @@
-//! Makes subjects, with their ordinals, times of creation and endpoints.
+//! Creates subjects with their ordinals, creation times and endpoints.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ use serde::de::DeserializeOwned;
 
 use crate::exposure::Outside;
 
-/// Makes subjects. Existing ones keep their ordinal and time of creation.
+/// Creates subjects. Existing subjects keep their ordinal and creation time.
 #[derive(Debug)]
 pub struct NewSubjects<'a> {
-    /// What the user says.
+    /// The user's spec.
     pub spec: &'a ExpandSpec,
     existing: BTreeMap<&'a str, &'a Subject>,
     next: BTreeMap<String, u32>,
@@ -22,7 +22,7 @@ pub struct NewSubjects<'a> {
 }
 
 impl<'a> NewSubjects<'a> {
-    /// Starts without a subject. `next` has the next ordinal of each kind.
+    /// Creates the builder. `next` holds the next free ordinal of each kind.
     pub fn new(
         spec: &'a ExpandSpec,
         existing: &'a [Subject],
@@ -31,14 +31,17 @@ impl<'a> NewSubjects<'a> {
     ) -> Self {
         Self {
             spec,
-            existing: existing.iter().map(|it| (it.id.as_str(), it)).collect(),
+            existing: existing
+                .iter()
+                .map(|subject| (subject.id.as_str(), subject))
+                .collect(),
             next: next.clone(),
             now_ms,
         }
     }
 
-    /// Whether there is no subject of this id yet. Values of existing ones were accepted by an earlier release, and are
-    /// not checked again.
+    /// Returns whether no subject with this ID exists yet. The values of existing subjects are not validated again, because an earlier
+    /// release accepted them.
     pub fn is_new(&self, id: &str) -> bool {
         !self.existing.contains_key(id)
     }
@@ -48,7 +51,7 @@ impl<'a> NewSubjects<'a> {
         serde_json::from_str(&self.existing.get(id)?.extra).ok()
     }
 
-    /// A subject without a pod.
+    /// Creates a subject without a pod.
     pub fn subject(
         &mut self,
         kind: &str,
@@ -62,9 +65,10 @@ impl<'a> NewSubjects<'a> {
             format!("{kind}/{name}")
         };
         let chain = &self.spec.chain;
-        let of_org = parent.and_then(|it| {
-            it.strip_prefix("org/")
-                .or_else(|| it.strip_prefix("user/Admin@"))
+        let of_org = parent.and_then(|parent_id| {
+            parent_id
+                .strip_prefix("org/")
+                .or_else(|| parent_id.strip_prefix("user/Admin@"))
         });
         let folder = match of_org {
             Some(org) => format!("fabric/{chain}/{org}/{name}"),
@@ -79,7 +83,7 @@ impl<'a> NewSubjects<'a> {
                 *next = next.saturating_add(1);
                 ordinal
             },
-            |it| it.ordinal,
+            |subject| subject.ordinal,
         );
         Subject {
             id,
@@ -87,7 +91,7 @@ impl<'a> NewSubjects<'a> {
             name: name.to_owned(),
             parent: parent.map(ToOwned::to_owned),
             ordinal,
-            born_ms: old.map_or(self.now_ms, |it| it.born_ms),
+            born_ms: old.map_or(self.now_ms, |subject| subject.born_ms),
             foreign: false,
             cluster: String::new(),
             namespace: namespace.to_owned(),
@@ -98,8 +102,7 @@ impl<'a> NewSubjects<'a> {
         }
     }
 
-    /// Gives a subject its pod behind the Service `service`; `outside` is where it is reached from outside of the
-    /// cluster.
+    /// Adds a workload and endpoints to a subject. `service` is the name of its Service, and `outside` is its external address.
     pub fn pod(
         &self,
         mut subject: Subject,
@@ -107,7 +110,7 @@ impl<'a> NewSubjects<'a> {
         service: &str,
         outside: Option<&Outside>,
     ) -> Subject {
-        // A chaincode has no identity and no volume, and often no shell that would guard one.
+        // A chaincode server has no identity and no volume, and its image often lacks the shell that a volume guard needs.
         let controller = if subject.kind == kind::SERVER {
             "deployment"
         } else {
@@ -119,13 +122,13 @@ impl<'a> NewSubjects<'a> {
                 port: port.name.clone(),
                 service: service.to_owned(),
                 number: port.number,
-                outside: outside.and_then(|it| match it.port {
-                    // A port that is said is that of gRPC: metrics have none outside.
+                outside: outside.and_then(|external| match external.port {
+                    // An explicit external port is the gRPC port, so metrics have no external address.
                     Some(number) if port.purpose != "metrics" => {
-                        Some(format!("{}:{number}", it.host))
+                        Some(format!("{}:{number}", external.host))
                     }
                     Some(_) => None,
-                    None => Some(format!("{}:{}", it.host, port.number)),
+                    None => Some(format!("{}:{}", external.host, port.number)),
                 }),
             })
             .collect();
@@ -133,12 +136,12 @@ impl<'a> NewSubjects<'a> {
     }
 }
 
-/// The ports of a kind of pods that other pods must reach.
+/// Returns the ports that pods of a kind expose to other pods.
 pub fn ports<'a>(
     services: &'a [ServiceSpec],
     of_kind: &str,
 ) -> impl Iterator<Item = &'a Port> + use<'a> {
-    // A role that makes several kinds of pods begins the names of their ports with the kind.
+    // A role that runs several kinds of pods prefixes each port name with the kind.
     let (role, prefix) = match of_kind {
         kind::ORDERER => (role::ORDERER, None),
         kind::PEER => (role::PEER, None),
@@ -158,16 +161,21 @@ pub fn ports<'a>(
         .filter(move |port| port.name != port::PEER_CHAINCODE || peers_are_dialled(services))
 }
 
-/// Whether chaincode dials peers: that is so if a docker daemon or a builder starts it, and not if it is a server
-/// itself.
+/// Returns whether chaincode connects to peers. This is the case if a Docker daemon or a builder starts the chaincode, but not if it
+/// runs as a server.
 pub fn peers_are_dialled(services: &[ServiceSpec]) -> bool {
-    let serves = |it: &ServiceSpec| it.ports.iter().any(|port| port.name == port::CHAINCODE);
+    let serves = |service: &ServiceSpec| {
+        service
+            .ports
+            .iter()
+            .any(|port| port.name == port::CHAINCODE)
+    };
     services
         .iter()
-        .any(|it| it.role == role::CHAINCODE && !serves(it))
+        .any(|service| service.role == role::CHAINCODE && !serves(service))
 }
 
-/// Gives a subject what all plugins of the stack may read about it.
+/// Sets a subject's `extra`, which all plugins of the stack can read.
 pub fn with_extra<T: Serialize>(mut subject: Subject, extra: &T) -> Subject {
     subject.extra = serde_json::to_string(extra).unwrap_or_else(|_| "{}".to_owned());
     subject

@@ -1,4 +1,4 @@
-//! Organisations, with their nodes, users and servers.
+//! Expands organizations into their nodes, users and servers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,36 +13,36 @@ use crate::input::{self, IdentityCount, Node, Several, key};
 use crate::names;
 use crate::options::{Namespaces, Options};
 
-/// How many organisations there are when the user says nothing.
+/// The default number of organizations.
 const ORGS: u32 = 2;
-/// How many peers one has: while one restarts the other endorses.
+/// The default number of peers per organization. With two, one can endorse while the other restarts.
 const PEERS: u32 = 2;
-/// How many users beside the administrator.
+/// The default number of users besides the admin.
 const USERS: u32 = 1;
 
-/// An organisation with all defaults filled in.
+/// An organization with all defaults filled in.
 #[derive(Debug)]
 pub struct Org {
-    /// What the user says.
+    /// The entry in the user's file.
     pub entry: input::Org,
-    /// Where that stands in the user's file.
+    /// The JSON pointer to that entry.
     pub path: String,
-    /// Its namespace.
+    /// The Kubernetes namespace.
     pub namespace: String,
-    /// Whether no other organisation is in that namespace, so that its Services have short names.
+    /// Whether the organization has the namespace to itself, which lets its Services use short names.
     pub has_own_namespace: bool,
-    /// Its name in channels.
+    /// The MSP ID.
     pub msp_id: String,
-    /// Names and settings of its orderers.
+    /// The names and settings of the orderers.
     pub orderers: Vec<Node>,
-    /// Names and settings of its peers.
+    /// The names and settings of the peers.
     pub peers: Vec<Node>,
-    /// Names of its users beside the administrator.
+    /// The names of the users besides the admin.
     pub users: Vec<String>,
 }
 
 impl Org {
-    /// Its id.
+    /// Returns the organization's subject ID.
     pub fn id(&self) -> String {
         format!("{}/{}", kind::ORG, self.entry.name)
     }
@@ -52,7 +52,7 @@ impl Org {
         self.peers.len() > 1
     }
 
-    /// The name of the Service of its pod `name`.
+    /// Returns the Service name for the organization's pod `name`.
     pub fn service(&self, chain: &str, name: &str) -> String {
         if self.has_own_namespace {
             name.to_owned()
@@ -61,7 +61,7 @@ impl Org {
         }
     }
 
-    /// The name of the workload of its pod `name`.
+    /// Returns the workload name for the organization's pod `name`.
     pub fn workload(&self, chain: &str, name: &str) -> String {
         if self.has_own_namespace {
             format!("{chain}-{name}")
@@ -70,7 +70,7 @@ impl Org {
         }
     }
 
-    /// The domain of its certificates: that of its hosts.
+    /// Returns the domain for the organization's certificates, which is the domain of its host names.
     fn domain(&self) -> String {
         match &self.entry.domain {
             Some(domain) => domain.clone(),
@@ -80,17 +80,17 @@ impl Org {
     }
 }
 
-/// Ids of the organisations of other parties that order.
+/// Returns the IDs of other parties' ordering organizations.
 pub fn ordering_elsewhere(spec: &ExpandSpec) -> Vec<String> {
     let orders = |about: &serde_json::Value| about.get("ordering") == Some(&true.into());
     spec.foreign
         .iter()
-        .filter(|it| it.kind == kind::ORG && orders(&it.extra))
-        .map(|it| it.id.clone())
+        .filter(|subject| subject.kind == kind::ORG && orders(&subject.extra))
+        .map(|subject| subject.id.clone())
         .collect()
 }
 
-/// The organisations of the spec, and one that orders if none of them does, here or at another party.
+/// Reads the organizations of the spec. Adds an ordering organization if neither this party nor another party has one.
 pub fn read(
     spec: &ExpandSpec,
     options: &Options,
@@ -181,7 +181,7 @@ fn resolve_org(
         }
         Vec::new()
     };
-    // An organisation with orderers has peers and users only if its own entry says so.
+    // An ordering organization has peers and users only if its own entry sets them.
     let all = input::several(spec, key::PEERS)?.filter(|_| !entry.ordering);
     let usual = if entry.ordering { 0 } else { PEERS };
     let said = entry.peers.as_ref().or(all.as_ref());
@@ -226,10 +226,13 @@ fn resolve_org(
     })
 }
 
-/// How many orderers an organisation has when the user says nothing: enough to lose one, if the consensus allows that.
+/// Returns the default number of orderers: enough to tolerate one failure, if the consensus type allows that.
 fn usual_orderers(spec: &ExpandSpec) -> u32 {
-    let plugin = spec.services.iter().find(|it| it.role == role::ORDERER);
-    match plugin.map_or("", |it| it.plugin.as_str()) {
+    let plugin = spec
+        .services
+        .iter()
+        .find(|service| service.role == role::ORDERER);
+    match plugin.map_or("", |service| service.plugin.as_str()) {
         "orderer_bft" => 4,
         "orderer_solo" => 1,
         _ => 3,
@@ -310,7 +313,7 @@ fn check_distinct(orgs: &[Org]) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// The subjects of an organisation: itself, its orderers, peers and users, and the pods that serve it.
+/// Returns the subjects of an organization: the organization itself, its orderers, peers and users, and its supporting pods.
 pub fn subjects(
     new_subjects: &mut NewSubjects<'_>,
     org: &Org,
@@ -392,11 +395,20 @@ pub fn subjects(
         };
         all.push(with_extra(subject, &about));
     }
-    let filled = |role: &str| new_subjects.spec.services.iter().any(|it| it.role == role);
-    let docker =
-        new_subjects.spec.services.iter().any(|it| {
-            it.role == role::CHAINCODE && it.ports.iter().any(|it| it.name == port::DOCKER)
-        });
+    let filled = |role: &str| {
+        new_subjects
+            .spec
+            .services
+            .iter()
+            .any(|service| service.role == role)
+    };
+    let docker = new_subjects.spec.services.iter().any(|service| {
+        service.role == role::CHAINCODE
+            && service
+                .ports
+                .iter()
+                .any(|listener| listener.name == port::DOCKER)
+    });
     let mut serving = Vec::new();
     if filled(role::CA) {
         serving.push(kind::CA);
@@ -417,7 +429,7 @@ pub fn subjects(
     Ok(all)
 }
 
-/// A pod of an organisation, with its name in certificates.
+/// Creates the subject for one of an organization's pods, including the names for its certificates.
 fn pod(
     new_subjects: &mut NewSubjects<'_>,
     org: &Org,
@@ -445,7 +457,7 @@ fn pod(
         let message = format!("host {host:?} of {full}: {why}");
         return Err(refuse("host", "/orgs", message));
     }
-    // The command line sees the key of the administrator, and of nobody else: only what is above a pod may be bound in it.
+    // A pod can mount only its ancestors' items. With the admin as its parent, the CLI pod gets no other user's key.
     let parent = match of_kind {
         kind::CLI => format!("{}/Admin@{}", kind::USER, org.entry.name),
         _ => org.id(),
@@ -468,7 +480,7 @@ fn pod(
         host.trim_matches(|c: char| matches!(c, '[' | ']'))
             .to_owned()
     };
-    sans.extend(outside.as_ref().map(|it| bare(&it.host)));
+    sans.extend(outside.as_ref().map(|external| bare(&external.host)));
     sans.extend(node.sans.iter().cloned());
     let mut optional_sans = Vec::new();
     if of_kind == kind::PEER {
@@ -495,7 +507,7 @@ fn pod(
     ))
 }
 
-/// Where a node is reached from outside. The port of one that was there before `expose` said how stays its own.
+/// Returns a node's external address. An existing node keeps its pod's port if `expose` cannot determine a port.
 fn address(
     new_subjects: &NewSubjects<'_>,
     options: &Options,

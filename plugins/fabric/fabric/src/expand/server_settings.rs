@@ -8,7 +8,7 @@ use fabric_service::fault::refuse_with;
 const ADDRESS: &str = "CHAINCODE_SERVER_ADDRESS";
 const DEFAULT_PORT: u16 = 9999;
 
-/// Variables that the plugin of the chaincode sets itself.
+/// The environment variables that the chaincode plugin sets itself.
 const OWN: [&str; 8] = [
     "CHAINCODE_ID",
     ADDRESS,
@@ -20,7 +20,7 @@ const OWN: [&str; 8] = [
     "CORE_CHAINCODE_TLS_KEY_FILE",
 ];
 
-/// Refuses settings that no server would read, and names that no variable has.
+/// Rejects server settings on chaincode that does not run as a server, and invalid environment variable names.
 pub fn check(about: &Chaincode, is_served: bool, path: &str) -> Result<(), Diagnostics> {
     let name = &about.name;
     let settings = [

@@ -18,7 +18,7 @@ use crate::names;
 
 /// The servers that a chaincode needs.
 pub struct Servers<'a> {
-    /// Id of the chaincode.
+    /// The chaincode's subject ID.
     pub chaincode_id: &'a str,
     /// The chaincode as the spec describes it.
     pub chaincode: &'a extra::Chaincode,
@@ -200,7 +200,7 @@ impl Servers<'_> {
         for endpoint in subject
             .endpoints
             .iter_mut()
-            .filter(|it| it.port == port::CHAINCODE)
+            .filter(|endpoint| endpoint.port == port::CHAINCODE)
         {
             endpoint.number = server.port.unwrap_or(self.port);
         }

@@ -1,4 +1,4 @@
-//! What belongs to no single organisation: channels, chaincodes, brokers.
+//! Expands the subjects that belong to no single organization: channels, chaincodes and brokers.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use super::{chaincode_files, server_settings};
 use crate::input::{self, key};
 use crate::{data, docker, imported_channel, names};
 
-/// The channels, each with its members.
+/// Returns the channel subjects, each with its members.
 pub fn channels(
     new_subjects: &mut NewSubjects<'_>,
     orgs: &[Org],
@@ -137,7 +137,7 @@ fn members(orgs: &[Org], entry: &input::Channel, path: &str) -> Result<Vec<Strin
     Ok(members)
 }
 
-/// The chaincodes, and their pods for each member of their channel where they have some.
+/// Returns the chaincode subjects. For chaincode that runs as a server, also returns the servers of each channel member.
 pub fn chaincodes(
     new_subjects: &mut NewSubjects<'_>,
     orgs: &[Org],
@@ -152,10 +152,10 @@ pub fn chaincodes(
         .spec
         .services
         .iter()
-        .filter(|it| it.role == role::CHAINCODE)
-        .flat_map(|it| &it.ports)
-        .find(|it| it.name == port::CHAINCODE)
-        .map(|it| it.number);
+        .filter(|service| service.role == role::CHAINCODE)
+        .flat_map(|service| &service.ports)
+        .find(|listener| listener.name == port::CHAINCODE)
+        .map(|listener| listener.number);
     let namespace = new_subjects.spec.namespace.clone();
     let release = Release::of(&new_subjects.spec.release);
     let mut seen = BTreeSet::new();
@@ -171,13 +171,18 @@ pub fn chaincodes(
         data::check(&about, release, &path)?;
         server_settings::check(&about, serves.is_some(), &path)?;
         let channel = about.channel.rsplit('/').next().unwrap_or_default();
-        let is_shared = entries.iter().filter(|it| it.name == entry.name).count() > 1;
+        let is_shared = entries
+            .iter()
+            .filter(|other| other.name == entry.name)
+            .count()
+            > 1;
         let name = subject_name(new_subjects, &about, channel, is_shared);
         let id = format!("{}/{name}", kind::CHAINCODE);
         if new_subjects.is_new(&id) {
             data::check_indexes(&about, &path)?;
             let services = &new_subjects.spec.services;
-            let fault = release.and_then(|it| docker::fault(services, it, &entry.name, &path));
+            let fault =
+                release.and_then(|known| docker::fault(services, known, &entry.name, &path));
             if let Some(fault) = fault {
                 return Err(vec![fault]);
             }
@@ -197,8 +202,8 @@ pub fn chaincodes(
         check_code(&about, serves.is_some(), recorded.as_ref(), &path)?;
         let members: Vec<String> = channels
             .iter()
-            .find(|it| it.id == about.channel)
-            .map(|it| extra::of::<extra::Channel>(it).map(|it| it.orgs))
+            .find(|subject| subject.id == about.channel)
+            .map(|subject| extra::of::<extra::Channel>(subject).map(|details| details.orgs))
             .transpose()?
             .unwrap_or_default();
         let subject =
@@ -319,11 +324,14 @@ fn about(
         ));
     }
     let known = || {
-        let names: Vec<&str> = channels.iter().map(|it| it.name.as_str()).collect();
+        let names: Vec<&str> = channels
+            .iter()
+            .map(|channel| channel.name.as_str())
+            .collect();
         names.join(", ")
     };
     let channel = match (&entry.channel, channels) {
-        (Some(name), _) => channels.iter().find(|it| it.name == *name),
+        (Some(name), _) => channels.iter().find(|channel| channel.name == *name),
         (None, [only]) => Some(only),
         (None, _) => None,
     };
@@ -372,8 +380,8 @@ fn about(
     })
 }
 
-/// Why a text is no endorsement policy, or one that can never be satisfied. Whether its organisations are members is
-/// checked against the channel later.
+/// Returns an error message if `text` is not an endorsement policy or can never be satisfied. Whether its organizations are channel
+/// members is checked later.
 fn not_a_policy(text: &str) -> Option<String> {
     if text.is_empty() {
         return None;
@@ -399,19 +407,19 @@ fn not_a_policy(text: &str) -> Option<String> {
     }
 }
 
-/// How many brokers there are when the user says nothing, and members of their ensemble.
+/// The default numbers of `ZooKeeper` servers and Kafka brokers.
 const BROKERS: [(&str, &str, u32); 2] = [
     (kind::ZOOKEEPER, key::ZOOKEEPERS, 3),
     (kind::KAFKA, key::KAFKAS, 4),
 ];
 
-/// The brokers of orderers that need some.
+/// Returns the subjects for the Kafka brokers and `ZooKeeper` servers, if the orderers need them.
 pub fn brokers(new_subjects: &mut NewSubjects<'_>) -> Result<Vec<Subject>, Diagnostics> {
     let filled = new_subjects
         .spec
         .services
         .iter()
-        .any(|it| it.role == role::KAFKA);
+        .any(|service| service.role == role::KAFKA);
     let (chain, namespace) = (
         new_subjects.spec.chain.clone(),
         new_subjects.spec.namespace.clone(),

@@ -1,4 +1,4 @@
-//! What a transaction does, in words for the people who endorse or submit it.
+//! Describes a transaction for the people who endorse or submit it.
 
 use fabric_channel::policy::signature_text;
 use fabric_proto::Message as _;
@@ -10,35 +10,32 @@ use fabric_transaction::definition::{Definition, EndorsementPolicy, is_system};
 use fabric_transaction::open::Invocation;
 use fabric_transaction::proposal::lifecycle;
 
-/// Longest argument that is shown whole.
+/// The maximum length of an argument that is shown without truncation.
 const LONGEST: usize = 64;
 
-/// What a transaction does.
+/// The action that a transaction performs.
 #[derive(Debug, Clone, PartialEq)]
 pub enum TransactionKind {
     /// Commits a chaincode definition.
     Commit(Box<Definition>),
-    /// Approves a chaincode definition for the organisation of its signer.
+    /// Approves a chaincode definition for the signer's organization.
     Approve(Box<Definition>),
     /// Calls a chaincode.
     Call(Invocation),
 }
 
 impl TransactionKind {
-    /// Reads it from the call in a proposal.
-    ///
-    /// # Errors
-    /// What it calls instead, if it is none of these.
+    /// Classifies the call in a proposal. Fails if the call is invalid or unsupported.
     pub fn read(call: Invocation) -> Result<Self, String> {
         if call.chaincode != lifecycle::NAME {
-            // Other operations change what these hold.
+            // Other operations manage the state of system chaincodes.
             if is_system(&call.chaincode) {
                 return Err(format!(
                     "the transaction calls the system chaincode {}",
                     call.chaincode
                 ));
             }
-            // The name comes from a file, and goes into names of files.
+            // Validate the name, because it comes from a file and is used in file names.
             let named = Definition::new(&call.chaincode, "0");
             named.check().map_err(|fault| fault.to_string())?;
             return Ok(Self::Call(call));
@@ -52,7 +49,7 @@ impl TransactionKind {
         };
         let function = String::from_utf8_lossy(function);
         let definition = || {
-            // An approval begins with the fields of a commit, and names its package after them.
+            // An approval starts with the same fields as a commit, followed by its package.
             let args = CommitChaincodeDefinitionArgs::decode(argument.as_slice())
                 .map_err(|fault| format!("cannot read the chaincode definition: {fault}"))?;
             let definition = Definition::from_commit_args(&args);
@@ -72,7 +69,7 @@ impl TransactionKind {
         }
     }
 
-    /// Name of the chaincode that it is about.
+    /// Returns the name of the affected chaincode.
     pub fn chaincode(&self) -> &str {
         match self {
             Self::Commit(definition) | Self::Approve(definition) => &definition.name,
@@ -80,8 +77,8 @@ impl TransactionKind {
         }
     }
 
-    /// What it does, in words, if a member of `org` has signed it. Control characters are removed, since the text comes
-    /// from a file and goes to a terminal.
+    /// Describes the transaction as signed by a member of `org`. Removes control characters, because the text comes from a file and is
+    /// printed to a terminal.
     pub fn description(&self, org: &str) -> String {
         let text = match self {
             Self::Commit(definition) => format!("commits {}", definition_text(definition)),
@@ -90,18 +87,25 @@ impl TransactionKind {
             }
             Self::Call(call) => {
                 let verb = if call.is_init { "initializes" } else { "calls" };
-                let args: Vec<String> = call.args.iter().map(|it| argument_text(it)).collect();
+                let args: Vec<String> = call.args.iter().map(|arg| argument_text(arg)).collect();
                 format!("{verb} chaincode {}: {}", call.chaincode, args.join(" "))
             }
         };
-        text.chars().filter(|it| !it.is_control()).collect()
+        text.chars()
+            .filter(|character| !character.is_control())
+            .collect()
     }
 
-    /// The beginning of its files' names. A repeated commit or approval has the same name, each call a name of its own.
+    /// Returns the prefix for the transaction's file names. A repeated commit or approval has the same prefix, but each call has its
+    /// own.
     pub fn file_stem(&self, tx_id: &str) -> String {
         match self {
-            Self::Commit(it) => format!("{}-commit-{}", it.name, it.sequence),
-            Self::Approve(it) => format!("{}-approve-{}", it.name, it.sequence),
+            Self::Commit(definition) => {
+                format!("{}-commit-{}", definition.name, definition.sequence)
+            }
+            Self::Approve(definition) => {
+                format!("{}-approve-{}", definition.name, definition.sequence)
+            }
             Self::Call(call) => {
                 let short: String = tx_id.chars().take(8).collect();
                 format!("{}-invoke-{short}", call.chaincode)
@@ -110,7 +114,7 @@ impl TransactionKind {
     }
 }
 
-/// A chaincode definition in words, with all that organisations agree on.
+/// Describes a chaincode definition, including every field that the organizations must agree on.
 fn definition_text(definition: &Definition) -> String {
     let usual = Definition::new(&definition.name, &definition.version);
     let mut text = format!(
@@ -145,10 +149,10 @@ fn definition_text(definition: &Definition) -> String {
     text
 }
 
-/// A private data collection in words: its members, and what differs from the defaults.
+/// Describes a private data collection: its members, and the settings that differ from the defaults.
 fn collection_text(collection: &StaticCollectionConfig) -> String {
     let members = collection.member_orgs_policy.as_ref();
-    let members = match members.and_then(|it| it.payload.as_ref()) {
+    let members = match members.and_then(|config| config.payload.as_ref()) {
         Some(CollectionPolicyKind::SignaturePolicy(rule)) => signed(rule),
         None => "nobody".to_owned(),
     };
@@ -190,7 +194,7 @@ fn argument_text(bytes: &[u8]) -> String {
             text.to_owned()
         }
         Ok(text) => {
-            let plain = text.chars().filter(|it| !it.is_control());
+            let plain = text.chars().filter(|character| !character.is_control());
             let head: String = plain.take(LONGEST).collect();
             format!("{head}... ({} bytes)", bytes.len())
         }
@@ -245,7 +249,7 @@ mod tests {
         );
         assert_eq!(approve, TransactionKind::Approve(Box::new(definition)));
         let long = "x".repeat(100);
-        let args = ["put", "k\u{1b}[2J", &long].map(|it| it.as_bytes().to_vec());
+        let args = ["put", "k\u{1b}[2J", &long].map(|arg| arg.as_bytes().to_vec());
         let call = read(Call::new("c", "kv", args.to_vec())).unwrap();
         let head = "x".repeat(LONGEST);
         assert_eq!(
@@ -282,8 +286,8 @@ mod tests {
             ..collection("b")
         };
         definition.collections.config = [collection("a"), special]
-            .map(|it| CollectionConfig {
-                payload: Some(CollectionConfigKind::StaticCollectionConfig(it)),
+            .map(|config| CollectionConfig {
+                payload: Some(CollectionConfigKind::StaticCollectionConfig(config)),
             })
             .into();
         let commit = read(lifecycle::commit("c", &definition.commit_args())).unwrap();

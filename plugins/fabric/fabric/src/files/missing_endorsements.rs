@@ -1,4 +1,4 @@
-//! Which endorsements a transaction needs, and which are missing.
+//! Determines which endorsements a transaction needs, and which are missing.
 
 use std::collections::BTreeMap;
 
@@ -8,33 +8,33 @@ use fabric_proto::configuration::ConfigGroup;
 use fabric_proto::policies::SignaturePolicyEnvelope;
 use fabric_transaction::definition::EndorsementPolicy;
 
-/// The policy of a channel that a commit of a definition must satisfy.
+/// The channel policy that the commit of a chaincode definition must satisfy.
 const LIFECYCLE: &str = "/Channel/Application/LifecycleEndorsement";
 
 /// The rule that endorsements must satisfy.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Rule {
-    /// A policy of the channel.
+    /// A reference to a channel policy.
     Channel(PolicyPath),
     /// A signature policy.
     Signature(SignaturePolicyEnvelope),
-    /// A peer of this organisation.
+    /// Any peer of the given organization must endorse.
     Own(String),
-    /// Not known here: peers decide when they validate the transaction.
+    /// The rule is unknown. Peers apply it when they validate the transaction.
     Unknown,
 }
 
 impl Rule {
-    /// The rule for a commit of a chaincode definition.
+    /// Returns the rule for committing a chaincode definition.
     pub fn of_commit() -> Self {
         resolve(&[], LIFECYCLE).map_or(Self::Unknown, Self::Channel)
     }
 
-    /// The rule for a call of a chaincode.
+    /// Returns the rule for calling a chaincode with the given policy.
     pub fn of_call(policy: &EndorsementPolicy) -> Self {
         match policy {
             EndorsementPolicy::Channel(path) => {
-                // A bare name is one of the group Application.
+                // A relative name refers to a policy of the `Application` group.
                 resolve(&[APPLICATION.to_owned()], path).map_or(Self::Unknown, Self::Channel)
             }
             EndorsementPolicy::Signature(rule) => Self::Signature(rule.clone()),
@@ -42,7 +42,7 @@ impl Rule {
         }
     }
 
-    /// Whether endorsements of these organisations are enough.
+    /// Returns whether endorsements from the organizations in `by` satisfy the rule.
     pub fn is_met(&self, root: &ConfigGroup, by: &MemberSet) -> bool {
         match self {
             Self::Channel(policy) => satisfiable(root, policy, by),
@@ -52,8 +52,7 @@ impl Rule {
         }
     }
 
-    /// The organisations of `others` that must endorse beside `by`: no more than needed. None if all of them would not
-    /// be enough.
+    /// Returns a minimal subset of `others` that must endorse in addition to `by`, or `None` if even all of `others` are not enough.
     pub fn missing(
         &self,
         root: &ConfigGroup,
@@ -74,7 +73,7 @@ impl Rule {
     }
 }
 
-/// Those organisations of `available` whose endorsements help: without them more of `others` would have to endorse.
+/// Returns the organizations in `available` whose endorsements reduce the number needed from `others`.
 pub fn choose_endorsers(
     rule: &Rule,
     root: &ConfigGroup,
@@ -82,7 +81,7 @@ pub fn choose_endorsers(
     available: &MemberSet,
     others: &MemberSet,
 ) -> MemberSet {
-    let count = |by: &MemberSet| rule.missing(root, by, others).map(|it| it.len());
+    let count = |by: &MemberSet| rule.missing(root, by, others).map(|missing| missing.len());
     let mut all: MemberSet = by.union(available).cloned().collect();
     let best = count(&all);
     for org in available.difference(by) {
@@ -94,7 +93,7 @@ pub fn choose_endorsers(
     all.difference(by).cloned().collect()
 }
 
-/// The organisations that have approved, from a peer's response.
+/// Returns the organizations that have approved, according to a peer's response.
 pub fn approved(approvals: &BTreeMap<String, bool>) -> MemberSet {
     let all = approvals.iter().filter(|(_, approved)| **approved);
     all.map(|(name, _)| name.clone()).collect()

@@ -1,5 +1,4 @@
-//! Transactions that this party cannot submit alone: as files for the parties that must endorse them, or that have an
-//! orderer.
+//! Writes transactions that this party cannot submit alone to files, for the parties that must endorse them or that have an orderer.
 
 use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Blob, Diagnostics, Report, warning};
@@ -19,15 +18,15 @@ use crate::files::proposed::Proposed;
 use crate::files::update;
 use crate::names::comma_separated;
 
-/// For how many minutes peers endorse a proposal after it was made: from 3.1 on.
+/// The maximum age of a proposal that peers endorse, in minutes. Applies since Fabric 3.1.
 pub const MAX_PROPOSAL_MINUTES: u64 = 15;
 
-/// Whether peers of a release refuse proposals older than [`MAX_PROPOSAL_MINUTES`].
+/// Returns whether peers of `release` reject proposals older than [`MAX_PROPOSAL_MINUTES`].
 pub fn limits_proposal_age(release: Release) -> bool {
     release >= Release::V3_1
 }
 
-/// What other parties must do, with the files for it.
+/// A transaction that is waiting for other parties, with instructions and the file to send them.
 #[derive(Debug, Clone)]
 pub struct Pending {
     text: String,
@@ -40,16 +39,16 @@ pub struct Pending {
 /// The endorsements that a call needs.
 #[derive(Debug, Clone)]
 pub struct Wanted {
-    /// Organisations of this party, which endorse in this run.
+    /// This party's organizations, which endorse in this run.
     pub by: MemberSet,
-    /// Organisations of other parties.
+    /// The organizations of other parties that must also endorse.
     pub missing: MemberSet,
     /// See [`Proposed::sequence`].
     pub sequence: i64,
 }
 
 impl Pending {
-    /// A proposal that others must endorse.
+    /// Creates the request for other parties to endorse a proposal.
     pub fn for_endorsers(
         context: &OperationContext,
         channel: &Channel,
@@ -113,7 +112,7 @@ impl Pending {
         }
     }
 
-    /// A transaction of this party, endorsed by `by`, that somebody with an orderer must submit.
+    /// Creates the request for a party with an orderer to submit a transaction that `by` endorsed.
     fn for_orderer(
         channel: &Channel,
         proposed: &Proposed,
@@ -149,7 +148,7 @@ impl Pending {
         }
     }
 
-    /// The report with which the operation ends.
+    /// Builds the operation's final report.
     pub fn report(self) -> Report {
         let note = format!(
             "other parties must endorse or submit the transaction first; send them {}",
@@ -164,8 +163,8 @@ impl Pending {
     }
 }
 
-/// Has a call endorsed by peers of this party, and writes it into a file for the others that must endorse it. None if
-/// the state that it would bring about is there already.
+/// Collects endorsements from this party's peers, and writes the proposal to a file for the remaining endorsers. Returns `None` if the
+/// ledger is already in the desired state.
 pub async fn request_endorsements(
     context: &OperationContext,
     channel: &Channel,
@@ -196,7 +195,7 @@ pub async fn request_endorsements(
     )))
 }
 
-/// Has a call endorsed by peers of this party, and writes it signed into a file for somebody with an orderer.
+/// Collects endorsements from this party's peers, and writes the signed transaction to a file for a party with an orderer.
 pub async fn sign_for_orderer(
     context: &OperationContext,
     channel: &Channel,
@@ -218,7 +217,7 @@ pub async fn sign_for_orderer(
         .filter(|org| {
             peers
                 .iter()
-                .any(|peer| org.peers.iter().any(|it| it.id == peer.id))
+                .any(|peer| org.peers.iter().any(|own| own.id == peer.id))
         })
         .map(|org| org.msp_id.clone())
         .collect();

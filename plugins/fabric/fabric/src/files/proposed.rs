@@ -1,7 +1,7 @@
-//! Proposals and transactions as files: read, merged, and checked before anything is done with them.
+//! Reads, merges and verifies files that contain proposals and transactions.
 //!
-//! A proposal that others must endorse is a [`ProposedTransaction`]; a transaction that only has to be ordered is its
-//! signed envelope, as Fabric itself sends it. Neither has a key or transient data in it.
+//! A proposal that needs endorsements is stored as a [`ProposedTransaction`]. A transaction that only needs ordering is stored as its
+//! signed envelope, in Fabric's wire format. Neither contains a private key or transient data.
 
 use chain_plugin_sdk::{Blob, Diagnostics};
 use fabric_channel::block::open_envelope;
@@ -21,25 +21,25 @@ use crate::client::error::error_chain;
 use crate::config::membership::{Member, Membership};
 use crate::files::invocation::TransactionKind;
 
-/// What a file holds.
+/// The type of a file's contents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
-    /// A change of a channel's configuration.
+    /// A channel config update.
     Change,
     /// A proposal that needs endorsements.
     Proposal,
     /// An endorsed and signed transaction that needs an orderer.
     Transaction,
-    /// Something else.
+    /// An unrecognized file.
     Unknown,
 }
 
-/// Tells what a file holds.
+/// Detects the type of a file's contents.
 pub fn file_kind(file: &Blob) -> FileKind {
     let opened = Envelope::decode(file.bytes.as_slice())
         .ok()
-        .and_then(|it| open_envelope(&it).ok());
-    match opened.map(|it| HeaderType::try_from(it.channel_header.r#type)) {
+        .and_then(|envelope| open_envelope(&envelope).ok());
+    match opened.map(|payload| HeaderType::try_from(payload.channel_header.r#type)) {
         Some(Ok(HeaderType::ConfigUpdate)) => FileKind::Change,
         Some(Ok(HeaderType::EndorserTransaction)) => FileKind::Transaction,
         Some(_) => FileKind::Unknown,
@@ -53,58 +53,58 @@ pub fn file_kind(file: &Blob) -> FileKind {
 /// A proposal with its endorsements.
 #[derive(Debug, Clone)]
 pub struct Proposed {
-    /// The proposal.
+    /// The signed proposal.
     pub prepared: PreparedProposal,
-    /// What it does.
+    /// The action that the proposal performs.
     pub kind: TransactionKind,
-    /// Encoded identity of its creator.
+    /// The serialized identity of the creator.
     pub creator: Vec<u8>,
-    /// Responses with endorsements.
+    /// The endorsers' responses.
     pub replies: Vec<Reply>,
     /// See [`ProposedTransaction::sequence`].
     pub sequence: i64,
-    /// The signed envelope, if it is a transaction already.
+    /// The signed envelope, if the proposal is already a complete transaction.
     pub envelope: Option<Envelope>,
 }
 
-/// A proposal whose signatures are valid.
+/// The result of verifying a proposal's signatures.
 #[derive(Debug)]
 pub struct Checked {
-    /// Its creator.
+    /// The verified creator.
     pub creator: Member,
-    /// Organisations that have endorsed.
+    /// The organizations that have endorsed.
     pub by: MemberSet,
-    /// The result that they endorsed. None if there are no endorsements.
+    /// The endorsed result, or `None` if there are no endorsements.
     pub endorsed: Option<Endorsed>,
 }
 
-/// The MSP id that an encoded identity claims; not verified.
+/// Returns the MSP ID in a serialized identity, without verifying it.
 pub fn msp_of(identity: &[u8]) -> String {
     let identity = SerializedIdentity::decode(identity);
-    identity.map(|it| it.mspid).unwrap_or_default()
+    identity.map(|decoded| decoded.mspid).unwrap_or_default()
 }
 
-/// A response with only what its endorser signed: the rest of a file could have been changed by anybody.
+/// Rebuilds a response from the parts that its endorser signed. Anyone could have changed the rest of the file.
 fn signed_reply(answer: ProposalResponse) -> Reply {
     let action = ProposalResponsePayload::decode(answer.payload.as_slice())
-        .and_then(|it| ChaincodeAction::decode(it.extension.as_slice()));
-    let endorser = answer.endorsement.as_ref().map(|it| it.endorser.as_slice());
+        .and_then(|payload| ChaincodeAction::decode(payload.extension.as_slice()));
+    let endorser = answer
+        .endorsement
+        .as_ref()
+        .map(|endorsement| endorsement.endorser.as_slice());
     Reply {
         peer: format!("of {}", msp_of(endorser.unwrap_or_default())),
         answer: ProposalResponse {
             version: 1,
             timestamp: None,
-            response: action.ok().and_then(|it| it.response),
+            response: action.ok().and_then(|decoded| decoded.response),
             ..answer
         },
     }
 }
 
 impl Proposed {
-    /// A proposal of this party.
-    ///
-    /// # Errors
-    /// What it calls, if that cannot be endorsed by a file.
+    /// Combines a proposal with its responses. Fails if this kind of call cannot be endorsed through a file.
     pub fn new(
         prepared: PreparedProposal,
         replies: Vec<Reply>,
@@ -117,19 +117,23 @@ impl Proposed {
             prepared,
             replies: replies
                 .into_iter()
-                .map(|it| signed_reply(it.answer))
+                .map(|reply| signed_reply(reply.answer))
                 .collect(),
             sequence,
             envelope: None,
         })
     }
 
-    /// Its file, for others to endorse it.
+    /// Serializes the proposal to a file for other parties to endorse.
     pub fn file(&self, name: &str) -> Blob {
         let proposed = ProposedTransaction {
             transaction_id: self.prepared.tx_id.clone(),
             proposal: Some(self.prepared.signed.clone()),
-            responses: self.replies.iter().map(|it| it.answer.clone()).collect(),
+            responses: self
+                .replies
+                .iter()
+                .map(|reply| reply.answer.clone())
+                .collect(),
             sequence: self.sequence,
         };
         Blob {
@@ -138,17 +142,17 @@ impl Proposed {
         }
     }
 
-    /// What it does, in words.
+    /// Describes what the proposal does.
     pub fn description(&self) -> String {
         self.kind.description(&msp_of(&self.creator))
     }
 
-    /// The beginning of its files' names.
+    /// Returns the prefix for the proposal's file names.
     pub fn file_stem(&self) -> String {
         self.kind.file_stem(&self.prepared.tx_id)
     }
 
-    /// Verifies all signatures, that the signers belong to the channel, and that the endorsements are of this proposal.
+    /// Verifies all signatures, that the signers belong to the channel, and that the endorsements match this proposal.
     pub fn check(&self, membership: &Membership, name: &str) -> Result<Checked, Diagnostics> {
         let fault = |why: &str| refuse("file", "", format!("{name}: {why}"));
         let (message, signature) = if let Some(envelope) = &self.envelope {
@@ -185,7 +189,9 @@ impl Proposed {
         match endorsed {
             Ok(endorsed) => checked.endorsed = Some(endorsed),
             Err(found) => {
-                let why = why_not.map(|it| format!(": {it}")).unwrap_or_default();
+                let why = why_not
+                    .map(|reason| format!(": {reason}"))
+                    .unwrap_or_default();
                 return Err(fault(&format!("{}{why}", error_chain(&found))));
             }
         }
@@ -208,7 +214,7 @@ fn check_channel(
     Err(refuse("file", "", message))
 }
 
-/// Reads one proposal from several files, with all their endorsements.
+/// Reads several files that contain the same proposal, and merges their endorsements.
 pub fn read(channel: &Channel, files: &[Blob]) -> Result<Proposed, Diagnostics> {
     let mut whole: Option<(&str, Proposed)> = None;
     for file in files {
@@ -242,14 +248,14 @@ pub fn read(channel: &Channel, files: &[Blob]) -> Result<Proposed, Diagnostics> 
             }
         }
         let said = ProposedTransaction::decode(file.bytes.as_slice())
-            .map_err(|it| fault(it.to_string()))?;
+            .map_err(|error| fault(error.to_string()))?;
         if said.encode_to_vec() != file.bytes {
             return Err(fault(
                 "the file was modified after it was written".to_owned(),
             ));
         }
         let prepared = PreparedProposal::open(&said.proposal.unwrap_or_default())
-            .map_err(|it| fault(error_chain(&it)))?;
+            .map_err(|error| fault(error_chain(&error)))?;
         if prepared.tx_id != said.transaction_id {
             return Err(fault(format!(
                 "the file declares transaction {}, but contains {}",
@@ -286,8 +292,10 @@ pub fn read(channel: &Channel, files: &[Blob]) -> Result<Proposed, Diagnostics> 
 /// Reads a signed transaction from a file.
 pub fn read_transaction(channel: &Channel, file: &Blob) -> Result<Proposed, Diagnostics> {
     let fault = |why: String| refuse("file", "", format!("{}: {why}", file.name));
-    let envelope = Envelope::decode(file.bytes.as_slice()).map_err(|it| fault(it.to_string()))?;
-    let (prepared, answers) = open::transaction(&envelope).map_err(|it| fault(error_chain(&it)))?;
+    let envelope =
+        Envelope::decode(file.bytes.as_slice()).map_err(|error| fault(error.to_string()))?;
+    let (prepared, answers) =
+        open::transaction(&envelope).map_err(|error| fault(error_chain(&error)))?;
     check_channel(channel, file, &prepared)?;
     let replies = answers.into_iter().map(signed_reply).collect();
     let mut proposed = Proposed::new(prepared, replies, 0).map_err(fault)?;

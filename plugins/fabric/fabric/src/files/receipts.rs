@@ -1,7 +1,7 @@
-//! Keeps scripts working that carry files from a party without orderers to a party with orderers.
+//! Provides compatibility with scripts that carry files from a party without orderers to a party with orderers.
 //!
-//! Such a party now submits through its Gateway. The command that wrote a file in version 0.2.0 writes a receipt with the same name:
-//! the committed transaction, which `channel-submit` of every version accepts.
+//! A party without orderers now submits through its Gateway. Each command that wrote a file in version 0.2.0 writes a receipt with the
+//! same name instead. The receipt holds the committed transaction, which every version of `channel-submit` accepts.
 
 use std::cell::RefCell;
 use std::rc::Rc;

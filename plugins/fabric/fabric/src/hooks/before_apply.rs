@@ -32,7 +32,7 @@ use crate::report::report;
 /// The name of the hook.
 pub const NAME: &str = "before-apply";
 
-/// The hook as the descriptor lists it.
+/// Returns the hook's entry for the plugin's descriptor.
 pub fn description() -> Operation {
     Operation {
         name: NAME.to_owned(),

@@ -11,24 +11,27 @@ use crate::report::report;
 /// The name of the hook.
 pub const NAME: &str = "orderer-turn";
 
-/// Whether an orderer should be restarted after the others.
+/// Checks whether an orderer is a leader, and should therefore restart after the others.
 #[derive(Debug)]
 pub struct Leading {
     orderer: String,
-    /// Without a channel there is no leader, and no orderer is asked.
+    /// If the chain has no channels, there is no leader and the orderer is not queried.
     has_channels: bool,
 }
 
 impl Leading {
-    /// About the subject of a request.
+    /// Prepares the check for the orderer that the request names.
     pub fn of(all: &Topology, what: &Request) -> Self {
         Self {
             orderer: what.subject.clone(),
-            has_channels: all.subjects.iter().any(|it| it.kind == kind::CHANNEL),
+            has_channels: all
+                .subjects
+                .iter()
+                .any(|subject| subject.kind == kind::CHANNEL),
         }
     }
 
-    /// Asks the orderer.
+    /// Queries the orderer, and asks the host to postpone its restart if it leads a channel.
     pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
         let led = if self.has_channels {
             led_channel(&runner, &self.orderer).await

@@ -23,7 +23,7 @@ use crate::report::report;
 /// The name of the hook.
 pub const NAME: &str = "connect";
 
-/// The hook as the plugin's descriptor lists it.
+/// Returns the hook's entry for the plugin's descriptor.
 pub fn description() -> Operation {
     Operation {
         name: NAME.to_owned(),
@@ -133,7 +133,9 @@ impl Connection<'_> {
             cli.push(Variable::path("CORE_PEER_MSPCONFIGPATH", msp));
         }
         let mut routes = self.routes.iter();
-        if let Some(peer) = routes.find(|it| it.node.kind == kind::PEER && it.org.id == org.id) {
+        if let Some(peer) =
+            routes.find(|route| route.node.kind == kind::PEER && route.org.id == org.id)
+        {
             let address = self.args.address(&peer.endpoint);
             let tls_ca = self.files.add_peer(&folder, peer.node);
             let profile = self.files.add_profile(&folder, org, self.profile(org)?);

@@ -1,7 +1,7 @@
 //! The hooks that wait until a restarted orderer or peer takes part in its channels again. Its pod is ready long before that.
 //!
-//! They read metrics, and check that the node answers gRPC calls. No key is read. Channels that the spec does not name
-//! are ignored.
+//! The hooks read metrics and check that the node answers gRPC calls. They read no private keys, and ignore channels that are not in
+//! the spec.
 
 mod heights;
 mod listener;
@@ -31,16 +31,16 @@ use crate::hooks::status::expires_at;
 use crate::operations::expired_ca;
 use crate::report::report;
 
-/// How the names of gate hooks end.
+/// The name suffix of these hooks.
 pub const GATE: &str = "-gate";
 
-/// How long a node may make no progress, in milliseconds. Elections take up to 20 seconds.
+/// How long a node may go without progress, in milliseconds. Elections take up to 20 seconds.
 const NO_PROGRESS_MS: u64 = 120_000;
-/// How long it may take after the last block that it lacked, in milliseconds.
+/// The maximum wait after the node last received a missing block, in milliseconds.
 const GIVE_UP_AFTER_MS: u64 = 1_800_000;
-/// Time before the first message about the wait, and between two of them, in milliseconds.
+/// The delay before the first progress message, and the interval between messages, in milliseconds.
 const REPORT_AFTER_MS: u64 = 10_000;
-/// The first pause between two queries, and the longest, in milliseconds.
+/// The initial and the maximum polling interval, in milliseconds.
 const PAUSES_MS: (u32, u32) = (200, 500);
 /// How often the certificates of the other nodes are checked during a wait, in milliseconds.
 const EXPIRY_CHECK_EVERY_MS: u64 = 5_000;
@@ -51,7 +51,7 @@ const GOSSIP_WAIT_MS: u64 = 35_000;
 /// no metric shows its connections. After an outage of up to 20 seconds, gRPC's backoff ends within this time.
 const BFT_RECONNECT_MS: u32 = 15_000;
 
-/// Another node of this party, with which the restarted one is compared.
+/// Another node of this party, which the restarted node is compared with.
 #[derive(Debug)]
 struct OtherNode {
     id: String,
@@ -61,7 +61,7 @@ struct OtherNode {
     listener: Listener,
 }
 
-/// A channel of the spec in which the node takes part.
+/// A channel in the spec that the node belongs to.
 #[derive(Debug)]
 struct NodeChannel {
     name: String,
@@ -69,7 +69,7 @@ struct NodeChannel {
     is_founding_consenter: bool,
 }
 
-/// The wait for one node.
+/// The health check that waits for one restarted node.
 #[derive(Debug)]
 pub struct Gate {
     subject: Subject,
@@ -78,11 +78,11 @@ pub struct Gate {
     others: Vec<OtherNode>,
     /// The command that shows the node's log.
     logs_command: String,
-    /// How long it may make no progress, in milliseconds.
+    /// How long the node may go without progress, in milliseconds.
     patience_ms: u64,
 }
 
-/// Metrics of all nodes at one moment.
+/// The metrics of all nodes at one moment.
 #[derive(Debug, Default)]
 struct Snapshot {
     mine: Metrics,
@@ -91,16 +91,16 @@ struct Snapshot {
     expired: BTreeSet<String>,
 }
 
-/// Why a restarted node does not take part yet.
+/// The reason why a restarted node is not ready yet.
 #[derive(Debug, PartialEq, Eq)]
 struct NotReady {
     why: String,
-    /// The channel that has no quorum before certificates of other orderers are renewed.
+    /// A channel that cannot reach quorum until the certificates of other orderers are renewed.
     channel_without_quorum: Option<String>,
 }
 
 impl Gate {
-    /// Reads what is known about the node and the other nodes.
+    /// Reads the stored facts about the restarted node and the other nodes.
     pub fn gather(all: Topology, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
         let network = Network::new(all)?;
         let subject = network.subject(&what.subject)?.clone();
@@ -112,7 +112,7 @@ impl Gate {
             port::PEER
         };
         let address = network.address(&subject, port);
-        // The addresses by which block 0 may list it, and the key by which it does so after a move.
+        // Block 0 may list the node by either address. After a move, only its TLS key matches.
         let known = network.published(&subject, port);
         let addresses: Vec<String> = address
             .iter()
@@ -128,9 +128,14 @@ impl Gate {
             let hint = hint::command(&network, "run cert-renew");
             return Err(refuse_with("gate", "", message, hint));
         }
-        let tls_certificate = own.map(|it| it.tls_certificate).unwrap_or_default();
+        let tls_certificate = own
+            .map(|identity| identity.tls_certificate)
+            .unwrap_or_default();
         let mut channels = Vec::new();
-        for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
+        for channel in network
+            .of_kind(kind::CHANNEL)
+            .filter(|channel| !channel.foreign)
+        {
             let about: extra::Channel = extra::of(channel)?;
             let members = if is_orderer {
                 &about.ordering
@@ -141,11 +146,12 @@ impl Gate {
             if !members.contains(&org.id) || (!is_orderer && state.joining.contains(&org.id)) {
                 continue;
             }
-            // Where orderers make block 0 themselves, none of them stands in it.
+            // No block 0 is stored if the orderers created it themselves.
             let first = host.kept(&reference(role::STACK, &channel.id, item::BLOCK));
             let is_founding_consenter = first.is_some_and(|block| {
-                is_consenter_in_block(&block, |it| {
-                    addresses.contains(&it.address()) || it.has_key_of(&tls_certificate)
+                is_consenter_in_block(&block, |consenter| {
+                    addresses.contains(&consenter.address())
+                        || consenter.has_key_of(&tls_certificate)
                 })
             });
             channels.push(NodeChannel {
@@ -171,7 +177,7 @@ impl Gate {
                 listener: Listener::of(&network, other, host)?,
             });
         }
-        // A peer that comes from 1.4 makes its databases again before it answers, and tells nothing of that here.
+        // A peer upgraded from 1.4 rebuilds its databases before it responds, and reports no progress meanwhile.
         let genesis = reference(role::STACK, CHAIN, item::GENESIS);
         let is_renewed = network.release == Release::V2_5 && host.kept(&genesis).is_some();
         Ok(Self {
@@ -188,10 +194,7 @@ impl Gate {
         })
     }
 
-    /// Waits until the node takes part in its channels again.
-    ///
-    /// # Errors
-    /// What is missing, if the node made no progress for a while.
+    /// Waits until the node takes part in its channels again. Fails with the reason if the node stops making progress.
     pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
         let name = &self.subject.name;
         if self.channels.is_empty() {
@@ -240,7 +243,7 @@ impl Gate {
             // A node that did not answer may be down, or only the request was lost: ask once more.
             let is_partial = snapshot
                 .as_ref()
-                .is_some_and(|it| it.others.len() < self.others.len());
+                .is_some_and(|latest| latest.others.len() < self.others.len());
             if missing.is_none() && is_partial && !std::mem::replace(&mut has_asked_again, true) {
                 continue;
             }
@@ -268,8 +271,9 @@ impl Gate {
                     ..report(String::new(), &json!({}))
                 });
             }
-            let pace =
-                snapshot.map_or_else(String::new, |it| import.record(&runner, &it, &targets));
+            let pace = snapshot.map_or_else(String::new, |latest| {
+                import.record(&runner, &latest, &targets)
+            });
             if why != last_why {
                 retry.reset_timeout(self.patience_ms);
                 last_why.clone_from(&why);
@@ -279,7 +283,7 @@ impl Gate {
                     .wait(&self.subject.id, &format!("waiting: {why}{pace}"))
                     .await
             {
-                let because = silent.map_or_else(String::new, |it| format!(" ({it})"));
+                let because = silent.map_or_else(String::new, |reason| format!(" ({reason})"));
                 let message = format!(
                     "the pod of {name} is ready, but after {} s {why}{because}",
                     retry.elapsed_ms() / 1000
@@ -290,15 +294,20 @@ impl Gate {
         }
     }
 
-    /// Reads the metrics of all nodes. None while the node does not answer calls, with the reason in `silent`: a node
-    /// serves metrics before it has opened its channels, and calls only after that.
+    /// Reads the metrics of all nodes. While the restarted node does not answer gRPC calls, returns `None` and stores the reason in
+    /// `silent`. A node serves metrics before it has opened its channels, but answers calls only afterwards.
     async fn take_snapshot(
         &self,
         runner: &StepRunner,
         silent: &mut Option<String>,
     ) -> Option<Snapshot> {
         if silent.is_some() {
-            *silent = self.listener.check(runner).await.err().map(|it| it.message);
+            *silent = self
+                .listener
+                .check(runner)
+                .await
+                .err()
+                .map(|failure| failure.message);
             if silent.is_some() {
                 return None;
             }
@@ -378,16 +387,16 @@ impl Gate {
         })
     }
 
-    /// Why the node does not take part yet. None if it does.
+    /// Returns the reason why the node is not ready, or `None` if it is ready.
     fn missing(&self, snapshot: &Snapshot, targets: &TargetHeights) -> Option<NotReady> {
         for channel in &self.channels {
-            // It never joined this channel, so waiting does not help.
+            // The node never joined this channel, so waiting would not help.
             let Some(mine) = snapshot.mine.channels.get(&channel.name) else {
                 continue;
             };
             let orderers = self.reachable(snapshot, &channel.name, true);
-            // From Raft to BFT nobody leads before a quorum has started with BFT, so the next one must start.
-            let is_raft = |it: &&Channel| it.raft_active_nodes.is_some();
+            // A migration from Raft to BFT has no leader until a quorum runs BFT, so let the next orderer restart.
+            let is_raft = |orderer: &&Channel| orderer.raft_active_nodes.is_some();
             if mine.bft_leader.is_some() && orderers.iter().any(is_raft) {
                 continue;
             }
@@ -416,11 +425,14 @@ impl Gate {
     /// Whether the certificates of so many other orderers have expired that the channel has no quorum. `orderer` is the channel
     /// on any orderer.
     fn has_lost_quorum(&self, snapshot: &Snapshot, orderer: &Channel) -> bool {
-        let Some(size) = orderer.cluster_size.and_then(|it| usize::try_from(it).ok()) else {
+        let Some(size) = orderer
+            .cluster_size
+            .and_then(|count| usize::try_from(count).ok())
+        else {
             return false;
         };
-        let expired = self.others.iter().filter(|it| it.is_orderer);
-        let expired = expired.filter(|it| snapshot.expired.contains(&it.id));
+        let expired = self.others.iter().filter(|node| node.is_orderer);
+        let expired = expired.filter(|node| snapshot.expired.contains(&node.id));
         let quorum = if orderer.bft_leader.is_some() {
             bft_quorum(size)
         } else {
@@ -430,8 +442,8 @@ impl Gate {
     }
 }
 
-/// Why an orderer does not take part in the consensus of a channel. None if it does, if it is no consenter, or if its
-/// metrics do not tell (1.4, and peers).
+/// Returns the reason why an orderer does not take part in a channel's consensus. Returns `None` if it takes part, is not a consenter,
+/// or lacks the metrics to tell (peers and Fabric 1.4 orderers).
 fn missing_participation(
     channel: &NodeChannel,
     mine: &Channel,
@@ -447,24 +459,26 @@ fn missing_participation(
         }
         _ => return None,
     }
-    if let Some(state) = mine.status.filter(|it| *it != State::Active) {
+    if let Some(state) = mine.status.filter(|status| *status != State::Active) {
         return Some(format!("its status in channel {name} is {state:?}").to_lowercase());
     }
-    // A leader of 1.4 does not tell its followers how many work together, and starts again last.
-    let is_old_leader = |it: &&Channel| {
-        it.is_leader == Some(true) && it.raft_active_nodes.is_none() && it.bft_leader.is_none()
+    // A Fabric 1.4 leader does not send the active node count to its followers, and it restarts last.
+    let is_old_leader = |other: &&Channel| {
+        other.is_leader == Some(true)
+            && other.raft_active_nodes.is_none()
+            && other.bft_leader.is_none()
     };
     if let Some(active) = mine
         .raft_active_nodes
         .filter(|_| !others.iter().any(is_old_leader))
     {
-        // Each orderer reports the number that the leader reports, once it knows one.
-        let consent = |it: &&&Channel| it.relation == Some(Relation::Consenter);
+        // Once an orderer knows the leader, it reports the leader's count.
+        let consent = |other: &&&Channel| other.relation == Some(Relation::Consenter);
         let own = others.iter().filter(consent).count().saturating_add(1);
         if active == 0 {
             return Some(format!("it sees no leader in channel {name}"));
         }
-        if usize::try_from(active).is_ok_and(|it| it < own) {
+        if usize::try_from(active).is_ok_and(|count| count < own) {
             return Some(format!(
                 "only {active} orderers are active in channel {name}, although {own} are running here"
             ));

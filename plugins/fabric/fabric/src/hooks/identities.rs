@@ -1,5 +1,5 @@
-//! What `status` tells of identities that have no pod: users whose certificates end soon, and who is revoked. The first node
-//! of an organisation tells it.
+//! Status notes about identities that have no pod: users whose certificates expire soon, and revoked identities. The notes are attached
+//! to each organization's first node.
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, warning};
 use fabric_service::facts::NodeIdentity;
@@ -9,7 +9,7 @@ use super::status::{DAY, WARN_DAYS, expires_at};
 use crate::client::context::fact;
 use crate::config::revoked::{RevokedIdentities, remembered};
 
-/// Notes about the identities of a node's organisation; none for all nodes but its first.
+/// Returns the notes about the identities of `org`, or nothing if `node` is not its first node.
 pub fn notes(
     network: &Network,
     node: &Subject,
@@ -31,7 +31,7 @@ pub fn notes(
             continue;
         }
         let facts: Option<NodeIdentity> = fact(host, &user.id, role::MSP)?;
-        let until = facts.and_then(|it| expires_at(&it));
+        let until = facts.and_then(|identity| expires_at(&identity));
         notes.extend(until.and_then(|until| expiry(user, org, until, now)));
     }
     if !revoked.is_empty() {
@@ -91,7 +91,7 @@ mod tests {
                 network.subject("org/org1").unwrap(),
             );
             let notes = notes(&network, node, org, &host, now).unwrap();
-            notes.into_iter().map(|it| it.message).collect()
+            notes.into_iter().map(|finding| finding.message).collect()
         };
         let revoked = "revoked in org1: Eve@org1";
         assert_eq!(

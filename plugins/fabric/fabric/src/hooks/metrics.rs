@@ -1,4 +1,4 @@
-//! The hook `metrics`: what orderers and peers tell Prometheus, and when somebody should look at them.
+//! The `metrics` hook, which describes the Prometheus endpoints, alerts and dashboard panels of orderers and peers.
 
 mod bft;
 
@@ -14,19 +14,22 @@ use crate::report::report;
 /// The name of the hook.
 pub const NAME: &str = "metrics";
 
-/// Seconds before the end of a certificate at which somebody is told: 30 days.
+/// The alert fires this many seconds (30 days) before a certificate expires.
 const CERTIFICATE_NOTICE: u32 = 30 * 86_400;
 
-/// The answer, from the records alone.
+/// Builds the hook's answer from stored facts, without contacting any node.
 pub fn metrics(all: &Topology, host: &dyn Host) -> Result<Report, Diagnostics> {
     let network = Network::new(all.clone())?;
     let endpoint = |kind: &str, name: &str| {
         let ports = [role::ORDERER, role::PEER].map(|role| network.ports(role));
-        let found = ports.into_iter().flatten().find(|it| it.name == name);
-        found.map(|it| Endpoint {
+        let found = ports
+            .into_iter()
+            .flatten()
+            .find(|listener| listener.name == name);
+        found.map(|listener| Endpoint {
             kind: kind.to_owned(),
             port: name.to_owned(),
-            number: it.number,
+            number: listener.number,
             path: "/metrics".to_owned(),
         })
     };
@@ -36,12 +39,12 @@ pub fn metrics(all: &Topology, host: &dyn Host) -> Result<Report, Diagnostics> {
     ];
     let nodes = [kind::ORDERER, kind::PEER];
     let nodes = nodes.iter().flat_map(|kind| network.of_kind(kind));
-    let ends = nodes.filter(|it| !it.foreign).filter_map(|node| {
+    let ends = nodes.filter(|node| !node.foreign).filter_map(|node| {
         let (_, text) = host.facts(&node.id, role::MSP).into_iter().next()?;
         let identity: NodeIdentity = serde_json::from_str(&text).ok()?;
         Some((expires_at(&identity)?, node.name.clone()))
     });
-    let orgs = network.of_kind(kind::ORG).filter(|it| !it.foreign);
+    let orgs = network.of_kind(kind::ORG).filter(|org| !org.foreign);
     let ca_ends = orgs.filter_map(|org| Some((ca_expires_at(host, org)?, &org.name)));
     let (mut alerts, mut panels) = (alerts(&network), panels());
     alerts.extend(bft::alerts(&network));

@@ -1,7 +1,7 @@
-//! The hook `observe`: heights of the channels on each node, who leads them, and who is connected with whom.
+//! The `observe` hook, which reports each node's channel heights, the leaders, and the connections between nodes.
 //!
-//! It reads metrics, without a key. They count connections and name none: a node that counts all others of its channel is
-//! connected with each of them; of one that counts fewer nobody knows with whom.
+//! The hook reads metrics and needs no key. Metrics count connections but do not identify them. If a node's count covers all other
+//! nodes of its channel, it is connected to each of them. With a lower count, its connections are unknown.
 //!
 //! No metric names the orderer from which a peer pulls blocks, and the peer can switch at any time. A peer that keeps up
 //! with a channel is therefore linked to every consenter of that channel.
@@ -30,26 +30,26 @@ pub const NAME: &str = "observe";
 /// A peer that is more than this many blocks behind an orderer is not linked to that orderer.
 const MAX_DELIVERY_LAG: u64 = 10;
 
-/// The nodes to ask.
+/// The state of the `observe` hook.
 #[derive(Debug)]
 pub struct Observe {
-    /// Ids of orderers and peers, each with the port of its metrics.
+    /// The subject ID and metrics port of each orderer and peer to query.
     nodes: Vec<(String, &'static str)>,
     args: Arguments,
-    /// A channel whose metrics are left out.
+    /// The former system channel, whose stale metrics are ignored.
     ended: Option<String>,
 }
 
 impl Observe {
-    /// Finds the nodes to ask.
+    /// Selects the nodes to query.
     pub fn gather(all: Topology, what: &Request) -> Result<Self, Diagnostics> {
         let asked: Arguments =
             serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
         let network = Network::new(all)?;
         let of_kind = |kind, port| {
-            let own = network.of_kind(kind).filter(|it| !it.foreign);
-            let own = own.filter(|it| it.workload.is_some() && asked.observe.asks(&it.id));
-            own.map(|it| (it.id.clone(), port)).collect::<Vec<_>>()
+            let own = network.of_kind(kind).filter(|node| !node.foreign);
+            let own = own.filter(|node| node.workload.is_some() && asked.observe.asks(&node.id));
+            own.map(|node| (node.id.clone(), port)).collect::<Vec<_>>()
         };
         let mut nodes = of_kind(kind::ORDERER, port::ORDERER_OPS);
         nodes.extend(of_kind(kind::PEER, port::PEER_OPS));
@@ -60,7 +60,7 @@ impl Observe {
         })
     }
 
-    /// Reads the metrics.
+    /// Fetches the nodes' metrics and builds the report.
     pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
         let (runner, ended) = (&runner, &self.ended);
         let seen = self.nodes.iter().map(|(id, port)| async move {
@@ -90,7 +90,10 @@ impl Observe {
             };
             nodes.insert((*id).to_owned(), node);
         }
-        let answering = seen.iter().filter(|(_, _, it)| it.is_ok()).count();
+        let answering = seen
+            .iter()
+            .filter(|(_, _, metrics)| metrics.is_ok())
+            .count();
         let text = format!("{answering} of {} nodes respond", seen.len());
         let mut answer = Answer {
             observe: observe::Answer {
@@ -110,7 +113,7 @@ impl Observe {
     }
 }
 
-/// The channels of a node. One that leads knows it of itself alone.
+/// Returns a node's state in each channel. Only the leader itself reports who the leader is.
 fn ledgers(id: &str, metrics: &Metrics) -> BTreeMap<String, Ledger> {
     let channels = metrics.channels.iter();
     let channels = channels.filter_map(|(name, channel)| {
@@ -141,16 +144,18 @@ fn peers(
     for (name, channel) in &own.channels {
         let others = all.iter().filter(|(other, of, metrics)| {
             let known = metrics.as_ref().ok();
-            let there = known.and_then(|it| it.channels.get(name));
-            *other != id && *of == port && there.is_some_and(|it| it.relation == channel.relation)
+            let there = known.and_then(|reported| reported.channels.get(name));
+            *other != id
+                && *of == port
+                && there.is_some_and(|state| state.relation == channel.relation)
         });
         let others: Vec<&str> = others.map(|(other, _, _)| *other).collect();
-        if connections(channel).is_some_and(|it| it >= others.len()) {
+        if connections(channel).is_some_and(|count| count >= others.len()) {
             found.extend(others);
         }
         for (other, of, metrics) in all {
             let known = metrics.as_ref().ok();
-            let Some(theirs) = known.and_then(|it| it.channels.get(name)) else {
+            let Some(theirs) = known.and_then(|reported| reported.channels.get(name)) else {
                 continue;
             };
             let (orderer, member) = if port == port::ORDERER_OPS {
@@ -173,9 +178,11 @@ fn delivers(orderer: &Channel, peer: &Channel) -> bool {
         && heights.is_some_and(|(latest, held)| latest.saturating_sub(held) <= MAX_DELIVERY_LAG)
 }
 
-/// How many others of its kind a node can reach in a channel.
+/// Returns how many other nodes of the same kind a node can reach in a channel.
 fn connections(channel: &Channel) -> Option<usize> {
-    let active = channel.raft_active_nodes.map(|it| it.saturating_sub(1));
+    let active = channel
+        .raft_active_nodes
+        .map(|count| count.saturating_sub(1));
     usize::try_from(active.or(channel.peers_known)?).ok()
 }
 

@@ -1,7 +1,7 @@
-//! The hook `quorum`: which orderers are consenters of which channels, and how many of them must run.
+//! The `quorum` hook, which reports the consenters of each channel and how many of them must run.
 //!
-//! It reads the metrics of the running orderers. Without any, each orderer counts as a consenter of the channels that
-//! its organization orders, unless an operation has recorded otherwise. The nodes of other parties come from the survey.
+//! The hook reads the metrics of the running orderers. If there are none, each orderer counts as a consenter of the channels that its
+//! organization orders, unless an operation has recorded otherwise. Other parties' nodes come from the survey.
 
 mod members;
 mod own_orderers;
@@ -35,31 +35,31 @@ use crate::report::report;
 /// The name of the hook.
 pub const NAME: &str = "orderer-quorum";
 
-/// How often orderers are asked again while their metrics still count one that has just left a channel.
+/// How many times the orderers are queried while their metrics still count a consenter that has just left.
 const ATTEMPTS: u32 = 3;
-/// The pause between, in milliseconds.
+/// The pause between two queries of the orderers' metrics, in milliseconds.
 const PAUSE: u32 = 500;
 
-/// An orderer.
+/// One of this party's orderers.
 #[derive(Debug)]
 struct Orderer {
     id: String,
-    /// Whether its pod is ready.
+    /// Whether the orderer's pod is ready.
     ready: bool,
-    /// Whether it is being removed: the new spec has no pod for it.
+    /// Whether the orderer is being removed, which means that the new spec has no pod for it.
     removed: bool,
-    /// Names of the channels of the spec that its organisation orders.
+    /// The names of the channels in the spec that the orderer's organization orders.
     channels: BTreeSet<String>,
 }
 
-/// The orderers, and what decides about their quorum.
+/// The orderers, and the state needed to compute their quorum.
 #[derive(Debug)]
 pub struct Consenters {
-    /// None if orderers of this type are no consenters.
+    /// The quorum rule, or `None` if the consensus type has no consenters.
     needed: Option<Needed>,
     /// This party's orderers that stay, then those that are being removed.
     orderers: Vec<Orderer>,
-    /// Names of the channels of the spec.
+    /// The names of the channels in the spec.
     channels: Vec<String>,
     /// Names of the channels that other tools manage too.
     external: BTreeSet<String>,
@@ -86,7 +86,10 @@ impl Consenters {
         let mut votes: BTreeMap<String, Votes> = BTreeMap::new();
         let mut views = BTreeMap::new();
         let mut external = BTreeSet::new();
-        for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
+        for channel in network
+            .of_kind(kind::CHANNEL)
+            .filter(|channel| !channel.foreign)
+        {
             let about: extra::Channel = extra::of(channel)?;
             channels.push(channel.name.clone());
             if about.block.is_some() {
@@ -99,15 +102,18 @@ impl Consenters {
                 of_org.entry(org).or_default().insert(channel.name.clone());
             }
         }
-        let orderer = |it: &chain_plugin_sdk::Subject| {
-            let removed = it.workload.is_none();
-            let ready = asked.ready.as_ref().is_none_or(|all| all.contains(&it.id));
-            let org = it.parent.as_deref().unwrap_or_default();
+        let orderer = |subject: &chain_plugin_sdk::Subject| {
+            let removed = subject.workload.is_none();
+            let ready = asked
+                .ready
+                .as_ref()
+                .is_none_or(|all| all.contains(&subject.id));
+            let org = subject.parent.as_deref().unwrap_or_default();
             Orderer {
-                id: it.id.clone(),
+                id: subject.id.clone(),
                 ready: ready && !removed,
                 removed,
-                // An orderer whose organisation is gone from the spec counts for all channels.
+                // If the orderer's organization was removed from the spec, count the orderer in all channels.
                 channels: of_org.get(org).cloned().unwrap_or_else(|| {
                     let all = channels.iter().filter(|_| removed);
                     all.cloned().collect()
@@ -124,7 +130,7 @@ impl Consenters {
                 .any(|votes| votes.parties.is_some() || !votes.waits.is_empty());
         let signs = asked.details && asked.ready.as_ref().is_none_or(|ready| !ready.is_empty());
         let old = network.release.system_channel();
-        let needed = ordering.and_then(|it| quorum_rule(&it.kind));
+        let needed = ordering.and_then(|settings| quorum_rule(&settings.kind));
         Ok(Self {
             needed,
             requirements: requirements::of(&network, needed.is_some(), &views)?,
@@ -244,55 +250,56 @@ impl Consenters {
         let mut quorums: Vec<Quorum> = found.into_iter().map(quorum).collect();
         let groups = channels.iter().zip(&mut quorums).collect();
         let own = own_orderers::classify(&runner, &ready, &seen, groups).await;
-        let lines = quorums.iter().map(|it| {
-            let count = it.voters.len();
-            let (needed, voters) = (needed.of(count), it.voters.join(", "));
-            format!("{needed} of {count} {} must run: {voters}", it.called)
+        let lines = quorums.iter().map(|group| {
+            let count = group.voters.len();
+            let (needed, voters) = (needed.of(count), group.voters.join(", "));
+            format!("{needed} of {count} {} must run: {voters}", group.called)
         });
         let text = lines.collect::<Vec<_>>().join("\n");
         (text, quorums, own)
     }
 
-    /// For each channel its consenters, and those of them that cannot vote although the host sees no stopped node; and
-    /// whether an orderer that is being removed is counted.
+    /// Returns each channel's name, its consenters, and the consenters that cannot vote although the host sees no stopped node. Also
+    /// returns whether the consenters include an orderer that is being removed.
     fn consenters(
         &self,
         seen: &BTreeMap<&str, Metrics>,
     ) -> (Vec<(String, Vec<String>, Vec<String>)>, bool) {
         let mut names: BTreeSet<&String> = self.channels.iter().collect();
-        names.extend(seen.values().flat_map(|it| it.channels.keys()));
+        names.extend(seen.values().flat_map(|metrics| metrics.channels.keys()));
         let mut counts_removed = false;
         let mut all = Vec::new();
         for name in names {
             let of_channel = || {
                 let is_known = self.channels.contains(name);
                 let orderers = self.orderers.iter();
-                orderers.filter(move |it| !is_known || it.channels.contains(name))
+                orderers.filter(move |orderer| !is_known || orderer.channels.contains(name))
             };
             let metrics_by_orderer: BTreeMap<&str, &Channel> = seen
                 .iter()
-                .filter_map(|(id, it)| Some((*id, it.channels.get(name)?)))
+                .filter_map(|(id, metrics)| Some((*id, metrics.channels.get(name)?)))
                 .collect();
             let mut voters: Vec<String> = metrics_by_orderer
                 .iter()
-                .filter(|(_, it)| is_consenter(it))
+                .filter(|(_, channel)| is_consenter(channel))
                 .map(|(id, _)| (*id).to_owned())
                 .collect();
             // The orderer with the newest block has the newest configuration.
             let newest = metrics_by_orderer
                 .values()
-                .max_by_key(|it| (is_consenter(it), height(it)));
-            let silent = of_channel().filter(|it| !metrics_by_orderer.contains_key(it.id.as_str()));
+                .max_by_key(|channel| (is_consenter(channel), height(channel)));
+            let silent = of_channel()
+                .filter(|orderer| !metrics_by_orderer.contains_key(orderer.id.as_str()));
             // BFT orderers do not update their cluster size while they run.
             let is_bft = self.needed == Some(Needed::TwoThirds);
             let size = newest
-                .filter(|it| is_consenter(it))
-                .and_then(|it| it.cluster_size)
+                .filter(|channel| is_consenter(channel))
+                .and_then(|channel| channel.cluster_size)
                 .filter(|_| !is_bft);
-            let size = size.and_then(|it| usize::try_from(it).ok());
+            let size = size.and_then(|count| usize::try_from(count).ok());
             let non_voters = self.votes.get(name).map(|votes| &votes.non_voters);
             let (mut others, unlikely): (Vec<&Orderer>, Vec<&Orderer>) =
-                silent.partition(|it| non_voters.is_none_or(|ids| !ids.contains(&it.id)));
+                silent.partition(|orderer| non_voters.is_none_or(|ids| !ids.contains(&orderer.id)));
             let foreign = self.views.get(name).map_or(&[][..], |view| &view.orderers);
             let room = size.map_or(usize::MAX, |size| size.saturating_sub(voters.len()));
             voters.extend(foreign.iter().take(room).map(|orderer| orderer.id.clone()));
@@ -305,9 +312,9 @@ impl Consenters {
                 None if is_bft || metrics_by_orderer.is_empty() => {}
                 None => others.clear(),
             }
-            counts_removed |= size.is_some() && others.iter().any(|it| it.removed);
-            voters.extend(others.iter().map(|it| it.id.clone()));
-            let has_blocks = newest.is_some_and(|it| height(it) > Some(1));
+            counts_removed |= size.is_some() && others.iter().any(|orderer| orderer.removed);
+            voters.extend(others.iter().map(|orderer| orderer.id.clone()));
+            let has_blocks = newest.is_some_and(|channel| height(channel) > Some(1));
             let is_idle = |id: &&String| match metrics_by_orderer.get(id.as_str()) {
                 Some(channel) => {
                     channel.status.is_some_and(|state| state != State::Active)
@@ -334,7 +341,7 @@ impl Consenters {
     }
 }
 
-/// Whether an orderer is a consenter of a channel. Those of 1.4 say only how many there are.
+/// Returns whether an orderer is a consenter of a channel. Fabric 1.4 orderers report only the cluster size.
 fn is_consenter(channel: &Channel) -> bool {
     match channel.relation {
         Some(relation) => relation == Relation::Consenter,
@@ -356,7 +363,7 @@ mod tests {
         }
     }
 
-    /// Three orderers of one's own, of which the last is being removed, and one of another party.
+    /// Returns three local orderers, the last of which is being removed, and one orderer of another party.
     fn ours_and_another() -> Consenters {
         let orderer = |id: &str, removed: bool| Orderer {
             id: id.to_owned(),
@@ -411,7 +418,7 @@ mod tests {
             (all[0].1.len(), all[0].2.len(), counts_removed),
             (4, 0, true)
         );
-        // It has left: the newest configuration says so.
+        // The newest configuration shows that the removed orderer has left.
         let (three, two) = (metrics("a", 1, 3, 8), metrics("a", 1, 2, 9));
         let (all, counts_removed) =
             ours_and_another().consenters(&seen(&[("o0", &three), ("o1", &two)]));
@@ -419,13 +426,13 @@ mod tests {
             (all[0].1.clone(), counts_removed),
             (vec!["o0".into(), "o1".into()], false)
         );
-        // One that follows has no vote; of whom nothing is known here is missed.
+        // A follower has no vote. Consenters that this party does not know count as down.
         let follows = metrics("a", 2, 0, 7);
         let six = metrics("a", 1, 6, 9);
         let (all, _) = ours_and_another().consenters(&seen(&[("o0", &six), ("o1", &follows)]));
         assert_eq!(all[0].1[..3], ["o0", "o2", "beta"]);
         assert_eq!((all[0].1.len(), all[0].2.len()), (6, 3));
-        // A channel that the spec does not name counts too.
+        // A channel that is not in the spec also counts.
         let other = metrics("b", 1, 1, 1);
         let (all, _) = ours_and_another().consenters(&seen(&[("o0", &other)]));
         assert!(

@@ -1,7 +1,7 @@
-//! The hook `status`: heights of a node's channels, whether an orderer takes part in the consensus, when certificates expire,
-//! and by which address channels know the node.
+//! The `status` hook. It reports a node's channel heights, an orderer's consensus status, certificate expiry, and the address that
+//! channels list for the node.
 //!
-//! It reads metrics, over plain HTTP: only there an orderer tells whether it is a consenter. No key is read.
+//! The hook reads metrics over plain HTTP, because only the metrics show whether an orderer is a consenter. It reads no private keys.
 
 use std::collections::BTreeMap;
 
@@ -22,12 +22,12 @@ use crate::config::addresses::known_address;
 use crate::config::system_channel::ended_system_channel;
 use crate::hooks::identities;
 
-/// Columns of an orderer.
+/// The status columns of an orderer.
 pub const OF_ORDERERS: [&str; 4] = ["HEIGHTS", "CONSENSUS", "EXPIRES", "ADDRESS"];
-/// Columns of a peer.
+/// The status columns of a peer.
 pub const OF_PEERS: [&str; 4] = ["HEIGHTS", "LAG", "EXPIRES", "ADDRESS"];
 
-/// From how many days before its end on a certificate gets a warning.
+/// A certificate gets a warning this many days before it expires.
 pub(super) const WARN_DAYS: i64 = 30;
 pub(super) const DAY: i64 = 86_400;
 
@@ -36,23 +36,23 @@ pub(super) const DAY: i64 = 86_400;
 pub struct Status {
     subject: Subject,
     org: String,
-    /// Orderers of this party, with whose height a peer's is compared.
+    /// This party's orderers, whose heights are used to compute a peer's lag.
     orderers: Vec<String>,
-    /// When the first of its certificates expires, in seconds since 1970.
+    /// The earliest expiry of the node's certificates, in Unix seconds.
     expires_at: Option<i64>,
-    /// The same for the CAs of its organization.
+    /// The earliest expiry of the organization's CA certificates, in Unix seconds.
     ca_expires_at: Option<i64>,
     now: i64,
-    /// By which address channels know it.
+    /// The address that channels list for the node.
     address: Option<String>,
-    /// About identities of its organisation that have no pod, and about an address that the spec has changed.
+    /// Notes about the organization's identities without a pod, and about an address that changed in the spec.
     others: Diagnostics,
-    /// A channel whose metrics are left out.
+    /// The former system channel, whose stale metrics are ignored.
     ended: Option<String>,
 }
 
 impl Status {
-    /// Reads what is known about the node.
+    /// Reads the stored facts about the node.
     pub fn gather(all: Topology, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
         let network = Network::new(all)?;
         let subject = network.subject(&what.subject)?.clone();
@@ -63,13 +63,15 @@ impl Status {
         others.extend(moved(&network, &subject, address.as_deref()));
         let ca_expires_at = ca_expires_at(host, org);
         let org = org.name.clone();
-        let own = network.of_kind(kind::ORDERER).filter(|it| !it.foreign);
-        let orderers = own.map(|it| it.id.clone()).collect();
+        let own = network
+            .of_kind(kind::ORDERER)
+            .filter(|orderer| !orderer.foreign);
+        let orderers = own.map(|orderer| orderer.id.clone()).collect();
         let facts = host.facts(&subject.id, role::MSP).into_iter().next();
         let identity: Option<NodeIdentity> =
             facts.and_then(|(_, text)| serde_json::from_str(&text).ok());
         Ok(Self {
-            expires_at: identity.and_then(|it| expires_at(&it)),
+            expires_at: identity.and_then(|identity| expires_at(&identity)),
             ca_expires_at,
             now,
             subject,
@@ -81,7 +83,7 @@ impl Status {
         })
     }
 
-    /// Reads the metrics, and fills the columns.
+    /// Fetches the metrics and fills in the columns.
     pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
         let is_peer = self.subject.kind == kind::PEER;
         let own = if is_peer {
@@ -90,8 +92,8 @@ impl Status {
             port::ORDERER_OPS
         };
         let others = self.orderers.iter().filter(|_| is_peer);
-        let others = others.map(|it| fetch_metrics(&runner, it, port::ORDERER_OPS));
-        // In this order, a healthy peer never seems to be ahead of the orderers.
+        let others = others.map(|orderer| fetch_metrics(&runner, orderer, port::ORDERER_OPS));
+        // Read the peer first, so that a healthy peer never appears to be ahead of the orderers.
         let mine = fetch_metrics(&runner, &self.subject.id, own).await;
         let others = join_all(others).await;
         let mut notes = Diagnostics::new();
@@ -111,7 +113,9 @@ impl Status {
         let (expires, note) = self.expires();
         notes.extend(note);
         notes.extend(self.others.iter().cloned());
-        let heights = row(&mine, |_, channel| height(channel).map(|it| it.to_string()));
+        let heights = row(&mine, |_, channel| {
+            height(channel).map(|blocks| blocks.to_string())
+        });
         let second = if is_peer {
             row(&mine, |name, channel| Some(lag(name, channel, &others)))
         } else {
@@ -165,14 +169,14 @@ impl Status {
     }
 }
 
-/// A note about an orderer that channels know by another address than the spec has.
+/// Returns a warning if the channels list a different address for an orderer than the spec does.
 fn moved(network: &Network, node: &Subject, known: Option<&str>) -> Option<Diagnostic> {
     if node.kind != kind::ORDERER || network.release.system_channel() {
         return None;
     }
     let (host, number) = network.published(node, port::ORDERER).ok()?;
     let wanted = format!("{host}:{number}");
-    let known = known.filter(|it| *it != wanted)?;
+    let known = known.filter(|address| *address != wanted)?;
     let message = format!(
         "the address of {} is {known} in channels, but {wanted} in the spec; to update the channels, run: {}",
         node.name,
@@ -181,12 +185,12 @@ fn moved(network: &Network, node: &Subject, known: Option<&str>) -> Option<Diagn
     Some(warning("address", "", message))
 }
 
-/// When the first of both certificates expires, in seconds since 1970.
+/// Returns the earlier expiry of a node's signing and TLS certificates, in Unix seconds.
 pub(super) fn expires_at(identity: &NodeIdentity) -> Option<i64> {
     [&identity.certificate, &identity.tls_certificate]
         .into_iter()
         .filter_map(|text| Certificate::parse_pem(text).ok())
-        .map(|it| it.validity().not_after)
+        .map(|certificate| certificate.validity().not_after)
         .min()
 }
 
@@ -196,10 +200,12 @@ pub(crate) fn ca_expires_at(host: &dyn Host, org: &Subject) -> Option<i64> {
     let roots = [&identity.ca_certificate, &identity.tls_ca_certificate];
     let files = roots.into_iter().chain(&identity.intermediates);
     let certificates = files.flat_map(|pem| Certificate::parse_pem_all(pem).unwrap_or_default());
-    certificates.map(|it| it.validity().not_after).min()
+    certificates
+        .map(|certificate| certificate.validity().not_after)
+        .min()
 }
 
-/// One cell: `channel=value`, with commas.
+/// Formats a table cell as comma-separated `channel=value` pairs.
 fn row(metrics: &Metrics, of: impl Fn(&str, &Channel) -> Option<String>) -> String {
     let parts: BTreeMap<&String, String> = metrics
         .channels
@@ -208,7 +214,7 @@ fn row(metrics: &Metrics, of: impl Fn(&str, &Channel) -> Option<String>) -> Stri
         .collect();
     let parts: Vec<String> = parts
         .iter()
-        .map(|(name, it)| format!("{name}={it}"))
+        .map(|(name, value)| format!("{name}={value}"))
         .collect();
     if parts.is_empty() {
         "-".to_owned()
@@ -221,7 +227,7 @@ fn row(metrics: &Metrics, of: impl Fn(&str, &Channel) -> Option<String>) -> Stri
 fn lag(name: &str, peer: &Channel, orderers: &[Metrics]) -> String {
     let highest = orderers
         .iter()
-        .filter_map(|it| height(it.channels.get(name)?))
+        .filter_map(|metrics| height(metrics.channels.get(name)?))
         .max();
     match (highest, height(peer)) {
         (Some(highest), Some(height)) => (i128::from(highest) - i128::from(height)).to_string(),
@@ -270,7 +276,7 @@ mod tests {
     use super::*;
     use crate::Work;
 
-    /// A certificate of cryptogen.
+    /// A certificate generated by cryptogen.
     const PEM: &str = include_str!(
         "../../../../../crates/fabric/identity/tests/fixtures/certs25/peer0.org1-cert.pem"
     );
@@ -289,7 +295,7 @@ mod tests {
         }
     }
 
-    /// Answers each step with the metrics of its subject, or an error if there are none.
+    /// Runs the hook and returns its table and notes. Each step gets its subject's entry in `metrics`, or an error if the entry is missing.
     fn table(
         operation: &str,
         subject: &str,
@@ -323,7 +329,7 @@ mod tests {
                 Turn::Failed(errors) => panic!("{errors:?}"),
             }
         };
-        let notes = report.notes.into_iter().map(|it| it.message).collect();
+        let notes = report.notes.into_iter().map(|note| note.message).collect();
         (serde_json::from_str(&report.table).unwrap(), notes)
     }
 

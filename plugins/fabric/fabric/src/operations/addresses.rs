@@ -1,9 +1,11 @@
-//! The operation `address-update`: the channels of a living network learn the addresses that its nodes have in the spec.
+//! The `address-update` operation, which writes the node addresses in the spec to the channels of a running network.
 //!
-//! A node's `host` may come or change at any time. Its certificate gets the name first, by `cert-renew`. Then each channel lists
-//! the orderers at their new addresses, one at a time: other consenters dial one at once that has moved and has a new certificate,
-//! so whether the address works shows before the next one moves. If it does not, that one is put back, and all others are where
-//! they were. Where they dial it only when they start again, and the address could not be tried before, that is said.
+//! A node's `host` can be set or changed at any time. First, `cert-renew` adds the name to the node's certificate. Then this operation
+//! moves the orderers in each channel, one at a time. Consenters reconnect immediately to an orderer that has a new address and a new
+//! certificate, so a bad address is detected before the next orderer moves. In that case the move is reverted, and the remaining
+//! orderers stay where they are.
+//!
+//! The user gets a warning if consenters use the new address only after a restart, and the address could not be tested in advance.
 
 pub mod preflight;
 
@@ -30,25 +32,25 @@ use crate::report::report;
 
 /// The name of the operation.
 pub const NAME: &str = "address-update";
-/// How long consenters of Raft need to count one as gone, in milliseconds: two elections.
+/// How long Raft consenters take to notice that a consenter is unreachable, in milliseconds. This is two election timeouts.
 const SETTLE_MS: u32 = 12_000;
-/// How long one that has moved may take to be back, in milliseconds.
+/// How long a moved consenter may take to reconnect, in milliseconds.
 const PATIENCE_MS: u64 = 60_000;
-/// Pause between two looks, in milliseconds.
+/// The polling interval, in milliseconds.
 const PAUSE_MS: u32 = 1_000;
 
-/// What orderers of this party say of a channel.
+/// The health of a channel, as this party's orderers report it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Health {
-    /// How many consenters the leader hears; none where the consensus does not tell.
+    /// The number of consenters that the leader sees, or `None` if the consensus type does not report it.
     active: Option<u64>,
-    /// The lowest and the highest number of blocks.
+    /// The lowest and the highest height among the orderers.
     heights: Option<(u64, u64)>,
 }
 
 impl Health {
-    /// Why a channel is worse off than before. None if it is not, and each orderer has `blocks`: in a busy channel they are
-    /// seldom seen with the same number.
+    /// Returns the reason why the channel is less healthy than `before`, or `None` if it has recovered. Each orderer must have at least
+    /// `blocks` blocks. Equal heights are not required, because they are rare in a busy channel.
     fn fault(&self, before: &Self, blocks: u64) -> Option<String> {
         if self.active < before.active {
             let (now, then) = (self.active.unwrap_or(0), before.active.unwrap_or(0));
@@ -78,23 +80,26 @@ async fn health(context: &OperationContext, channel: &Channel) -> Result<Health,
     let all: Vec<_> = found.into_iter().flatten().collect();
     let heights = || all.iter().filter_map(height);
     Ok(Health {
-        active: all.iter().filter_map(|it| it.raft_active_nodes).max(),
+        active: all
+            .iter()
+            .filter_map(|metrics| metrics.raft_active_nodes)
+            .max(),
         heights: heights().min().zip(heights().max()),
     })
 }
 
-/// What became of a channel.
+/// The accumulated results of the channel updates.
 #[derive(Debug, Default)]
 struct Moved {
     lines: Vec<String>,
     notes: Vec<Diagnostic>,
     files: Vec<Blob>,
-    /// Whether others must sign before it goes on.
+    /// Whether other parties must sign before the operation can continue.
     pending: bool,
 }
 
 impl Moved {
-    /// Takes the outcome of a change. Whether the channel has it.
+    /// Records the outcome of a change, and returns whether the change was applied.
     fn add(&mut self, channel: &Channel, outcome: ChangeOutcome) -> bool {
         match outcome {
             ChangeOutcome::Unchanged => false,
@@ -162,7 +167,8 @@ pub async fn update(
     })
 }
 
-/// Moves the orderers of a channel, until others must sign. `reached` names those whose address was tried.
+/// Moves a channel's orderers, and stops at the first change that other parties must sign. `reached` lists the orderers whose new
+/// address was tested successfully.
 async fn move_orderers(
     context: &OperationContext,
     roster: &Roster,
@@ -179,7 +185,7 @@ async fn move_orderers(
         let consenter = roster.consenter(&orderer.id)?;
         let was = RefCell::new(None);
         let edit = |group: &mut ConfigGroup| {
-            // The last draft that changes something is the one that is submitted.
+            // `edit` may run several times. The last draft that changes something is the one that is submitted.
             if let Some(there) = move_consenter(kind, group, consenter)? {
                 was.replace(Some(there));
             }
@@ -213,7 +219,7 @@ async fn move_orderers(
     Ok(())
 }
 
-/// Tells that nobody has dialled an orderer at its new address yet.
+/// Returns the warning that an orderer's new address has not been tested.
 fn not_tried(channel: &Channel, orderer: &str, consenter: &Consenter) -> Diagnostic {
     let message = format!(
         "channel {}: cannot verify that {orderer} is reachable at {}, because the other orderers use the new address only after a restart",
@@ -224,7 +230,7 @@ fn not_tried(channel: &Channel, orderer: &str, consenter: &Consenter) -> Diagnos
     warning("address", "", message).hint(hint)
 }
 
-/// Waits until a channel is as well off as before one of its consenters moved; puts that one back if it is not.
+/// Waits until a channel is as healthy as before a consenter moved. Reverts the move if the channel does not recover.
 async fn settle(
     context: &OperationContext,
     channel: &Channel,
@@ -237,12 +243,12 @@ async fn settle(
         "channel {} now has the address {}; waiting for the other orderers to connect",
         channel.name, consenter.address
     );
-    // One that is alone is dialled by no other consenter.
+    // A sole consenter has no other consenter that must reconnect.
     let alone = before.active == Some(1);
     let pause = if alone { PAUSE_MS } else { SETTLE_MS };
     runner.sleep(&orderer.id, &says, pause).await;
     let mut retry = Retry::new(runner, PAUSE_MS, PATIENCE_MS);
-    // Those that were there at the first look.
+    // The highest height at the first poll, which all orderers must reach.
     let mut blocks = 0;
     let why = loop {
         let now = health(context, channel).await?;
@@ -271,7 +277,7 @@ async fn settle(
     Err(refuse_with("host", "/orgs", message, hint))
 }
 
-/// Sets the anchor peers of this party's organisations as the spec has them.
+/// Sets the anchor peers of this party's organizations to those in the spec.
 async fn move_anchors(
     context: &OperationContext,
     channel: &Channel,
@@ -294,8 +300,8 @@ async fn move_anchors(
     Ok(())
 }
 
-/// Remembers by which address the channels know each orderer, so that `status` can tell when the spec has another. A failure
-/// only means that it tells so too early.
+/// Stores the address that the channels list for each orderer, so that `status` can detect when the spec differs. Errors are ignored:
+/// at worst, `status` warns about a difference that no longer exists.
 async fn record_addresses(
     context: &OperationContext,
     roster: &Roster,

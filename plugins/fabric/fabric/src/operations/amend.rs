@@ -1,7 +1,7 @@
-//! Operations that add something to the spec: a channel or an identity.
+//! Operations that add a channel or an identity to the spec.
 //!
-//! An amendment is an `apply`: the host makes what is new, waits until it is ready and runs the hook `after-ready`. The
-//! operation itself still has the network as it was before, so it ends there.
+//! An amendment works like `apply`: the host creates the new subjects, waits until they are ready and runs the `after-ready` hook. The
+//! operation still sees the old network afterwards, so the amendment is its last step.
 
 use chain_plugin_sdk::{Act, Diagnostics, Report, Step};
 use fabric_service::fault::{refuse, refuse_with};
@@ -14,10 +14,10 @@ use crate::names;
 use crate::operations::spec;
 use crate::report::report;
 
-/// What the user must do with the chain's file afterwards.
+/// The reminder to make the same change in the chain file.
 pub const IN_FILE: &str = "\nthe chain's spec was updated; make the same change in your chain.yaml, or the next apply will revert it";
 
-/// Timeout of an amendment, in milliseconds: pods start, and `after-ready` runs.
+/// The timeout of an amendment, in milliseconds. It covers starting pods and running `after-ready`.
 const AMEND_TIMEOUT_MS: u32 = 1_800_000;
 
 /// Merges a patch into the spec, and applies it.
@@ -40,7 +40,7 @@ pub async fn amend(
     })
 }
 
-/// Arguments of `channel-create`.
+/// Returns the argument schema of `channel-create`.
 pub fn channel_args() -> Value {
     json!({
         "type": "object",
@@ -60,7 +60,7 @@ pub fn channel_args() -> Value {
     })
 }
 
-/// Makes a channel.
+/// Runs `channel-create`, which adds a channel to the spec.
 pub async fn channel_create(
     context: &OperationContext,
     args: &Value,
@@ -73,7 +73,11 @@ pub async fn channel_create(
     }
     let name = channel.name.clone();
     let table = json!({"channel": name});
-    if context.channels.iter().any(|it| it.name == name) {
+    if context
+        .channels
+        .iter()
+        .any(|existing| existing.name == name)
+    {
         let text = format!(
             "channel {name} already exists; to join the remaining nodes, run: kubectl chain run channel-join {name}"
         );
@@ -83,7 +87,7 @@ pub async fn channel_create(
     let was_only = channels.len() == 1;
     channels.push(channel);
     let mut patch = spec::channels_patch(&channels);
-    // Chaincodes without a channel belonged to the only one: now they must name it.
+    // Chaincodes could omit their channel while there was only one. Now they must name it.
     let chaincodes = spec::chaincodes(&context.network)?;
     if was_only
         && !chaincodes.is_empty()
@@ -100,7 +104,7 @@ pub async fn channel_create(
     ))
 }
 
-/// Arguments of `identity-issue`.
+/// Returns the argument schema of `identity-issue`.
 pub fn identity_args() -> Value {
     json!({
         "type": "object",
@@ -117,7 +121,7 @@ pub fn identity_args() -> Value {
     })
 }
 
-/// Issues an identity to a person or a program.
+/// Runs `identity-issue`, which issues an identity to a user or an application.
 pub async fn identity_issue(
     context: &OperationContext,
     args: &Value,
@@ -137,7 +141,7 @@ pub async fn identity_issue(
     );
     let table = json!({"org": org, "name": name, "subject": id});
     let mut users = spec::user_names(entry.users.as_ref());
-    if name == "Admin" || users.iter().chain(&entry.admins).any(|it| it == name) {
+    if name == "Admin" || users.iter().chain(&entry.admins).any(|user| user == name) {
         return Ok(report(
             format!("{id} already exists; {where_it_is}"),
             &table,

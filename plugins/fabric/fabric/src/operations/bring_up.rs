@@ -1,4 +1,4 @@
-//! The operation `bring-up`: joins all channels, and deploys all chaincodes.
+//! The `bring-up` operation, which joins all channels and deploys all chaincodes.
 
 use chain_plugin_sdk::async_operation::{join, join_all};
 use chain_plugin_sdk::quorum::Wait;
@@ -23,7 +23,7 @@ use crate::operations::old_servers;
 use crate::operations::orderers;
 use crate::report::report;
 
-/// What a peer answers to an organisation that is no member of a channel.
+/// The error that a peer returns to an organization that is not a channel member.
 const ACCESS_DENIED: &str = "access denied";
 
 /// Who runs the operation.
@@ -35,16 +35,17 @@ pub enum Caller {
     Hook,
 }
 
-/// Joins all channels at the same time, then deploys all chaincodes at the same time.
+/// Joins all channels concurrently, then deploys all chaincodes concurrently.
 ///
-/// Organisations and orderers that are newer than a channel are added to it, as far as this party can sign that.
+/// Adds organizations and orderers that are newer than a channel to that channel, as far as this party's signatures allow.
 pub async fn bring_up(
     mut context: OperationContext,
     roster: &Roster,
     caller: Caller,
 ) -> Result<Report, Diagnostics> {
     let mut done = Box::pin(join_and_deploy(&mut context, roster, caller)).await;
-    // Nodes that do not reach an orderer are only silent. Not tried before: a balancer and its name may come late.
+    // Nodes that cannot reach an orderer report no error. Test addresses only after a failure, because a load balancer and its DNS name
+    // may be slow to appear.
     if let Err(faults) = &mut done {
         preflight::explain(&context, faults).await;
     }
@@ -81,13 +82,15 @@ async fn join_and_deploy(
         }
         inside.push(late);
     }
-    context.channels.retain(|it| !closed.contains(&it.id));
+    context
+        .channels
+        .retain(|channel| !closed.contains(&channel.id));
     context
         .chaincodes
-        .retain(|it| !closed.contains(&it.about.channel));
+        .retain(|chaincode| !closed.contains(&chaincode.about.channel));
     for (channel, late) in context.channels.iter_mut().zip(&inside) {
         let about = &mut channel.about;
-        about.orgs.retain(|it| !late.outside.contains(it));
+        about.orgs.retain(|org| !late.outside.contains(org));
     }
 
     let joined = join_all(
@@ -163,11 +166,11 @@ async fn join_and_deploy(
     Ok(done)
 }
 
-/// The organisations of this party that are newer than a channel. None if peers here refuse to tell, since their
-/// organisation is no member yet.
+/// Returns this party's organizations that are newer than a channel. Returns `None` if this party's peers deny access because their
+/// organization is not a member yet.
 ///
-/// The configuration comes from an orderer. A party without one reads it from its peers: they must have joined the
-/// channel, and answer only once they have the block that makes their organisation a member.
+/// The configuration is read from an orderer. A party without orderers reads it from its peers. They must have joined the channel, and
+/// they answer only once they have the block that adds their organization.
 async fn late_organizations(
     context: &OperationContext,
     roster: &Roster,
@@ -184,7 +187,11 @@ async fn late_organizations(
     }
     channel::create_and_join(context, channel).await?;
     match add_late_organizations(context, roster, channel).await {
-        Err(faults) if faults.iter().any(|it| it.message.contains(ACCESS_DENIED)) => {
+        Err(faults)
+            if faults
+                .iter()
+                .any(|fault| fault.message.contains(ACCESS_DENIED)) =>
+        {
             // The hook may not run commands in pods.
             if caller == Caller::Hook || !Box::pin(is_admitted(context, channel)).await {
                 return Ok(None);
@@ -224,14 +231,14 @@ async fn wait_for_admission(
     )))
 }
 
-/// Installs chaincode while peers join their channels, which it does not depend on. In 1.4 the code comes from the
-/// user's files.
+/// Installs chaincode packages, which can happen while peers join their channels. Does nothing in Fabric 1.4, where the code comes from
+/// the user's files.
 async fn install_packages(context: &OperationContext) -> Result<(), Diagnostics> {
     if context.network.release.system_channel() {
         return Ok(());
     }
     let all = context.chaincodes.iter();
-    let all = join_all(all.map(|it| chaincode::install_before_joining(context, it))).await;
+    let all = join_all(all.map(|entry| chaincode::install_before_joining(context, entry))).await;
     all.into_iter().collect()
 }
 
@@ -245,13 +252,13 @@ async fn chaincodes(
     for chaincode in &context.chaincodes {
         match docker::check(&context.network, &chaincode.about.name) {
             Ok(()) => all.push(chaincode),
-            Err(faults) => notes.extend(faults.into_iter().map(|it| Diagnostic {
+            Err(faults) => notes.extend(faults.into_iter().map(|fault| Diagnostic {
                 severity: Severity::Warning,
-                ..it
+                ..fault
             })),
         }
     }
-    let deployed = all.iter().map(|it| chaincode::deploy(context, it));
+    let deployed = all.iter().map(|entry| chaincode::deploy(context, entry));
     let deployed = join_all(deployed.collect::<Vec<_>>()).await;
     let mut has_drained = false;
     for (chaincode, deployed) in all.into_iter().zip(deployed) {
@@ -281,7 +288,7 @@ async fn chaincodes(
     Ok(())
 }
 
-/// Chaincodes of 1.4 are instantiated if their code is installed, which needs a file of the user's.
+/// Instantiates each Fabric 1.4 chaincode whose code is installed. Installing the code requires a file from the user.
 async fn legacy_chaincodes(
     context: &OperationContext,
     lines: &mut Vec<String>,

@@ -11,12 +11,11 @@ use super::{
 };
 use crate::config::quorum;
 
-/// Secrets of an operation that registers as the administrator of a CA server.
+/// The secrets that an operation needs to act as the admin of a CA server.
 const CA_PASSWORD: &[&str] = &[item::CA_PASSWORD];
-/// Secrets of an operation that reads no key.
 const NO_SECRETS: &[&str] = &[];
 
-/// The operations that are run by name.
+/// The operations that users run by name.
 pub(super) const OPERATIONS: &[Operation] = &[
     Operation {
         name: BRING_UP,
@@ -25,7 +24,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(Run::bring_up),
+        start: |start| start.run(Run::bring_up),
     },
     Operation {
         name: "channel-create",
@@ -34,7 +33,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: amend::channel_args,
         secrets: NO_SECRETS,
-        start: |it| it.run(|it| async move { amend::channel_create(&it.context, &it.args).await }),
+        start: |start| {
+            start.run(|run| async move { amend::channel_create(&run.context, &run.args).await })
+        },
     },
     Operation {
         name: "channel-join",
@@ -43,7 +44,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(|it| async move { channel::join(&it.context, &it.what.subject).await }),
+        start: |start| {
+            start.run(|run| async move { channel::join(&run.context, &run.what.subject).await })
+        },
     },
     Operation {
         name: snapshot::NAME,
@@ -52,10 +55,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: snapshot::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(
-                |it| async move { snapshot::join(&it.context, &it.what.subject, &it.args).await },
-            )
+        start: |start| {
+            start.run(|run| async move {
+                snapshot::join(&run.context, &run.what.subject, &run.args).await
+            })
         },
     },
     Operation {
@@ -65,7 +68,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: channel_list_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(|it| async move { channel::list(&it.context).await }),
+        start: |start| start.run(|run| async move { channel::list(&run.context).await }),
     },
     Operation {
         name: "channel-fetch",
@@ -74,8 +77,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: fetch::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move { fetch::fetch(&it.context, &it.what.subject, &it.args).await })
+        start: |start| {
+            start.run(|run| async move {
+                fetch::fetch(&run.context, &run.what.subject, &run.args).await
+            })
         },
     },
     Operation {
@@ -85,10 +90,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: update::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(
-                |it| async move { update::update(&it.context, &it.what.subject, &it.args).await },
-            )
+        start: |start| {
+            start.run(|run| async move {
+                update::update(&run.context, &run.what.subject, &run.args).await
+            })
         },
     },
     Operation {
@@ -98,14 +103,14 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: members::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move {
+        start: |start| {
+            start.run(|run| async move {
                 members::add(
-                    &it.context,
-                    &it.roster,
-                    &it.what.subject,
-                    &it.args,
-                    &it.what.files,
+                    &run.context,
+                    &run.roster,
+                    &run.what.subject,
+                    &run.args,
+                    &run.what.files,
                 )
                 .await
             })
@@ -127,9 +132,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move {
-                signing::sign(&it.context, &it.what.subject, &it.what.files).await
+        start: |start| {
+            start.run(|run| async move {
+                signing::sign(&run.context, &run.what.subject, &run.what.files).await
             })
         },
     },
@@ -140,9 +145,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: quorum::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move {
-                signing::submit_files(&it.context, &it.what.subject, &it.what.files, &it.args).await
+        start: |start| {
+            start.run(|run| async move {
+                signing::submit_files(&run.context, &run.what.subject, &run.what.files, &run.args)
+                    .await
             })
         },
     },
@@ -153,9 +159,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: members::anchor_args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move {
-                members::anchor_set(&it.context, &it.what.subject, &it.args).await
+        start: |start| {
+            start.run(|run| async move {
+                members::anchor_set(&run.context, &run.what.subject, &run.args).await
             })
         },
     },
@@ -166,9 +172,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            let states = addresses::orderer_states(&it.network, it.host);
-            it.run(|it| async move { addresses::update(&it.context, &it.roster, states).await })
+        start: |start| {
+            let states = addresses::orderer_states(&start.network, start.host);
+            start.run(
+                |run| async move { addresses::update(&run.context, &run.roster, states).await },
+            )
         },
     },
     Operation {
@@ -178,7 +186,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(Run::deploy),
+        start: |start| start.run(Run::deploy),
     },
     Operation {
         name: "chaincode-package",
@@ -187,7 +195,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: NO_SECRETS,
-        start: |it| it.run(|it| async move { it.package() }),
+        start: |start| start.run(|run| async move { run.package() }),
     },
     Operation {
         name: "chaincode-install",
@@ -196,7 +204,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(Run::install),
+        start: |start| start.run(Run::install),
     },
     Operation {
         name: "chaincode-approve",
@@ -205,7 +213,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHAINCODE,
         args: no_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(Run::approve),
+        start: |start| start.run(Run::approve),
     },
     Operation {
         name: "chaincode-commit",
@@ -214,7 +222,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHAINCODE,
         args: steps::commit_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(Run::commit),
+        start: |start| start.run(Run::commit),
     },
     Operation {
         name: "chaincode-endorse",
@@ -223,7 +231,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(Run::endorse),
+        start: |start| start.run(Run::endorse),
     },
     Operation {
         name: "chaincode-upgrade",
@@ -232,7 +240,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHAINCODE,
         args: steps::upgrade_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(Run::upgrade),
+        start: |start| start.run(Run::upgrade),
     },
     Operation {
         name: disable::NAME,
@@ -241,8 +249,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHANNEL,
         args: disable::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move { disable::run(&it.context, &it.what.subject, &it.args).await })
+        start: |start| {
+            start.run(|run| async move {
+                disable::run(&run.context, &run.what.subject, &run.args).await
+            })
         },
     },
     Operation {
@@ -252,10 +262,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHAINCODE,
         args: invoke::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(
-                |it| async move { invoke::invoke(&it.context, &it.what.subject, &it.args).await },
-            )
+        start: |start| {
+            start.run(|run| async move {
+                invoke::invoke(&run.context, &run.what.subject, &run.args).await
+            })
         },
     },
     Operation {
@@ -265,8 +275,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::CHAINCODE,
         args: invoke::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move { invoke::query(&it.context, &it.what.subject, &it.args).await })
+        start: |start| {
+            start.run(|run| async move {
+                invoke::query(&run.context, &run.what.subject, &run.args).await
+            })
         },
     },
     Operation {
@@ -276,9 +288,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::ORG,
         args: no_args,
         secrets: NO_SECRETS,
-        start: |it| {
-            it.run(|it| async move {
-                members::export_definition(&it.context, &it.roster, &it.what.subject)
+        start: |start| {
+            start.run(|run| async move {
+                members::export_definition(&run.context, &run.roster, &run.what.subject)
             })
         },
     },
@@ -289,8 +301,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: orderers::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move { orderers::add(&it.context, &it.roster, &it.args).await })
+        start: |start| {
+            start
+                .run(|run| async move { orderers::add(&run.context, &run.roster, &run.args).await })
         },
     },
     Operation {
@@ -300,9 +313,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::ORDERER,
         args: quorum::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move {
-                orderer_remove::remove(it.context, &it.roster, &it.what.subject, &it.args).await
+        start: |start| {
+            start.run(|run| async move {
+                orderer_remove::remove(run.context, &run.roster, &run.what.subject, &run.args).await
             })
         },
     },
@@ -313,8 +326,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: consenter_remove::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move { consenter_remove::remove(&it.context, &it.args).await })
+        start: |start| {
+            start.run(|run| async move { consenter_remove::remove(&run.context, &run.args).await })
         },
     },
     Operation {
@@ -324,8 +337,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: migrate::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move { migrate::migrate(it.context, &it.roster, &it.args).await })
+        start: |start| {
+            start.run(
+                |run| async move { migrate::migrate(run.context, &run.roster, &run.args).await },
+            )
         },
     },
     Operation {
@@ -335,8 +350,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: upgrade::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(|it| async move { upgrade::upgrade(it.context, &it.roster, &it.args).await })
+        start: |start| {
+            start.run(
+                |run| async move { upgrade::upgrade(run.context, &run.roster, &run.args).await },
+            )
         },
     },
     Operation {
@@ -346,7 +363,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: amend::identity_args,
         secrets: NO_SECRETS,
-        start: |it| it.run(|it| async move { amend::identity_issue(&it.context, &it.args).await }),
+        start: |start| {
+            start.run(|run| async move { amend::identity_issue(&run.context, &run.args).await })
+        },
     },
     Operation {
         name: register::NAME,
@@ -355,7 +374,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: register::args,
         secrets: CA_PASSWORD,
-        start: |it| it.register(),
+        start: |start| start.register(),
     },
     Operation {
         name: revoke::NAME,
@@ -373,7 +392,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: kind::ORG,
         args: profile::args,
         secrets: NO_SECRETS,
-        start: |it| it.connection_profile(),
+        start: |start| start.connection_profile(),
     },
     Operation {
         name: "cert-renew",
@@ -382,9 +401,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         kind: "",
         args: renew::args,
         secrets: NO_SECRETS,
-        start: |it| {
-            let renewal = renew::Renewal::gather(&it.network, &it.what, it.host)?;
-            it.run(|it| async move { renewal.run(&it.context).await })
+        start: |start| {
+            let renewal = renew::Renewal::gather(&start.network, &start.what, start.host)?;
+            start.run(|run| async move { renewal.run(&run.context).await })
         },
     },
 ];

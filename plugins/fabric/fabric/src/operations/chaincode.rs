@@ -1,4 +1,4 @@
-//! The chaincode lifecycle from package to committed definition, as far as this party can do it alone.
+//! Runs the chaincode lifecycle from package to committed definition, as far as this party can on its own.
 
 mod commit;
 mod state;
@@ -33,7 +33,7 @@ use crate::operations::{admission, new_servers, old_servers};
 use crate::report::report;
 use crate::{data, docker};
 
-/// The definition of a chaincode that the spec asks for.
+/// Builds the chaincode definition that the spec describes.
 pub fn spec_definition(chaincode: &Chaincode) -> Result<Definition, Diagnostics> {
     definition_of(&chaincode.about)
 }
@@ -54,10 +54,12 @@ pub fn definition_of(about: &fabric_service::extra::Chaincode) -> Result<Definit
     Ok(definition)
 }
 
-/// The package of a chaincode for one organisation. Its bytes must have the package id that the chaincode's servers
-/// know.
+/// Builds a chaincode's package for one organization. The result must have the package ID that the chaincode's servers were given.
 pub fn package(said: &PackageFacts) -> Result<Package, Diagnostics> {
-    let image = said.image.as_deref().and_then(|it| it.split_once('@'));
+    let image = said
+        .image
+        .as_deref()
+        .and_then(|reference| reference.split_once('@'));
     let code = match (said.kind.as_str(), &said.address, image) {
         ("ccaas", Some(address), _) => {
             let usual = Connection::plain(address);
@@ -91,14 +93,14 @@ pub fn package(said: &PackageFacts) -> Result<Package, Diagnostics> {
     Err(refuse_with("package", "", message, hint))
 }
 
-/// How far the deployment of a chaincode got.
+/// The outcome of a chaincode deployment.
 #[derive(Debug)]
 pub enum Deployed {
-    /// It is committed with this sequence.
+    /// The definition is committed with this sequence number.
     Committed(i64),
-    /// Other organisations must approve it first.
+    /// Other organizations must approve the definition first.
     Waiting(Waiting),
-    /// It has enough approvals, and a member must start the commit.
+    /// The definition has enough approvals, and a member must start the commit.
     Approved,
     /// Other parties must endorse the commit from a file.
     Pending(Pending),
@@ -163,7 +165,7 @@ fn commit_command(chaincode: &Chaincode) -> String {
     )
 }
 
-/// The warning that approvals of other organisations are missing.
+/// Returns the warning that other organizations have not approved yet.
 pub fn missing_approvals(chaincode: &Chaincode, waiting: &Waiting) -> chain_plugin_sdk::Diagnostic {
     let name = chaincode.qualified_name();
     let message = format!(
@@ -201,7 +203,7 @@ fn approval_command(chaincode: &Chaincode) -> String {
     )
 }
 
-/// Does all steps that are left, until the chaincode is committed or other parties must act.
+/// Runs the remaining lifecycle steps, until the chaincode is committed or other parties must act.
 pub async fn deploy(
     context: &OperationContext,
     chaincode: &Chaincode,
@@ -263,7 +265,7 @@ async fn run_steps(
         let state = match state(context, channel, &peers, chaincode, &spec_definition).await {
             Ok(state) => state,
             Err(StateError::Node(mut err)) => {
-                // Another run committed between two queries: query again.
+                // A concurrent run committed between two queries, so query again.
                 if err.verdict == Verdict::Done {
                     err.verdict = Verdict::TryAgain;
                 }
@@ -276,10 +278,10 @@ async fn run_steps(
             Step::Install(all) => install(context, chaincode, &all).await?,
             Step::Approve {
                 definition,
-                organisations,
+                organisations: organizations,
             } => {
                 new_servers::check(context, chaincode).await?;
-                approve(context, channel, &peers, &definition, &organisations).await?;
+                approve(context, channel, &peers, &definition, &organizations).await?;
             }
             Step::Commit {
                 definition,
@@ -322,7 +324,7 @@ fn own_org<'a>(
         .ok_or_else(|| refuse("org", "", format!("{msp_id} does not belong to this party")))
 }
 
-/// Installs packages. Each entry is the MSP id of an organisation, the name of a peer and the package id.
+/// Installs packages. Each entry of `all` holds an MSP ID, a peer name and a package ID.
 pub async fn install(
     context: &OperationContext,
     chaincode: &Chaincode,
@@ -331,7 +333,7 @@ pub async fn install(
     let mut work = Vec::new();
     for (msp_id, peer, id) in all {
         let (org, admin) = own_org(context, msp_id)?;
-        let Some(peer) = org.peers.iter().find(|it| it.name == *peer) else {
+        let Some(peer) = org.peers.iter().find(|node| node.name == *peer) else {
             continue;
         };
         let Some(said) = chaincode.package_of(org) else {
@@ -358,8 +360,8 @@ pub async fn install(
         .collect::<Result<(), Diagnostics>>()
 }
 
-/// Installs the package on the peers of this party that lack it. That needs no channel, so it can run while they join
-/// theirs; [`deploy`] then finds it installed.
+/// Installs the package on this party's peers that lack it. Installation needs no channel, so it can run while the peers join their
+/// channels. [`deploy`] then skips this step.
 pub async fn install_before_joining(
     context: &OperationContext,
     chaincode: &Chaincode,
@@ -375,12 +377,12 @@ pub async fn install_before_joining(
         let peers = context
             .retry(&org.id, || installed(context, org, admin))
             .await?;
-        let organisation = Organisation {
+        let organization = Organisation {
             package_id: Some(said.package_id.clone()),
             peers,
             approved: None,
         };
-        let lacks = missing_installs(&[(org.msp_id.clone(), organisation)].into());
+        let lacks = missing_installs(&[(org.msp_id.clone(), organization)].into());
         install(context, chaincode, &lacks).await
     });
     join_all(work.collect::<Vec<_>>())
@@ -389,17 +391,17 @@ pub async fn install_before_joining(
         .collect()
 }
 
-/// Approves a definition for organisations, each with its package.
+/// Approves a definition for organizations, each with its package.
 pub async fn approve(
     context: &OperationContext,
     channel: &Channel,
     peers: &CurrentPeers<'_>,
     definition: &Definition,
-    organisations: &[(String, Option<String>)],
+    organizations: &[(String, Option<String>)],
 ) -> Result<(), Diagnostics> {
     policy_check::check_satisfiable(context, channel, definition).await?;
     let mut work = Vec::new();
-    for (msp_id, package_id) in organisations {
+    for (msp_id, package_id) in organizations {
         let (org, admin) = own_org(context, msp_id)?;
         let Some(peer) = peers.of(org) else {
             continue;

@@ -1,4 +1,4 @@
-//! Channels: creating and joining them, and which nodes have joined which.
+//! Creates and joins channels, and lists the channels that each node has joined.
 
 use chain_plugin_sdk::async_operation::{self, join_all};
 use chain_plugin_sdk::{Diagnostics, Report, warning};
@@ -37,12 +37,12 @@ pub async fn join(context: &OperationContext, id: &str) -> Result<Report, Diagno
     })
 }
 
-/// The nodes of this party that are in a channel.
+/// This party's nodes that have joined a channel.
 #[derive(Debug, Default)]
 pub struct Joined {
-    /// Orderers.
+    /// The names of the orderers.
     pub orderers: Vec<String>,
-    /// Peers.
+    /// The names of the peers.
     pub peers: Vec<String>,
 }
 
@@ -80,7 +80,7 @@ impl Joined {
         waiting.map(warn).collect()
     }
 
-    /// In words.
+    /// Returns a one-line summary for the report.
     pub fn text(&self, channel: &Channel) -> String {
         format!(
             "channel {}: {} orderers and {} peers have joined",
@@ -91,7 +91,7 @@ impl Joined {
     }
 }
 
-/// Makes sure that a channel exists, and that all orderers and peers of this party have joined it.
+/// Ensures that a channel exists, and that all of this party's orderers and peers have joined it.
 pub async fn create_and_join(
     context: &OperationContext,
     channel: &Channel,
@@ -176,10 +176,10 @@ pub async fn has_joined(
     let found: Option<ChannelQueryResponse> =
         context.find(peer, &system::channels(), admin).await?;
     let mut known = found.unwrap_or_default().channels.into_iter();
-    Ok(known.any(|it| it.channel_id == channel.name))
+    Ok(known.any(|joined| joined.channel_id == channel.name))
 }
 
-/// Makes a channel of 1.4: a transaction creates it from the system channel, peers join it, and anchor peers are set.
+/// Sets up a Fabric 1.4 channel: creates it through the system channel, joins the peers and sets the anchor peers.
 async fn from_system_channel(
     context: &OperationContext,
     channel: &Channel,
@@ -202,7 +202,7 @@ async fn from_system_channel(
     })
 }
 
-/// Block 0 as the orderers made it. Creates the channel if they have none.
+/// Fetches the genesis block that the orderers built. Creates the channel first if it does not exist.
 async fn first_block(context: &OperationContext, channel: &Channel) -> Result<Block, Diagnostics> {
     let signer = context.signer(channel)?;
     let mut retry = NodeRetry::new(context);
@@ -215,8 +215,7 @@ async fn first_block(context: &OperationContext, channel: &Channel) -> Result<Bl
         if err.is_retryable() && asking.is_due(context) {
             match asking.record(context, create(context, channel).await) {
                 Ok(()) => {}
-                // An earlier request without an answer may have worked: then a second one is refused, and block 0 is
-                // there.
+                // An earlier request may have succeeded without a response. In that case this request is rejected, but block 0 exists.
                 Err(refusal) => match oldest(context, channel, signer).await {
                     Ok(block) => return Ok(block),
                     Err(_) => err = refusal,
@@ -227,23 +226,22 @@ async fn first_block(context: &OperationContext, channel: &Channel) -> Result<Bl
     }
 }
 
-/// How long to wait for a channel that orderers took, in milliseconds, before it is sent again: one that stops may lose
-/// it.
+/// How long to wait for an accepted channel creation before resending it, in milliseconds. An orderer that stops can lose the request.
 const VISIBLE_AFTER_MS: u64 = 5_000;
 
-/// When the creation of a channel was last sent successfully.
+/// The time when the channel creation transaction was last accepted.
 #[derive(Debug, Default)]
 struct CreationRequest(Option<u64>);
 
 impl CreationRequest {
-    /// Whether it is time to send it, or to send it again.
+    /// Returns whether the transaction should be sent or resent now.
     fn is_due(&self, context: &OperationContext) -> bool {
         self.0
             .is_none_or(|at| context.now_ms() >= at.saturating_add(VISIBLE_AFTER_MS))
     }
 
-    /// Records a success, and returns a refusal. An orderer that could not be reached is no refusal: it is asked again
-    /// soon.
+    /// Records a successful request, or returns the error if the orderer rejected it. An unreachable orderer is not a rejection; the
+    /// request is retried soon.
     fn record(
         &mut self,
         context: &OperationContext,
@@ -291,7 +289,7 @@ async fn create(context: &OperationContext, channel: &Channel) -> Result<(), Nod
     send_update(context, channel, &update).await
 }
 
-/// Sends a signed change to the orderers, once.
+/// Sends a signed update to the orderers, without retries.
 async fn send_update(
     context: &OperationContext,
     channel: &Channel,
@@ -308,7 +306,7 @@ async fn send_update(
     context.send_to_orderers(channel, &envelope).await
 }
 
-/// The anchor peers of an organisation, as the spec says.
+/// Returns an organization's anchor peers according to the spec.
 pub fn anchors(
     context: &OperationContext,
     org: &Org,
@@ -326,7 +324,7 @@ pub fn anchors(
     Ok(anchors)
 }
 
-/// The channels of all orderers and peers, with their heights.
+/// Lists the channels of all orderers and peers, with their heights.
 pub async fn list(context: &OperationContext) -> Result<Report, Diagnostics> {
     let orderers = context.orgs.iter().flat_map(|org| {
         let nodes = org.orderers.iter();
@@ -392,8 +390,8 @@ pub async fn list(context: &OperationContext) -> Result<Report, Diagnostics> {
     })
 }
 
-/// The channels of an orderer. Those of 1.4 do not list them, so they are asked for the newest block of each channel of
-/// the spec.
+/// Lists the channels of an orderer. Fabric 1.4 orderers cannot list their channels, so they are asked for the newest block of each
+/// channel in the spec.
 async fn of_orderer(
     context: &OperationContext,
     org: &Org,
@@ -402,14 +400,14 @@ async fn of_orderer(
     let mut rows = Vec::new();
     if context.network.release.system_channel() {
         let ours = context.channels.iter();
-        for channel in ours.filter(|it| it.about.ordering.contains(&org.id)) {
+        for channel in ours.filter(|channel| channel.about.ordering.contains(&org.id)) {
             let Ok(signer) = context.signer(channel) else {
                 continue;
             };
             let newest = context
                 .fetch_block(orderer, &channel.name, Seek::Newest, signer)
                 .await?;
-            let number = newest.header.map_or(0, |it| it.number);
+            let number = newest.header.map_or(0, |header| header.number);
             rows.push(json!({
                 "channel": channel.name, "node": orderer.name, "height": number.saturating_add(1),
                 "relation": "orderer", "status": "active",
@@ -419,7 +417,7 @@ async fn of_orderer(
     }
     for name in context.orderer_channels(orderer).await?.channels {
         if let Some(joined) = context.orderer_channel(orderer, &name).await? {
-            let word = |it: &dyn std::fmt::Debug| format!("{it:?}").to_lowercase();
+            let word = |value: &dyn std::fmt::Debug| format!("{value:?}").to_lowercase();
             rows.push(json!({
                 "channel": name, "node": orderer.name, "height": joined.height,
                 "relation": word(&joined.relation), "status": word(&joined.status),

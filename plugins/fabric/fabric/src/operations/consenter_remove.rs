@@ -12,7 +12,7 @@ use crate::config::quorum::{ALLOW_QUORUM_LOSS, RemovalCheck, override_schema};
 use crate::operations::orderers::check_consensus_type;
 use crate::report::report;
 
-/// The arguments.
+/// Returns the argument schema of `consenter-remove`.
 pub fn args() -> Value {
     json!({
         "type": "object",

@@ -20,7 +20,7 @@ use crate::report::report;
 /// The name of the operation.
 pub const NAME: &str = "chaincode-disable";
 
-/// The schema of the arguments.
+/// Returns the argument schema of `chaincode-disable`.
 pub fn args() -> Value {
     json!({
         "type": "object", "additionalProperties": false, "required": ["name"],

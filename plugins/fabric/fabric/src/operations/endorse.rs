@@ -1,9 +1,8 @@
-//! The operation `chaincode-endorse`: endorses a proposal of another party, or submits one of this party that comes
-//! back with endorsements.
+//! The `chaincode-endorse` operation. It endorses another party's proposal, or submits this party's proposal when it comes back with
+//! endorsements.
 //!
-//! It shows what the proposal does, adds the endorsements of this party that are needed, and writes it into a file
-//! again. The party that made the proposal signs and submits it once all endorsements are there. A proposal that is
-//! outdated in the channel is refused before any peer is asked.
+//! The operation shows what the proposal does, adds this party's required endorsements, and writes the proposal back to a file. Once it
+//! has all endorsements, its creator signs and submits it. An outdated proposal is rejected before any peer is asked to endorse it.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +39,7 @@ use crate::report::report;
 /// A peer to query, and the identity that signs the queries.
 pub type PeerQuery<'a> = (&'a Node, &'a Identity);
 
-/// A peer of this party in a channel that answers, else the first.
+/// Selects a responsive peer of this party in a channel, or the first peer if none responds.
 pub async fn peer_query<'a>(
     context: &'a OperationContext,
     channel: &'a Channel,
@@ -50,24 +49,21 @@ pub async fn peer_query<'a>(
     Some((peer, admin))
 }
 
-/// What the channel as it is means for a proposal.
+/// The status of a proposal, given the current state of the channel.
 #[derive(Debug)]
 pub enum ProposalState {
-    /// It is committed already, or its result is there: in words.
+    /// The proposal is already committed, or its change is already in effect. Holds a message for the user.
     Done(String),
-    /// It can still be committed.
+    /// The proposal can still be committed.
     Open {
-        /// The endorsements that it needs.
+        /// The rule that the endorsements must satisfy.
         rule: Rule,
-        /// The organisations that could endorse it.
+        /// The organizations that could endorse the proposal.
         others: MemberSet,
     },
 }
 
-/// Compares a proposal with the channel as it is.
-///
-/// # Errors
-/// That the proposal is outdated.
+/// Checks a proposal against the current state of the channel. Fails if the proposal is outdated.
 pub async fn proposal_state(
     context: &OperationContext,
     channel: &Channel,
@@ -89,7 +85,7 @@ pub async fn proposal_state(
     uncommitted_state(context, channel, proposed, creator, peer_query).await
 }
 
-/// The same for a proposal that is in no block.
+/// Like [`proposal_state`], for a proposal that is not in any block.
 async fn uncommitted_state(
     context: &OperationContext,
     channel: &Channel,
@@ -102,7 +98,7 @@ async fn uncommitted_state(
     loop {
         let found = async {
             let there = committed_definition(context, channel, name, peer_query).await?;
-            let sequence = there.as_ref().map_or(0, |(it, _)| it.sequence);
+            let sequence = there.as_ref().map_or(0, |(current, _)| current.sequence);
             let approvals = match &proposed.kind {
                 TransactionKind::Commit(definition) if definition.sequence == sequence + 1 => {
                     approvals(context, channel, definition, peer_query.0, peer_query.1).await?
@@ -117,7 +113,7 @@ async fn uncommitted_state(
                 return compare_with_committed(channel, proposed, creator, there, approved);
             }
             Err(mut err) => {
-                // Another run committed between the two questions.
+                // A concurrent run committed between the two queries.
                 if err.verdict == Verdict::Done {
                     err.verdict = Verdict::TryAgain;
                 }
@@ -154,7 +150,7 @@ fn compare_with_committed(
     there: Option<(Definition, MemberSet)>,
     approved: MemberSet,
 ) -> Result<ProposalState, Diagnostics> {
-    let last = there.as_ref().map_or(0, |(it, _)| it.sequence);
+    let last = there.as_ref().map_or(0, |(current, _)| current.sequence);
     let stale = |why: String| Err(outdated(channel, proposed, &why));
     let (rule, others) = match (&proposed.kind, there) {
         (TransactionKind::Commit(definition), Some((now, _)))
@@ -204,10 +200,7 @@ fn compare_with_committed(
     Ok(ProposalState::Open { rule, others })
 }
 
-/// Fails if a transaction is in a block but was found invalid.
-///
-/// # Errors
-/// Why not.
+/// Fails if the validation code shows that the transaction was committed as invalid.
 pub fn check_validation_code(
     channel: &Channel,
     proposed: &Proposed,
@@ -216,7 +209,7 @@ pub fn check_validation_code(
     commit::check(code).map_err(|fault| outdated(channel, proposed, &fault.to_string()))
 }
 
-/// Shows a proposal, endorses it, and submits it if it was made here and has all endorsements.
+/// Shows and endorses a proposal. Also submits it if this party created it and it has all required endorsements.
 pub async fn endorse(
     context: &OperationContext,
     id: &str,
@@ -226,7 +219,7 @@ pub async fn endorse(
     let mut proposed = proposed::read(channel, files)?;
     let root = blocks::configuration(context, channel).await?.group;
     let membership = Membership::of(&root, context.now_ms());
-    let names: Vec<&str> = files.iter().map(|it| it.name.as_str()).collect();
+    let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
     let checked = proposed.check(&membership, &names.join(", "))?;
     let Some(peer_query) = peer_query(context, channel).await else {
         let message = format!("this party has no peer in channel {}", channel.name);
@@ -261,7 +254,9 @@ pub async fn endorse(
     let checked = proposed.check(&membership, &names.join(", "))?;
     let missing = rule.missing(&root, &checked.by, &others);
     let own = context.orgs.iter().filter_map(|org| org.admin.as_ref());
-    let signer = own.into_iter().find(|it| it.creator() == proposed.creator);
+    let signer = own
+        .into_iter()
+        .find(|admin| admin.creator() == proposed.creator);
     match (missing, signer, checked.endorsed) {
         (Some(missing), Some(signer), Some(endorsed)) if missing.is_empty() => {
             finish(context, channel, &proposed, &endorsed, (signer, peer_query)).await
@@ -286,7 +281,7 @@ pub async fn endorse(
     }
 }
 
-/// The organisations of this party whose endorsements are needed.
+/// Selects this party's organizations whose endorsements are needed.
 fn choose_orgs(
     context: &OperationContext,
     channel: &Channel,
@@ -330,7 +325,7 @@ fn choose_orgs(
     }
 }
 
-/// Has it endorsed by a peer of each organisation, until their results agree with the earlier ones.
+/// Collects an endorsement from one peer of each chosen organization. Retries until the results match the earlier endorsements.
 async fn collect_endorsements(
     context: &OperationContext,
     channel: &Channel,
@@ -374,7 +369,7 @@ async fn collect_endorsements(
     }
 }
 
-/// Refuses a proposal that is too old for peers to endorse.
+/// Fails if a proposal is too old for peers to endorse.
 fn check_age(context: &OperationContext, proposed: &Proposed) -> Result<(), Diagnostics> {
     if !limits_proposal_age(context.network.release) {
         return Ok(());
@@ -409,10 +404,7 @@ async fn finish(
     Ok(done_report(channel, proposed, &text))
 }
 
-/// Submits a transaction, and tells in which block it is.
-///
-/// # Errors
-/// Why it was not committed.
+/// Submits a transaction, and returns a message that names its block. Fails if the transaction is not committed as valid.
 pub async fn submit_transaction(
     context: &OperationContext,
     channel: &Channel,
@@ -425,7 +417,7 @@ pub async fn submit_transaction(
         .submit_envelope(channel, envelope, tx_id, peer_query)
         .await?;
     if commit::check(code).is_err() && matches!(proposed.kind, TransactionKind::Commit(_)) {
-        // Another run may have committed the same definition before.
+        // A concurrent run may have committed the same definition first.
         let now = uncommitted_state(context, channel, proposed, "", peer_query).await;
         if let Ok(ProposalState::Done(text)) = now {
             return Ok(text);
@@ -434,15 +426,15 @@ pub async fn submit_transaction(
     check_validation_code(channel, proposed, code)?;
     let place = block.map_or_else(
         || format!("channel {}", channel.name),
-        |it| format!("block {it} of channel {}", channel.name),
+        |number| format!("block {number} of channel {}", channel.name),
     );
     Ok(format!("transaction {tx_id} is committed in {place}"))
 }
 
-/// The response of the chaincode. None if it is empty.
+/// Returns the chaincode's response as text, or `None` if it is empty.
 pub fn result(proposed: &Proposed) -> Option<String> {
     let answer = proposed.replies.first()?.answer.response.as_ref()?;
-    Some(payload_text(&answer.payload)).filter(|it| !it.is_empty())
+    Some(payload_text(&answer.payload)).filter(|text| !text.is_empty())
 }
 
 fn done_report(channel: &Channel, proposed: &Proposed, text: &str) -> Report {
@@ -450,7 +442,7 @@ fn done_report(channel: &Channel, proposed: &Proposed, text: &str) -> Report {
     let result = result(proposed);
     let last = result
         .as_ref()
-        .map(|it| format!("\n{it}"))
+        .map(|output| format!("\n{output}"))
         .unwrap_or_default();
     report(
         format!("{does}\n{text}{last}"),
@@ -461,7 +453,7 @@ fn done_report(channel: &Channel, proposed: &Proposed, text: &str) -> Report {
     )
 }
 
-/// The report of a party that has endorsed: the file goes back to the creator of the proposal.
+/// Builds the report for a party that has endorsed. Its file must be sent back to the proposal's creator.
 fn endorsed_report(
     channel: &Channel,
     proposed: &Proposed,

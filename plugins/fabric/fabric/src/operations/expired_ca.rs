@@ -13,13 +13,13 @@ use crate::config::quorum::ALLOW_QUORUM_LOSS;
 use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::hooks::status::ca_expires_at;
 
-/// Who still has the expired CA.
+/// The recovery stage, named after what still trusts only the expired CA.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Stage {
-    /// Some nodes, and the channels.
+    /// Some nodes and the channels still have the expired CA.
     Nodes,
-    /// Only the channels.
+    /// Only the channels still have the expired CA.
     Channels,
 }
 

@@ -1,4 +1,4 @@
-//! The operation `channel-fetch`: a block of a channel as a file.
+//! The `channel-fetch` operation, which writes a block of a channel to a file.
 
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_channel::block::block_header_hash;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::client::blocks::{self, parse_selector};
 use crate::client::context::OperationContext;
 
-/// The schema of the arguments.
+/// Returns the argument schema of `channel-fetch`.
 pub fn args() -> Value {
     json!({
         "type": "object",
@@ -22,7 +22,7 @@ pub fn args() -> Value {
     })
 }
 
-/// Fetches a block.
+/// Fetches the selected block, and returns it as a file in protobuf or JSON format.
 pub async fn fetch(
     context: &OperationContext,
     id: &str,
@@ -37,7 +37,7 @@ pub async fn fetch(
     let header = block.header.clone().unwrap_or_default();
     let hash: String = block_header_hash(&header)
         .iter()
-        .map(|it| format!("{it:02x}"))
+        .map(|byte| format!("{byte:02x}"))
         .collect();
     let as_json = args.get("json").and_then(Value::as_bool).unwrap_or(false);
     let (ending, bytes) = if as_json {
@@ -49,7 +49,7 @@ pub async fn fetch(
         ("block", block.encode_to_vec())
     };
     let number = header.number;
-    let transactions = block.data.as_ref().map_or(0, |it| it.data.len());
+    let transactions = block.data.as_ref().map_or(0, |body| body.data.len());
     let configured = blocks::last_config_number(&block);
     let by = configured.map_or_else(String::new, |by| format!("; last config block {by}"));
     let text = format!(

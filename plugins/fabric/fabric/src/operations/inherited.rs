@@ -1,5 +1,6 @@
-//! Channels that a system channel of 1.4 made, in later releases. Orderers made their block 0, so it is fetched, where that of
-//! other channels is known from the beginning; and they may have chaincodes that were instantiated.
+//! Handles channels that were created through a Fabric 1.4 system channel, after an upgrade. The orderers built their genesis block, so
+//! it must be fetched instead of read from storage. These channels may also have chaincodes that were instantiated with the 1.4
+//! lifecycle.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::block::{decode_config_block, decode_update_file};
@@ -16,15 +17,15 @@ use crate::operations::channel::{Joined, join_peers};
 use crate::operations::invoke::committed_definition;
 use crate::operations::orderer_join::join_orderers;
 
-/// Whether a channel was made by a transaction.
+/// Returns whether a channel was created by a Fabric 1.4 creation transaction.
 pub fn is_inherited(channel: &Channel) -> bool {
     decode_config_block(&channel.first).is_err() && decode_update_file(&channel.first).is_ok()
 }
 
-/// Joins those orderers and peers of this party that are not in it yet.
+/// Joins this party's orderers and peers that are not in the channel yet.
 ///
-/// Peers begin with block 0. Orderers begin with the newest configuration: an earlier one may name another consensus, which no
-/// orderer joins.
+/// Peers join with block 0. Orderers join with the newest config block, because an earlier block may specify a consensus type that they
+/// do not support.
 pub async fn join(context: &OperationContext, channel: &Channel) -> Result<Joined, Diagnostics> {
     let first = blocks::fetch(context, channel, BlockSelector::Oldest).await?;
     let peers = join_peers(context, channel, &first.encode_to_vec()).await?;
@@ -32,7 +33,8 @@ pub async fn join(context: &OperationContext, channel: &Channel) -> Result<Joine
     Ok(Joined { orderers, peers })
 }
 
-/// Whether a chaincode has a definition. Below capability `V2_0` the channel has none, and peers refuse the question.
+/// Returns whether a chaincode has a committed definition. A channel below capability `V2_0` has no definitions, and peers reject the
+/// query.
 async fn is_defined(
     context: &OperationContext,
     channel: &Channel,
@@ -46,7 +48,7 @@ async fn is_defined(
     }
 }
 
-/// Whether a chaincode was instantiated in 1.4, and has no definition since. Peers of 2.5 go on running it as before.
+/// Returns whether a chaincode was instantiated in Fabric 1.4 and has no definition yet. Fabric 2.5 peers keep running such chaincode.
 pub async fn has_only_instantiation(
     context: &OperationContext,
     channel: &Channel,
@@ -65,8 +67,8 @@ pub async fn has_only_instantiation(
     matches!(defined, Ok(false))
 }
 
-/// The chaincodes of a channel that have nothing but their instantiation of 1.4, by name. Nothing if this party has no
-/// peer in it.
+/// Returns the names of a channel's chaincodes that were instantiated in Fabric 1.4 and have no definition. Returns an empty list if
+/// this party has no peer in the channel.
 pub async fn without_definition(
     context: &OperationContext,
     channel: &Channel,

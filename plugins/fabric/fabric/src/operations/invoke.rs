@@ -1,4 +1,4 @@
-//! The operations `chaincode-invoke` and `chaincode-query`.
+//! The `chaincode-invoke` and `chaincode-query` operations.
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::{Diagnostics, Report, warning};
@@ -26,7 +26,7 @@ use crate::operations::members::{find_org, own_org};
 use crate::operations::undefined::wait_until_defined;
 use crate::report::report;
 
-/// Arguments of a call.
+/// Returns the argument schema of both operations.
 pub fn args() -> Value {
     json!({
         "type": "object",
@@ -44,7 +44,7 @@ pub fn args() -> Value {
     })
 }
 
-/// Reads the call from the arguments.
+/// Builds the chaincode call from the arguments.
 fn parse_call(channel: &Channel, chaincode: &Chaincode, args: &Value) -> Result<Call, Diagnostics> {
     let said = |name: &str| args.get(name).and_then(Value::as_str);
     let text = said("call").unwrap_or_default();
@@ -84,8 +84,8 @@ pub async fn responsive_peer<'a>(
     highest.map_or(org.peers.first(), |(peer, _)| Some(peer))
 }
 
-/// Organisations of this party in the channel, each with its administrator: those that `orgs` names, in that order, else
-/// all.
+/// Returns the channel members that the `orgs` argument names, in that order, each with its admin. Defaults to all of this party's
+/// members.
 fn chosen_orgs<'a>(
     context: &'a OperationContext,
     channel: &'a Channel,
@@ -139,7 +139,7 @@ fn other_party<'a>(
         .filter(|org| own_org(context, org).is_none() && context.has_gateway(channel))
 }
 
-/// A peer of each of these organisations, with its organisation.
+/// Selects one peer from each of the given organizations.
 async fn endorsers<'a>(
     context: &'a OperationContext,
     channel: &'a Channel,
@@ -153,7 +153,7 @@ async fn endorsers<'a>(
     chosen.into_iter().flatten().collect()
 }
 
-/// The committed definition of a chaincode, and the MSP ids of the channel's members, from a peer.
+/// Queries a peer for a chaincode's committed definition and the MSP IDs of the channel's members.
 pub async fn committed_definition(
     context: &OperationContext,
     channel: &Channel,
@@ -162,14 +162,14 @@ pub async fn committed_definition(
 ) -> Result<Option<(Definition, MemberSet)>, NodeError> {
     let call = lifecycle::committed(&channel.name, name);
     let found: Option<QueryChaincodeDefinitionResult> = context.find(peer, &call, signer).await?;
-    Ok(found.map(|it| {
-        let members = it.approvals.keys().cloned().collect();
-        (Definition::from_committed(name, &it), members)
+    Ok(found.map(|result| {
+        let members = result.approvals.keys().cloned().collect();
+        (Definition::from_committed(name, &result), members)
     }))
 }
 
-/// The endorsements of other parties that a call needs. None if those of this party are enough, or if that cannot be
-/// known here.
+/// Returns the endorsements that a call needs from other parties. Returns `None` if this party's endorsements are enough, or if the
+/// requirement cannot be determined.
 async fn missing_endorsers(
     context: &OperationContext,
     channel: &Channel,
@@ -208,7 +208,7 @@ async fn missing_endorsers(
     };
     let missing = rule
         .missing(&root, &by, &members)
-        .filter(|it| !it.is_empty());
+        .filter(|orgs| !orgs.is_empty());
     Ok(missing.map(|missing| Wanted {
         by,
         missing,
@@ -242,14 +242,14 @@ fn check_named_endorsers(
     Err(refuse_with("orgs", "/orgs", message, "add them to `orgs`"))
 }
 
-/// The payload of a response as text, or in hexadecimal if it is no text.
+/// Formats a response payload as text, or as hexadecimal if it is not UTF-8.
 pub fn payload_text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec())
-        .unwrap_or_else(|_| bytes.iter().map(|it| format!("{it:02x}")).collect())
+        .unwrap_or_else(|_| bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
-/// Submits a transaction, endorsed by a peer of each organisation of this party. One that others must endorse or submit
-/// is returned as a file.
+/// Submits a transaction, endorsed by one peer from each of this party's organizations. If other parties must endorse or submit it,
+/// returns it as a file instead.
 pub async fn invoke(
     context: &OperationContext,
     id: &str,

@@ -19,12 +19,12 @@ use crate::operations::inherited::is_inherited;
 use crate::operations::members::has_org;
 use crate::operations::{admission, shared_ordering};
 
-/// Organisations of this party that are newer than a channel.
+/// This party's organizations that were added after a channel was created.
 #[derive(Debug, Default)]
 pub struct LateOrganizations {
-    /// Ids of those that are members now. Their peers may not have the block yet that says so.
+    /// The IDs of the organizations that are now members. Their peers may not have the block that adds them yet.
     pub inside: Vec<String>,
-    /// Ids of those that are no members yet, since others must sign the change.
+    /// The IDs of the organizations that are not members yet, because other parties must sign the change.
     pub outside: Vec<String>,
     /// Whether an admission may be incomplete.
     pub may_be_pinned: bool,
@@ -74,7 +74,7 @@ pub async fn add_late_organizations(
 ) -> Result<LateOrganizations, Diagnostics> {
     let mut late = LateOrganizations::default();
     let first = decode_config_block(&channel.first).ok();
-    // In 1.4 there is a transaction instead.
+    // In Fabric 1.4, `first` holds a creation transaction instead of a block.
     let is_old = context.network.release.system_channel();
     let is_pinned = |block: &ConfigBlock| !pinned::names(&block.group).is_empty();
     if channel.is_external() {
@@ -145,8 +145,7 @@ async fn add_ordering_organizations(
     Ok(())
 }
 
-/// Waits until the peers of new members have the block that makes them members: before that they refuse their own
-/// administrators.
+/// Waits until the peers of new members have the block that adds them to the channel. Until then, the peers reject their own admins.
 pub async fn wait_for_membership(
     context: &OperationContext,
     channel: &Channel,

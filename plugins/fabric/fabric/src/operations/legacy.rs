@@ -1,7 +1,8 @@
-//! Chaincode of 1.4 (`lscc`): installed on each peer from the user's file, then instantiated once for a whole channel.
+//! The Fabric 1.4 chaincode lifecycle (`lscc`). Chaincode is installed on each peer from the user's file, and then instantiated once
+//! per channel.
 //!
-//! Peers build it themselves, by a docker daemon. Each step first queries what is installed and instantiated, so a run
-//! that stopped is finished by the next. The file is needed only while a peer lacks the code.
+//! Peers build the chaincode with a Docker daemon. Each step first queries what is installed and instantiated, so the next run
+//! completes an interrupted one. The file is needed only while a peer lacks the code.
 
 mod code;
 mod code_state;
@@ -31,12 +32,12 @@ use crate::operations::spec;
 use crate::report::report;
 use crate::{data, names};
 
-/// Arguments of `chaincode-install` and `chaincode-deploy`.
+/// Returns the argument schema of `chaincode-install` and `chaincode-deploy`.
 pub fn args() -> Value {
     json!({"type": "object", "additionalProperties": false, "properties": sources()})
 }
 
-/// Arguments that describe the sources in `--file`.
+/// Returns the schemas of the arguments that describe the sources in `--file`.
 pub fn sources() -> Map<String, Value> {
     let path = json!({
         "type": "string", "minLength": 1,
@@ -51,7 +52,7 @@ pub fn sources() -> Map<String, Value> {
         .collect()
 }
 
-/// The error of an operation that does not exist in 1.4.
+/// Returns the error for an operation that Fabric 1.4 does not support.
 pub fn not_in_legacy(operation: &str) -> Diagnostics {
     let message = format!(
         "{operation} requires the chaincode lifecycle of Fabric 2.0 or later, but this chain runs 1.4"
@@ -61,7 +62,7 @@ pub fn not_in_legacy(operation: &str) -> Diagnostics {
     refuse_with("operation", "", message, hint)
 }
 
-/// Arguments, policy and collections with which a chaincode is instantiated.
+/// Returns the arguments, policy and collections for instantiating a chaincode.
 fn instantiation(about: &extra::Chaincode) -> Result<Instantiation, Diagnostics> {
     let policy = match about.policy.as_str() {
         "" => None,
@@ -79,11 +80,12 @@ fn instantiation(about: &extra::Chaincode) -> Result<Instantiation, Diagnostics>
         }
         text => Some(parse_signature(text).map_err(fault_at("policy", ""))?),
     };
-    let args = about.init_args.iter().map(|it| it.as_bytes().to_vec());
+    let args = about.init_args.iter().map(|arg| arg.as_bytes().to_vec());
     Ok(Instantiation {
         args: args.collect(),
         policy,
-        collections: Some(data::collections(about, "")?).filter(|it| !it.config.is_empty()),
+        collections: Some(data::collections(about, "")?)
+            .filter(|package| !package.config.is_empty()),
     })
 }
 
@@ -116,10 +118,10 @@ async fn install_on(
         .collect()
 }
 
-/// How far the deployment of a chaincode got.
+/// The outcome of a Fabric 1.4 chaincode deployment.
 #[derive(Debug)]
 pub enum Deployed {
-    /// It is instantiated.
+    /// The chaincode is instantiated.
     Done,
     /// These peers lack the code, and no file was given.
     CodeMissing(Vec<String>),
@@ -133,7 +135,7 @@ async fn deploy_with(
     let about = &chaincode.about;
     let channel = context.channel(&about.channel)?;
     let with = instantiation(about)?;
-    // Peers find the installed code by name and version alone.
+    // Peers look up installed code by name and version only.
     let named = LegacyChaincode {
         name: about.name.clone(),
         version: about.version.clone(),
@@ -177,7 +179,7 @@ async fn deploy_with(
     }
 }
 
-/// Instantiates or upgrades a chaincode whose code is installed, or tells which peers lack it.
+/// Instantiates or upgrades a chaincode whose code is installed, or returns the peers that lack the code.
 pub async fn deploy(
     context: &OperationContext,
     chaincode: &Chaincode,
@@ -185,7 +187,7 @@ pub async fn deploy(
     deploy_with(context, chaincode, None).await
 }
 
-/// The message that peers lack the code, and the hint what to type.
+/// Returns the message that peers lack the code, and a hint with the command to run.
 pub fn missing_code_text(name: &str, version: &str, peers: &[String]) -> (String, String) {
     let message = format!(
         "chaincode {name} {version} is not installed on {}",
@@ -217,7 +219,7 @@ pub async fn deploy_one(
     deploy_and_report(context, chaincode, code.as_ref(), "").await
 }
 
-/// Deploys a chaincode, and reports it with the text `last` at the end.
+/// Deploys a chaincode and builds the report, appending `last` to its text.
 async fn deploy_and_report(
     context: &OperationContext,
     chaincode: &Chaincode,
@@ -239,7 +241,7 @@ async fn deploy_and_report(
     }
 }
 
-/// The code as a file for other parties, in the format of `peer chaincode package`. All peers must have the same code.
+/// Writes the code to a file in the format of `peer chaincode package`, for other parties. All peers must install identical code.
 pub fn package(
     context: &OperationContext,
     id: &str,
@@ -265,8 +267,8 @@ pub fn package(
     })
 }
 
-/// Upgrades a chaincode: writes the new version into the spec, installs the code on the peers that lack it, and
-/// upgrades. Nothing is written if the code is needed and not given.
+/// Writes the new version to the spec, installs the code on the peers that lack it, and upgrades the chaincode. Leaves the spec
+/// unchanged if the code is needed but was not given.
 pub async fn upgrade(
     context: &OperationContext,
     id: &str,
@@ -301,7 +303,7 @@ pub async fn upgrade(
         let message = format!("chaincode {name}: {why}");
         return Err(refuse("version", "/version", message));
     }
-    if version == old.version && said("policy").is_some_and(|it| it != old.policy) {
+    if version == old.version && said("policy").is_some_and(|policy| policy != old.policy) {
         let message =
             format!("chaincode {name}: a new policy requires a version other than {version}");
         return Err(refuse("version", "/version", message));
@@ -320,7 +322,7 @@ pub async fn upgrade(
         let peers: Vec<String> = state
             .peers_without_code
             .iter()
-            .map(|it| it.1.name.clone())
+            .map(|missing| missing.1.name.clone())
             .collect();
         let name = chaincode.qualified_name();
         let (message, _) = missing_code_text(name, version, &peers);
@@ -331,10 +333,13 @@ pub async fn upgrade(
     }
     if about.version != old.version {
         let mut chaincodes = spec::chaincodes(&context.network)?;
-        for entry in chaincodes.iter_mut().filter(|it| chaincode.is_entry(it)) {
+        for entry in chaincodes
+            .iter_mut()
+            .filter(|entry| chaincode.is_entry(entry))
+        {
             entry.version = Some(version.to_owned());
             if let Some(policy) = said("policy") {
-                entry.policy = Some(policy.to_owned()).filter(|it| !it.is_empty());
+                entry.policy = Some(policy.to_owned()).filter(|rule| !rule.is_empty());
             }
         }
         let says = format!("updating chaincode {name} in the spec");
@@ -358,7 +363,7 @@ pub async fn install(
     let fresh: Vec<String> = state
         .peers_without_code
         .iter()
-        .map(|it| it.1.name.clone())
+        .map(|missing| missing.1.name.clone())
         .collect();
     if !fresh.is_empty() {
         let code = code.ok_or_else(|| missing_code(chaincode, &fresh))?;

@@ -1,5 +1,4 @@
-//! Adds organisations to a channel and removes them, sets their anchor peers, and exports their definition for other
-//! parties.
+//! Adds organizations to a channel, removes them, sets their anchor peers, and exports their definitions for other parties.
 
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_channel::edit;
@@ -30,7 +29,7 @@ fn schema(more: &Value, org: &str) -> Value {
     json!({"type": "object", "additionalProperties": false, "properties": properties})
 }
 
-/// Arguments of `channel-add-org` and `channel-remove-org`.
+/// Returns the argument schema of `channel-add-org` and `channel-remove-org`.
 pub fn args() -> Value {
     let more = json!({"ordering": {
         "type": "boolean", "default": false, "description": "treat it as an ordering organization instead of a peer organization",
@@ -38,7 +37,7 @@ pub fn args() -> Value {
     schema(&more, "name or MSP ID of the organization")
 }
 
-/// Arguments of `anchor-set`.
+/// Returns the argument schema of `anchor-set`.
 pub fn anchor_args() -> Value {
     let more = json!({"peers": {
         "type": "array", "items": {"type": "string", "minLength": 1},
@@ -60,20 +59,19 @@ fn is_ordering(args: &Value) -> bool {
         .unwrap_or(false)
 }
 
-/// Finds an organisation of any party by its name or MSP id. The party before the name may be left out if that is
-/// unique.
+/// Finds an organization of any party by name or MSP ID. The party prefix may be omitted if the name is unique.
 pub fn find_org<'a>(context: &'a OperationContext, name: &str) -> Result<&'a Org, Diagnostics> {
     let id = format!("{}/{name}", kind::ORG);
-    let found = context.orgs.iter().find(|it| it.id == id);
+    let found = context.orgs.iter().find(|org| org.id == id);
     found
-        .or_else(|| context.orgs.iter().find(|it| it.msp_id == name))
+        .or_else(|| context.orgs.iter().find(|org| org.msp_id == name))
         .or_else(|| {
-            let mut others = context.orgs.iter().filter(|it| name_of(&it.id) == name);
+            let mut others = context.orgs.iter().filter(|org| name_of(&org.id) == name);
             others.next().filter(|_| others.next().is_none())
         })
         .ok_or_else(|| {
             let prefix = format!("{}/", kind::ORG);
-            let name_of = |it: &'a Org| it.id.strip_prefix(&prefix).unwrap_or(&it.id);
+            let name_of = |org: &'a Org| org.id.strip_prefix(&prefix).unwrap_or(&org.id);
             let names: Vec<&str> = context.orgs.iter().map(name_of).collect();
             let hint = format!(
                 "available organizations: {}; for any other organization, pass its definition with `--file FILE`",
@@ -100,7 +98,7 @@ pub(super) fn has_org(group: &ConfigGroup, part: &str, name: &str) -> bool {
     organization_group(group, part, name).is_some()
 }
 
-/// Adds an organisation to a channel.
+/// Adds an organization to a channel.
 pub async fn add(
     context: &OperationContext,
     roster: &Roster,
@@ -136,7 +134,7 @@ pub async fn add(
             return Err(refuse_with("org", "/org", message, hint));
         }
     };
-    // A member's own keys are ahead of the channel while it replaces its CA.
+    // Skip the check for this party's organization: while it replaces its CA, its keys are newer than the channel's.
     let notes = if own.is_some() {
         Vec::new()
     } else {
@@ -170,7 +168,7 @@ pub fn own_org<'a>(context: &OperationContext, org: &'a Org) -> Option<&'a Org> 
     (!subject.foreign).then_some(org)
 }
 
-/// After an organisation of this party has become a member: joins its peers, and writes the membership into the spec.
+/// Joins the peers of this party's newly added organization, and records the membership in the spec.
 async fn join_and_record(
     context: &OperationContext,
     channel: &Channel,
@@ -189,7 +187,10 @@ async fn join_and_record(
         return Ok(());
     }
     let mut channels = spec::channels(&context.network)?;
-    for entry in channels.iter_mut().filter(|it| it.name == channel.name) {
+    for entry in channels
+        .iter_mut()
+        .filter(|entry| entry.name == channel.name)
+    {
         entry.orgs.push(name_of(&org.id).to_owned());
     }
     let says = format!(
@@ -202,7 +203,7 @@ async fn join_and_record(
     Ok(())
 }
 
-/// Removes an organisation from a channel.
+/// Removes an organization from a channel.
 pub async fn remove(
     context: &OperationContext,
     id: &str,
@@ -219,9 +220,9 @@ pub async fn remove(
             hint,
         ));
     };
-    // An organisation that this chain does not know any more is removed by its MSP id.
+    // An organization that is no longer in this chain can still be removed by MSP ID.
     let org = find_org(context, name).ok();
-    let msp_id = org.map_or(name, |it| it.msp_id.as_str());
+    let msp_id = org.map_or(name, |found| found.msp_id.as_str());
     let mine = org.and_then(|org| own_org(context, org));
     if let Some(org) = mine
         && !ordering
@@ -252,8 +253,11 @@ pub async fn remove(
         && channel.about.orgs.contains(&org.id)
     {
         let mut channels = spec::channels(&context.network)?;
-        for entry in channels.iter_mut().filter(|it| it.name == channel.name) {
-            entry.orgs.retain(|it| it != name_of(&org.id));
+        for entry in channels
+            .iter_mut()
+            .filter(|entry| entry.name == channel.name)
+        {
+            entry.orgs.retain(|member| member != name_of(&org.id));
         }
         let says = format!(
             "removing {} from channel {} in the spec",
@@ -266,7 +270,7 @@ pub async fn remove(
     Ok(done)
 }
 
-/// Sets the anchor peers of an organisation.
+/// Sets the anchor peers of an organization.
 pub async fn anchor_set(
     context: &OperationContext,
     id: &str,
@@ -299,7 +303,7 @@ pub async fn anchor_set(
     Ok(change_report(channel, changed))
 }
 
-/// The organisation of this name, or the only member of this party.
+/// Returns the named organization, or this party's only channel member if no name is given.
 fn named_or_only_org<'a>(
     context: &'a OperationContext,
     channel: &'a Channel,
@@ -312,7 +316,7 @@ fn named_or_only_org<'a>(
     if let &[only] = mine.as_slice() {
         return Ok(only);
     }
-    let names: Vec<&str> = mine.iter().map(|it| name_of(&it.id)).collect();
+    let names: Vec<&str> = mine.iter().map(|org| name_of(&org.id)).collect();
     let hint = format!("pass `org=NAME` with one of: {}", names.join(", "));
     Err(refuse_with(
         "org",
@@ -322,7 +326,7 @@ fn named_or_only_org<'a>(
     ))
 }
 
-/// A peer by its name, with or without that of its organisation; or `host:port`.
+/// Parses an anchor peer: a peer name, with or without its organization, or `host:port`.
 fn parse_anchor(
     context: &OperationContext,
     org: &Org,
@@ -330,12 +334,12 @@ fn parse_anchor(
 ) -> Result<AnchorPeer, Diagnostics> {
     let full = format!("{said}.{}", name_of(&org.id));
     let mut peers = context.network.children(&org.id, kind::PEER);
-    if let Some(peer) = peers.find(|it| it.name == said || it.name == full) {
+    if let Some(peer) = peers.find(|peer| peer.name == said || peer.name == full) {
         let (host, port) = context.network.published(peer, port::PEER)?;
         return Ok(AnchorPeer { host, port });
     }
     let outside = said.rsplit_once(':').and_then(|(host, port)| {
-        let port = port.parse().ok().filter(|it| *it != 0)?;
+        let port = port.parse().ok().filter(|number| *number != 0)?;
         (!host.is_empty()).then(|| AnchorPeer {
             host: host.to_owned(),
             port,
@@ -345,14 +349,14 @@ fn parse_anchor(
         let names: Vec<&str> = context
             .network
             .children(&org.id, kind::PEER)
-            .map(|it| it.name.as_str())
+            .map(|peer| peer.name.as_str())
             .collect();
         let hint = format!("use HOST:PORT or one of these peers: {}", names.join(", "));
         refuse_with("peers", "/peers", format!("peer {said} not found"), hint)
     })
 }
 
-/// The definition of an organisation as a file, with which another party adds it to a channel.
+/// Exports an organization's definition as a file, which another party uses to add the organization to a channel.
 pub fn export_definition(
     context: &OperationContext,
     roster: &Roster,
@@ -361,7 +365,7 @@ pub fn export_definition(
     let org = context
         .orgs
         .iter()
-        .find(|it| it.id == id)
+        .find(|org| org.id == id)
         .ok_or_else(|| refuse("org", "", format!("{id} not found")))?;
     let definition: &Organization = roster.member(id)?;
     let ordering = !extra::of::<extra::Org>(context.network.subject(id)?)?.application;

@@ -1,9 +1,9 @@
-//! The operation `consensus-migrate`: orderers of release 3.1 go from Raft to BFT, as Fabric describes it; those of 1.4 from
-//! Kafka to Raft, see `kafka`.
+//! The `consensus-migrate` operation. It migrates Fabric 3.1 orderers from Raft to BFT, following Fabric's documentation. For the
+//! migration from Kafka to Raft in 1.4, see `kafka`.
 //!
-//! All channels go into maintenance, change their consensus in one update each, orderers start again, and the channels leave
-//! maintenance. Where a channel is stands in its configuration, so the same command goes on after an interruption. There is
-//! no way back once a channel of BFT takes transactions.
+//! All channels enter maintenance mode and change their consensus type in one update each. Then the orderers restart, and the channels
+//! leave maintenance mode. Each channel's configuration shows its progress, so the same command resumes after an interruption. The
+//! migration cannot be undone once a BFT channel accepts transactions.
 
 mod kafka;
 
@@ -32,12 +32,12 @@ use crate::report::report;
 pub const NAME: &str = "consensus-migrate";
 /// The consensus type of orderers that use Kafka.
 pub const KAFKA: &str = "kafka";
-/// The argument with which a run ends before the consensus changes.
+/// The argument that stops a run before the consensus type changes.
 const PAUSE: &str = "pause";
-/// Fewest consenters of BFT that tolerate a faulty one.
+/// The minimum number of BFT consenters that tolerates one faulty consenter.
 const LEAST: usize = 4;
 
-/// Arguments of `consensus-migrate`.
+/// Returns the argument schema of `consensus-migrate`.
 pub fn args() -> Value {
     json!({
         "x-chain-irreversible": "changes the consensus of all channels, which Fabric cannot change back",
@@ -50,7 +50,7 @@ pub fn args() -> Value {
     })
 }
 
-/// Goes from Raft to BFT, or in 1.4 from Kafka to Raft; or on with it.
+/// Starts or resumes the migration from Raft to BFT or, in Fabric 1.4, from Kafka to Raft.
 pub async fn migrate(
     mut context: OperationContext,
     roster: &Roster,
@@ -93,12 +93,12 @@ pub async fn migrate(
             })
             .await?;
         }
-        // With BFT an orderer has another log, so one that still lacked this block could not get it by Raft any more.
+        // BFT uses a different log, so an orderer that restarts without this block can no longer get it through Raft.
         for channel in &context.channels {
             kafka::wait_until_written(&context, channel).await?;
         }
     }
-    // With the plugin of BFT orderers have another log, so all of them start again. A run that was cut off there goes on.
+    // The BFT plugin uses a different log, so all orderers restart. An empty patch resumes an interrupted restart.
     let patch = json!({"services": {"orderer": {"plugin": "orderer_bft", "options": null}}});
     let patch = if context.ordering.kind == RAFT {
         patch
@@ -124,7 +124,7 @@ pub async fn migrate(
     })
 }
 
-/// Refuses chains whose orderers cannot change their consensus, or not by this operation.
+/// Fails if the chain's orderers cannot migrate, or cannot migrate with this operation.
 fn check_chain(context: &OperationContext) -> Result<(), Diagnostics> {
     let kind = context.ordering.kind.as_str();
     let (message, hint) = if context.network.release < Release::V3_1 {
@@ -140,7 +140,11 @@ fn check_chain(context: &OperationContext) -> Result<(), Diagnostics> {
             format!("cannot migrate orderers of type {kind} to BFT"),
             "Fabric can migrate to BFT only from Raft",
         )
-    } else if context.network.of_kind(kind::ORDERER).any(|it| it.foreign) {
+    } else if context
+        .network
+        .of_kind(kind::ORDERER)
+        .any(|node| node.foreign)
+    {
         (
             "other parties have orderers in these channels, and all orderers must restart at the same time".to_owned(),
             "agree on a time with the other parties; for each channel, run `kubectl chain run channel-update CHANNEL \
@@ -152,7 +156,7 @@ fn check_chain(context: &OperationContext) -> Result<(), Diagnostics> {
     Err(refuse_with("orderer", "", message, hint))
 }
 
-/// Refuses a channel that cannot change, before anything is changed. Gives the number of its consenters.
+/// Fails if a channel cannot migrate; called before anything is changed. Returns the number of consenters.
 fn check_channel(
     context: &OperationContext,
     roster: &Roster,
@@ -160,7 +164,10 @@ fn check_channel(
     group: &ConfigGroup,
 ) -> Result<usize, Diagnostics> {
     let name = &channel.name;
-    if !capability_names(group).iter().any(|it| it == "V3_0") {
+    if !capability_names(group)
+        .iter()
+        .any(|capability| capability == "V3_0")
+    {
         let message = format!("channel {name} lacks the capability V3_0, which BFT requires");
         return Err(refuse_with(
             "capability",
@@ -170,7 +177,7 @@ fn check_channel(
         ));
     }
     let Consensus::Etcdraft { consenters, .. } = orderer(channel, group)?.consensus else {
-        // An earlier run has changed it.
+        // An earlier run already migrated this channel.
         return Ok(LEAST);
     };
     if consenters.len() < LEAST {
@@ -189,11 +196,11 @@ fn check_channel(
     Ok(consenters.len())
 }
 
-/// Refuses orderers that are in channels which the chain's file does not have: those would stay with Raft, and stop.
+/// Fails if an orderer is in a channel that is not in the spec. That channel would stay on Raft and halt.
 async fn check_other_channels(context: &OperationContext) -> Result<(), Diagnostics> {
     for orderer in context.orgs.iter().flat_map(|org| &org.orderers) {
         let joined = context.orderer_channels(orderer).await?.channels;
-        let known = |name: &String| context.channels.iter().any(|it| it.name == *name);
+        let known = |name: &String| context.channels.iter().any(|channel| channel.name == *name);
         if let Some(other) = joined.iter().find(|name| !known(name)) {
             let message = format!(
                 "{} is in channel {other}, which is not in the spec; all channels of an orderer must migrate together",
@@ -208,7 +215,7 @@ async fn check_other_channels(context: &OperationContext) -> Result<(), Diagnost
     Ok(())
 }
 
-/// Changes a channel that this party can change alone.
+/// Applies a change to a channel. Fails if other parties would have to sign it.
 async fn must_apply<E>(
     context: &OperationContext,
     channel: &Channel,
@@ -248,10 +255,10 @@ fn set_maintenance(group: &mut ConfigGroup, on: bool) -> Result<(), Diagnostics>
     edit::set_maintenance(group, on).map_err(fault_at("channel", ""))
 }
 
-/// A channel of BFT stays as it is: an earlier run has changed it.
+/// Puts a Raft channel into maintenance mode. Skips a BFT channel, which an earlier run already migrated.
 fn enter_maintenance(group: &mut ConfigGroup) -> Result<(), Diagnostics> {
     let model = channel_model("", group).map_err(fault_at("channel", ""))?;
-    let is_raft = |it: Orderer| matches!(it.consensus, Consensus::Etcdraft { .. });
+    let is_raft = |section: Orderer| matches!(section.consensus, Consensus::Etcdraft { .. });
     if model.orderer.is_some_and(is_raft) {
         set_maintenance(group, true)?;
     }
@@ -281,8 +288,8 @@ fn to_bft(
     edit::migrate_to_bft(group, consenters, options).map_err(fault_at("channel", ""))
 }
 
-/// The consenters of Raft as those of BFT: at the same addresses, with the same TLS certificates, as orderers ask for it, and
-/// with the identity that signs blocks.
+/// Converts Raft consenters to BFT consenters. Keeps their addresses and TLS certificates, as orderers require, and adds the identities
+/// that sign blocks.
 fn bft_consenters(
     context: &OperationContext,
     roster: &Roster,
@@ -295,13 +302,13 @@ fn bft_consenters(
     let known: Vec<&BftConsenter> = context
         .network
         .of_kind(kind::ORDERER)
-        .map(|it| Ok(&roster.consenter(&it.id)?.bft))
+        .map(|node| Ok(&roster.consenter(&node.id)?.bft))
         .collect::<Result<_, Diagnostics>>()?;
     let consenter = |old: &RaftConsenter| {
         let own = key(&old.server_tls_cert);
         let found = known
             .iter()
-            .find(|it| own.is_some() && key(&it.server_tls_cert) == own);
+            .find(|candidate| own.is_some() && key(&candidate.server_tls_cert) == own);
         let found = found.ok_or_else(|| {
             let message = format!(
                 "consenter {}:{} is not an orderer of this chain",

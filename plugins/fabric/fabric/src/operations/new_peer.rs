@@ -31,7 +31,7 @@ pub async fn join(mut context: OperationContext, peer: &str) -> Result<Report, D
         org.peers.retain(|other| other.id == peer);
     }
     let chaincodes = context.chaincodes.iter();
-    for chaincode in chaincodes.filter(|it| existing.contains(&it.about.channel)) {
+    for chaincode in chaincodes.filter(|chaincode| existing.contains(&chaincode.about.channel)) {
         install_before_joining(&context, chaincode).await?;
     }
     for id in &existing {
@@ -44,7 +44,7 @@ pub async fn join(mut context: OperationContext, peer: &str) -> Result<Report, D
 /// Returns whether another peer of the same organization is in the channel.
 async fn has_sibling(context: &OperationContext, channel: &Channel, peer: &str) -> bool {
     let mut members = context.members(channel);
-    let Some((org, admin)) = members.find(|(org, _)| org.peers.iter().any(|it| it.id == peer))
+    let Some((org, admin)) = members.find(|(org, _)| org.peers.iter().any(|node| node.id == peer))
     else {
         return false;
     };

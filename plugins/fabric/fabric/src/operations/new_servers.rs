@@ -12,7 +12,7 @@ const TIMEOUT_MS: u32 = 10_000;
 const UNKNOWN_METHOD: &str = "/protos.Chaincode/Ping";
 const HINT: &str = "the previous version stays in service; fix the source if it does not build, then run `kubectl chain apply`";
 
-/// Waits until the servers respond that were built from source to replace earlier ones. Fails if one does not.
+/// Waits until the new servers that were built from source respond. Fails if any of them does not.
 pub async fn check(context: &OperationContext, chaincode: &Chaincode) -> Result<(), Diagnostics> {
     let mut servers = Vec::new();
     for subject in context.network.of_kind(kind::SERVER) {

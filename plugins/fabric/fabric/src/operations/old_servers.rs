@@ -18,7 +18,7 @@ fn draining<'a>(context: &'a OperationContext, chaincode: &Chaincode) -> Vec<&'a
         let server = extra::of::<extra::Server>(subject);
         !subject.foreign
             && Network::replica_of(subject).is_none()
-            && server.is_ok_and(|it| it.draining && it.chaincode == chaincode.id)
+            && server.is_ok_and(|about| about.draining && about.chaincode == chaincode.id)
     };
     let servers = context.network.of_kind(kind::SERVER);
     servers.filter(is_draining).collect()

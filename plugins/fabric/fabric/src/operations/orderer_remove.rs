@@ -24,9 +24,9 @@ use crate::operations::orderers::{check_consensus_type, pending_report};
 use crate::operations::spec;
 use crate::report::report;
 
-/// How often a removed orderer is asked to leave a channel.
+/// The maximum number of requests that ask a removed orderer to leave a channel.
 const LEAVE_ATTEMPTS: u32 = 8;
-/// The pause between two of these requests, in milliseconds.
+/// The pause between two requests to leave a channel, in milliseconds.
 const LEAVE_PAUSE_MS: u32 = 1_000;
 
 /// Removes an orderer from the configuration of its channels, makes it leave them, and deletes it from the spec.
@@ -46,8 +46,7 @@ pub async fn remove(
         .strip_suffix(&format!(".{org}"))
         .unwrap_or(&full)
         .to_owned();
-    // After its removal an orderer is cut off and still serves the channel as it was before, so nothing is read from
-    // it.
+    // A removed orderer is cut off from the others and serves a stale view of the channel, so never read from it.
     let leaving = context
         .remove_orderer(id)
         .ok_or_else(|| refuse("orderer", "", format!("{id} not found")))?;
@@ -93,8 +92,8 @@ pub async fn remove(
             let before = group.clone();
             remove_consenter(kind, group, consenter)?;
             quorum.check(context, channel, &before, group)?;
-            // Otherwise, the other parties would still need this party's signature to change their orderers. A placeholder
-            // would count as a failed BFT orderer.
+            // Remove an organization that has no orderers left, or the other parties would still need its signature to change their
+            // orderers. A placeholder endpoint would count as a failed BFT orderer.
             if (left == 0 || has_endpoint(group, &consenter.organization, PLACEHOLDER_ENDPOINT))
                 && !channel.is_external()
                 && let Some(section) = group.groups.get_mut(ORDERER)
@@ -109,7 +108,7 @@ pub async fn remove(
         .await?;
         match change::apply(context, channel, edit).await? {
             open @ ChangeOutcome::Pending(_) => {
-                // It must stay in the channel until the change is made.
+                // The orderer must stay in the channel until the change is committed.
                 let resume = hint::command(&context.network, &format!("run orderer-remove {full}"));
                 let mut report = pending_report(channel, open, &resume);
                 if kind != BFT && left + others > 1 && context.metrics(&leaving).await.is_some() {
@@ -135,7 +134,7 @@ pub async fn remove(
     let mut orgs = spec::orgs(&context.network)?;
     let entry = spec::org(&mut orgs, &org)?;
     let mut all = spec::node_list(entry.orderers.as_ref(), kind::ORDERER);
-    all.retain(|it| it.name != name);
+    all.retain(|node| node.name != name);
     entry.orderers = Some(Several::List(all));
     let says = format!("stopping orderer {name} of {org}");
     amend(context, &says, &spec::orgs_patch(&orgs)).await?;
@@ -154,17 +153,18 @@ pub async fn remove(
     })
 }
 
-/// A Gateway that misses the update skips a stopped Raft orderer, but does not retry what a running one rejects.
+/// Advises the user to stop the orderer. A Gateway that misses the update skips a stopped Raft orderer, but does not retry a
+/// transaction that a running orderer rejects.
 fn stop_advice(context: &OperationContext, orderer: &str) -> Diagnostic {
     let message = format!("transactions can fail while {orderer} runs after its removal");
     let stop = hint::command(&context.network, &format!("stop {orderer}"));
     warning("orderer", "", message).hint(format!("before you send the file, run: {stop}"))
 }
 
-/// Makes an orderer leave a channel, with retries. It does not wait until the orderer is a follower: cut off from the
-/// others it reports to be a consenter for minutes.
+/// Makes an orderer leave a channel, with retries. Does not wait for it to become a follower: once cut off from the others, it keeps
+/// reporting itself as a consenter for minutes.
 ///
-/// An orderer that does not answer causes only a warning: it may be lost for good, which is why it is removed.
+/// An unresponsive orderer causes only a warning, because a permanently lost orderer must still be removable.
 pub async fn leave_channel(
     context: &OperationContext,
     channel: &Channel,

@@ -27,7 +27,7 @@ use crate::operations::channel::create_and_join;
 use crate::operations::{orderer_join, shared_ordering, spec};
 use crate::report::report;
 
-/// Arguments of `orderer-add`.
+/// Returns the argument schema of `orderer-add`.
 pub fn args() -> Value {
     json!({
         "type": "object",
@@ -45,13 +45,13 @@ pub fn args() -> Value {
 /// The outcome of making this party's orderers consenters of a channel.
 #[derive(Debug, Default)]
 pub struct ConsenterOutcome {
-    /// Names of those that became consenters now.
+    /// The names of the orderers that became consenters in this run.
     pub added: Vec<String>,
-    /// The change that others must sign before one can become a consenter.
+    /// The change that other parties must sign before the next orderer can become a consenter.
     pub pending: Option<Report>,
 }
 
-/// Makes all orderers of this party consenters of a channel, one after the other.
+/// Makes all of this party's orderers consenters of a channel, one at a time.
 pub async fn make_consenters(
     context: &OperationContext,
     roster: &Roster,
@@ -141,8 +141,8 @@ pub async fn make_consenter(
     orderer: &Node,
 ) -> Result<ChangeOutcome, Diagnostics> {
     let (kind, consenter) = (&context.ordering.kind, roster.consenter(&orderer.id)?);
-    // An earlier orderer with the same address may still be listed. Its removal is an update of its own: Raft would otherwise
-    // give its id to this orderer, which does not have its log.
+    // An earlier orderer with the same address may still be listed. Remove it in a separate update. Otherwise, Raft would give its ID
+    // to this orderer, which does not have its log.
     let edit = |group: &mut ConfigGroup| match listed_as(group, consenter) {
         Some(entry) if !entry.has_key_of(&orderer.tls_certificate) => {
             remove_listed(kind, group, &entry)
@@ -202,7 +202,7 @@ pub async fn wait_until_active(
     context.retry(&orderer.id, check).await
 }
 
-/// Refuses types of orderers that cannot be added or removed while the network runs.
+/// Fails if the consensus type does not allow adding or removing orderers in a running network.
 pub fn check_consensus_type(context: &OperationContext) -> Result<(), Diagnostics> {
     let kind = context.ordering.kind.as_str();
     let why = match kind {
@@ -222,16 +222,20 @@ pub fn check_consensus_type(context: &OperationContext) -> Result<(), Diagnostic
     ))
 }
 
-/// The organisation that gets the orderer: the one that is named, or the only one of this party that orders.
+/// Returns the organization for the new orderer: the named organization, or this party's only ordering organization.
 fn org_of(context: &OperationContext, args: &Value) -> Result<String, Diagnostics> {
     let mut names = Vec::new();
-    for org in context.network.of_kind(kind::ORG).filter(|it| !it.foreign) {
+    for org in context
+        .network
+        .of_kind(kind::ORG)
+        .filter(|org| !org.foreign)
+    {
         if extra::of::<extra::Org>(org)?.ordering {
             names.push(org.name.clone());
         }
     }
     match (args.get("org").and_then(Value::as_str), names.as_slice()) {
-        (Some(name), _) if names.iter().any(|it| it == name) => Ok(name.to_owned()),
+        (Some(name), _) if names.iter().any(|known| known == name) => Ok(name.to_owned()),
         (None, [only]) => Ok(only.clone()),
         (Some(name), [])
             if context
@@ -269,10 +273,10 @@ fn org_of(context: &OperationContext, args: &Value) -> Result<String, Diagnostic
     }
 }
 
-/// The name `ordererN` with the lowest number that is free, from the number of orderers on.
+/// Returns the first free name `ordererN`, starting with N equal to the number of orderers.
 fn next_name(nodes: &[input::Node]) -> String {
-    let taken = |name: &String| nodes.iter().any(|it| it.name == *name);
-    // There is one more candidate than there are names, so one of them is free.
+    let taken = |name: &String| nodes.iter().any(|node| node.name == *name);
+    // The range has one more candidate than there are nodes, so at least one name is free.
     let least = nodes.len();
     (least..=least.saturating_mul(2))
         .map(|n| format!("{}{n}", kind::ORDERER))
@@ -280,7 +284,7 @@ fn next_name(nodes: &[input::Node]) -> String {
         .unwrap_or_default()
 }
 
-/// Adds an orderer; or finishes what an earlier run began.
+/// Adds an orderer, or completes an interrupted addition.
 pub async fn add(
     context: &OperationContext,
     roster: &Roster,
@@ -291,7 +295,7 @@ pub async fn add(
     let named = args.get("name").and_then(Value::as_str);
     let id = |name: &str| format!("{}/{name}.{org}", kind::ORDERER);
     let exists = named.is_some_and(|name| context.network.subject(&id(name)).is_ok());
-    // A second run without a name finishes the orderer of the first one, instead of adding another.
+    // Without a name, a rerun completes the previous run's orderer instead of adding another.
     let mut lines = Vec::new();
     let mut notes = Diagnostics::new();
     let mut files = Vec::new();

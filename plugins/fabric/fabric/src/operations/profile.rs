@@ -1,7 +1,7 @@
-//! The connection profile of an organisation: what a client of the network reads to find nodes and to trust them.
+//! Builds an organization's connection profile, which tells clients where the nodes are and which CAs to trust.
 //!
-//! Its form is version 1.0.0 of the common connection profile, which the SDKs of Fabric for Go, Java and Node read as
-//! JSON. It names certificates and addresses, and holds no key.
+//! The format is version 1.0.0 of the common connection profile, which Fabric's Go, Java and Node.js SDKs read as JSON. It contains
+//! certificates and addresses, but no private keys.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::report::report;
 /// The name of the operation.
 pub const NAME: &str = "connection-profile";
 
-/// Arguments of `connection-profile`.
+/// Returns the argument schema of `connection-profile`.
 pub fn args() -> Value {
     json!({"type": "object", "additionalProperties": false, "properties": {"outside": {
         "type": "boolean", "default": false,
@@ -26,7 +26,7 @@ pub fn args() -> Value {
     }}})
 }
 
-/// The file, all of whose maps are by name.
+/// The connection profile. All maps are keyed by name.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Profile {
@@ -49,7 +49,7 @@ struct Client {
 #[derive(Debug, Default, Serialize)]
 struct Channel {
     orderers: Vec<String>,
-    /// The roles of each peer; without any it has all.
+    /// The roles of each peer. An empty map grants all roles.
     peers: BTreeMap<String, BTreeMap<String, bool>>,
 }
 
@@ -72,8 +72,8 @@ struct Node {
     tls_ca_certs: Pem<String>,
 }
 
-/// The host name in a node's certificate, under the keys of several SDKs: with it a client can also connect through a
-/// forwarded port.
+/// The host name in a node's certificate, under the option names that different SDKs read. It lets a client connect through a forwarded
+/// port.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct GrpcOptions {
@@ -115,7 +115,7 @@ pub enum Addresses {
     Forwarded(BTreeMap<String, Target>),
 }
 
-/// Addresses and certificates of all nodes.
+/// Looks up the addresses and certificates of nodes.
 struct Directory<'a> {
     network: &'a Network,
     host: &'a dyn Host,
@@ -123,7 +123,7 @@ struct Directory<'a> {
 }
 
 impl Directory<'_> {
-    /// The address of a node's port for clients. None if it has none outside of the cluster.
+    /// Returns the address that clients use for a node's port, or `None` if the node has no external address.
     fn address(&self, node: &Subject, port: &str) -> Result<Option<Target>, Diagnostics> {
         let address = match &self.addresses {
             _ if node.foreign => self.network.address(node, port).ok(),
@@ -137,17 +137,19 @@ impl Directory<'_> {
         }))
     }
 
-    /// Names of the orderers and peers that are left out of the profile, since they have no address.
+    /// Returns the names of the orderers and peers that the profile omits because they have no address.
     fn without_address(&self, profile: &Profile) -> Vec<&str> {
         let orderers = self.network.of_kind(kind::ORDERER);
         let peers = self.network.of_kind(kind::PEER);
-        let names = orderers.chain(peers).map(|it| it.name.as_str());
+        let names = orderers.chain(peers).map(|node| node.name.as_str());
         names
-            .filter(|it| !profile.orderers.contains_key(*it) && !profile.peers.contains_key(*it))
+            .filter(|name| {
+                !profile.orderers.contains_key(*name) && !profile.peers.contains_key(*name)
+            })
             .collect()
     }
 
-    /// Nodes of a kind and an organisation, by name.
+    /// Returns an organization's nodes of one kind, by name.
     fn nodes(
         &self,
         org: &Subject,
@@ -173,7 +175,7 @@ impl Directory<'_> {
         Ok(all)
     }
 
-    /// CA servers of an organisation, by name.
+    /// Returns an organization's CA servers, by name.
     fn authorities(
         &self,
         org: &Subject,
@@ -183,7 +185,7 @@ impl Directory<'_> {
         for server in self.network.children(&org.id, kind::CA) {
             if let Some(Target { address, .. }) = self.address(server, port::CA)? {
                 let facts: Option<CaServer> = fact(self.host, &server.id, role::CA)?;
-                let tls = facts.is_none_or(|it| it.tls);
+                let tls = facts.is_none_or(|settings| settings.tls);
                 let scheme = if tls { "https" } else { "http" };
                 let about = Authority {
                     url: format!("{scheme}://{address}"),
@@ -197,7 +199,7 @@ impl Directory<'_> {
         Ok(all)
     }
 
-    /// The profile of an organisation of this party.
+    /// Builds the profile for one of this party's organizations.
     fn profile(&self, of: &Subject) -> Result<Profile, Diagnostics> {
         let mut members = Vec::new();
         for channel in self.network.of_kind(kind::CHANNEL) {
@@ -223,7 +225,7 @@ impl Directory<'_> {
             let tls_ca = &identity.tls_roots();
             let peers = self.nodes(org, (kind::PEER, port::PEER), tls_ca)?;
             let orderers = self.nodes(org, (kind::ORDERER, port::ORDERER), tls_ca)?;
-            // CA servers of other organisations register nobody of this one.
+            // Only the organization's own CA servers can register its users.
             let authorities = if org.id == of.id {
                 self.authorities(org, tls_ca)?
             } else {
@@ -232,7 +234,7 @@ impl Directory<'_> {
             for (name, about) in &members {
                 let channel = profile.channels.entry(name.clone()).or_default();
                 if about.orgs.contains(&org.id) {
-                    let all = peers.keys().map(|it| (it.clone(), BTreeMap::new()));
+                    let all = peers.keys().map(|peer| (peer.clone(), BTreeMap::new()));
                     channel.peers.extend(all);
                 }
                 if about.ordering.contains(&org.id) {
@@ -282,7 +284,7 @@ pub fn json_text(
     directory.profile(org)?.to_json()
 }
 
-/// Makes the profile as a file.
+/// Runs `connection-profile`, and returns the profile as a file.
 pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report, Diagnostics> {
     let args: Value = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
     let of = network.subject(&what.subject)?;
@@ -304,7 +306,7 @@ pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report
     let hint = "to give a node an external address, its party sets `host` in chain.yaml, then runs `kubectl chain apply -f chain.yaml` and \
      `kubectl chain run cert-renew`";
     let asked = profile.organizations.get(&of.name);
-    if asked.is_none_or(|it| it.peers.is_empty()) {
+    if asked.is_none_or(|org| org.peers.is_empty()) {
         let message = format!("{} has no peer that a client can connect to", of.id);
         return Err(refuse_with("peers", "", message, hint));
     }

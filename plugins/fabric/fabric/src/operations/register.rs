@@ -1,9 +1,11 @@
-//! The operation `identity-register`: registration at a Fabric CA server.
+//! The `identity-register` operation, which registers an identity with a Fabric CA server.
 //!
-//! The server's first administrator enrolls with a key that exists only during the operation, and registers a name; the
-//! person or program enrolls with the password that is shown. The password is made here, so that a request whose
-//! response was lost can be sent again. It is shown once and stored nowhere. That a registration is under way is
-//! recorded: if the run is killed, the next one knows that nobody has seen the password, and sets a new one.
+//! The server's bootstrap admin enrolls with a temporary key and registers the name. The user or application then enrolls with the
+//! password that the operation prints.
+//!
+//! The operation generates the password itself, so that it can resend a request whose response was lost. The password is printed once
+//! and never stored. A registration in progress is recorded: if the run is killed, the next run knows that nobody saw the password and
+//! sets a new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,15 +29,15 @@ use crate::report::report;
 /// The name of the operation.
 pub const NAME: &str = "identity-register";
 
-/// For how long a server that does not answer is asked again, in milliseconds.
+/// How long an unresponsive server is retried, in milliseconds.
 const GIVE_UP_AFTER_MS: u64 = 60_000;
 /// The pause between two attempts, in milliseconds.
 const PAUSE_MS: u32 = 1_000;
 
-/// The identity types of Fabric, which are also the organisational units in certificates.
+/// Fabric's identity types, which are also the organizational units in certificates.
 const TYPES: [&str; 4] = ["client", "peer", "orderer", "admin"];
 
-/// Arguments of `identity-register`.
+/// Returns the argument schema of `identity-register`.
 pub fn args() -> Value {
     schema::of::<RegisterRequest>()
 }
@@ -69,7 +71,7 @@ struct RegisterRequest {
 }
 
 impl RegisterRequest {
-    /// The body of a registration.
+    /// Builds the body of a registration request.
     fn body(&self, secret: &str) -> Value {
         let attributes: Vec<Value> = self
             .attributes
@@ -80,8 +82,8 @@ impl RegisterRequest {
             "id": self.name,
             "type": self.r#type,
             "secret": secret,
-            // A dot stands for none: the server replaces an empty affiliation by the registrar's own.
-            "affiliation": self.affiliation.as_deref().filter(|it| !it.is_empty()).unwrap_or("."),
+            // A dot means no affiliation. The server would replace an empty value with the registrar's affiliation.
+            "affiliation": self.affiliation.as_deref().filter(|name| !name.is_empty()).unwrap_or("."),
             "attrs": attributes,
         });
         if let (Some(most), Some(all)) = (self.max_enrollments, body.as_object_mut()) {
@@ -91,15 +93,15 @@ impl RegisterRequest {
     }
 }
 
-/// What is recorded about a CA server between runs.
+/// The state of a CA server that is stored between runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 struct Memory {
-    /// Names whose registration was started and has no known end.
+    /// The names whose registration was started but is not known to have finished.
     registering: BTreeSet<String>,
 }
 
-/// A CA server and all that is needed to register there.
+/// A CA server, with the credentials needed to register identities.
 #[derive(Debug)]
 pub struct CaSession {
     request: RegisterRequest,
@@ -107,7 +109,7 @@ pub struct CaSession {
     name: String,
     org: String,
     tls: Option<Tls>,
-    /// The server's CA for TLS certificates.
+    /// The CA that the server uses to issue TLS certificates.
     tls_ca: Option<String>,
     admin: String,
     password: String,
@@ -153,7 +155,7 @@ impl CaSession {
             item::CA_PASSWORD,
         )?;
         let facts: Option<CaServer> = fact(host, &server.id, role::CA)?;
-        let tls = if facts.as_ref().is_none_or(|it| it.tls) {
+        let tls = if facts.as_ref().is_none_or(|settings| settings.tls) {
             let roots = needed(
                 kept(role::MSP, &org.id, item::TLS_CA_CERT),
                 item::TLS_CA_CERT,
@@ -176,7 +178,7 @@ impl CaSession {
             org: org.name.clone(),
             request,
             tls,
-            tls_ca: facts.and_then(|it| it.tls_ca),
+            tls_ca: facts.and_then(|settings| settings.tls_ca),
             admin,
             password,
             memory,
@@ -185,7 +187,7 @@ impl CaSession {
         })
     }
 
-    /// Bytes for one purpose, derived from the run's seed.
+    /// Derives bytes for one purpose from the run's seed.
     fn derive_bytes(&self, purpose: &str) -> [u8; 32] {
         Sha256::new()
             .chain_update(&self.seed)
@@ -194,7 +196,7 @@ impl CaSession {
             .into()
     }
 
-    /// Registers the name, or reports that it is registered already.
+    /// Registers the name, or reports that it is already registered.
     pub async fn register(self, runner: StepRunner) -> Result<Report, Diagnostics> {
         let registrar = self.enroll(&runner).await?;
         let name = &self.request.name;
@@ -208,7 +210,7 @@ impl CaSession {
             (Err(fault), _) if fault.is_absent() => None,
             (Err(fault), _) => return Err(self.refused(&fault)),
         };
-        // The password in hexadecimal, which needs no quoting anywhere.
+        // A hexadecimal password never needs quoting.
         let secret: String = self
             .derive_bytes("password")
             .iter()
@@ -246,8 +248,7 @@ impl CaSession {
                 }
                 match answer {
                     Ok(_) => {}
-                    // The name did not exist before, and the request was sent more than once: an earlier attempt
-                    // registered it with this password.
+                    // The name did not exist before and the request was resent, so an earlier attempt registered it with this password.
                     Err(fault) if fault.is_already_registered() && again => {}
                     Err(fault) => {
                         self.remember(&runner, false).await?;
@@ -264,21 +265,21 @@ impl CaSession {
             .tls
             .as_ref()
             .map_or_else(|| self.name.clone(), |tls| tls.server_name.clone());
-        let enrol = format!("fabric-ca-client enroll -u {port}://{name}:PASSWORD@{host}:7054");
+        let enroll = format!("fabric-ca-client enroll -u {port}://{name}:PASSWORD@{host}:7054");
         let mut text = format!(
             "{text}; the password is shown only once:\n  {secret}\nto enroll, run this in a pod in the cluster, with the \
-             organization's TLS root certificate:\n  {enrol}"
+             organization's TLS root certificate:\n  {enroll}"
         );
         if let Some(tls_ca) = &self.tls_ca {
             text = format!(
-                "{text}\nto get a TLS certificate, run:\n  {enrol} --caname {tls_ca} --enrollment.profile tls"
+                "{text}\nto get a TLS certificate, run:\n  {enroll} --caname {tls_ca} --enrollment.profile tls"
             );
         }
         let table = json!({"org": self.org, "name": name, "registered": true, "secret": secret});
         Ok(report(text, &table))
     }
 
-    /// Makes the affiliation of the request, with those above it: a server knows none at first.
+    /// Creates the requested affiliation and its parents. A new server has no affiliations.
     async fn add_affiliation(
         &self,
         runner: &StepRunner,
@@ -292,7 +293,7 @@ impl CaSession {
             .signed(runner, registrar, post, &says, Some(&body))
             .await?;
         match answer {
-            // An earlier attempt, or somebody else, has made it.
+            // An earlier attempt, or another user, may have created it already.
             Ok(_) => Ok(()),
             Err(fault) if fault.is_already_there() => Ok(()),
             Err(fault) => {
@@ -381,7 +382,7 @@ impl CaSession {
         .await
     }
 
-    /// Sends a request until there is a response. Also tells whether an earlier attempt may have been carried out.
+    /// Sends a request, and retries until the server responds. Also returns whether an earlier attempt may have taken effect.
     async fn ask(
         &self,
         runner: &StepRunner,
@@ -446,7 +447,7 @@ impl CaSession {
         }
     }
 
-    /// Records that a registration is under way, or that it has ended.
+    /// Records whether a registration is in progress.
     async fn remember(&self, runner: &StepRunner, under_way: bool) -> Result<(), Diagnostics> {
         let mut memory = self.memory.clone();
         if under_way {
@@ -464,17 +465,20 @@ impl CaSession {
     }
 }
 
-/// The CA server of an organisation, or the only one of this party.
+/// Returns the CA server of the given organization, or this party's only CA server.
 fn server<'a>(
     network: &'a Network,
     org: Option<&str>,
     user: &str,
 ) -> Result<&'a Subject, Diagnostics> {
-    let own: Vec<&Subject> = network.of_kind(kind::CA).filter(|it| !it.foreign).collect();
+    let own: Vec<&Subject> = network
+        .of_kind(kind::CA)
+        .filter(|node| !node.foreign)
+        .collect();
     let found: Vec<&&Subject> = own
         .iter()
-        .filter(|it| {
-            let parent = it.parent.as_deref().unwrap_or_default();
+        .filter(|node| {
+            let parent = node.parent.as_deref().unwrap_or_default();
             org.is_none_or(|org| parent == format!("{}/{org}", kind::ORG))
         })
         .collect();
@@ -491,7 +495,7 @@ fn server<'a>(
         (found, false) => {
             let names: Vec<&str> = own
                 .iter()
-                .filter_map(|it| it.parent.as_deref()?.rsplit('/').next())
+                .filter_map(|node| node.parent.as_deref()?.rsplit('/').next())
                 .collect();
             let message = if found.is_empty() {
                 format!("organization {} has no CA server", org.unwrap_or_default())

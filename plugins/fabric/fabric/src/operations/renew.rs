@@ -1,4 +1,4 @@
-//! The operation `cert-renew`: new certificates for the same keys.
+//! The `cert-renew` operation, which issues new certificates for existing keys.
 //!
 //! One step renews all certificates, so the host restarts the nodes in one rollout: first those that are down, then the others
 //! one at a time. The operation needs no working node and signs nothing, so it also recovers a network whose certificates have
@@ -34,7 +34,7 @@ const BFT_RENEWS_SINCE: [u32; 3] = [3, 1, 2];
 /// Without `withinDays`, the operation warns about a CA that expires within this time.
 const CA_WARNING_DAYS: u32 = 30;
 
-/// Arguments of `cert-renew`.
+/// Returns the argument schema of `cert-renew`.
 pub fn args() -> Value {
     schema::of::<Arguments>()
 }
@@ -61,7 +61,7 @@ struct Arguments {
 #[derive(Debug, Default)]
 pub struct Renewal {
     subjects: Vec<Subject>,
-    /// The item of the subjects that stays as it is.
+    /// The certificate item that is not renewed for these subjects.
     except: Option<&'static str>,
     /// Further items for the same rollout, as `SUBJECT:ITEM`.
     authorities: Vec<String>,
@@ -159,10 +159,8 @@ impl Renewal {
         Ok(())
     }
 
-    /// Selects the subjects that the request names.
-    ///
-    /// # Errors
-    /// An organization or a name does not exist, or an expired CA cannot be renewed.
+    /// Selects the subjects that the request names. Fails if an organization or a name does not exist, or if an expired CA cannot be
+    /// renewed.
     pub fn gather(
         network: &Network,
         request: &Request,
@@ -301,7 +299,11 @@ impl Renewal {
                     .map(|name| format!("{}:{name}", subject.id)),
             );
         }
-        let renewed: Vec<String> = self.subjects.iter().map(|it| it.id.clone()).collect();
+        let renewed: Vec<String> = self
+            .subjects
+            .iter()
+            .map(|subject| subject.id.clone())
+            .collect();
         let text = if items.is_empty() {
             "no certificates to renew".to_owned()
         } else {
@@ -382,7 +384,11 @@ impl Renewal {
         let orderers = context.orgs.iter().flat_map(|org| &org.orderers);
         let queries = orderers.map(|orderer| fetch_version(runner, &orderer.id, port::ORDERER_OPS));
         let versions = join_all(queries.collect::<Vec<_>>()).await;
-        let Some(old) = versions.iter().flatten().find(|it| !bft_can_renew(it)) else {
+        let Some(old) = versions
+            .iter()
+            .flatten()
+            .find(|version| !bft_can_renew(version))
+        else {
             return Ok(());
         };
         let why =
@@ -394,7 +400,7 @@ impl Renewal {
     }
 }
 
-/// A version that is not a number, such as that of a custom build, counts as new.
+/// A version that is not a number, as in a custom build, counts as new.
 fn bft_can_renew(version: &str) -> bool {
     let numbers: Result<Vec<u32>, _> = version.split(['.', '-']).take(3).map(str::parse).collect();
     !numbers.is_ok_and(|numbers| numbers.as_slice() < BFT_RENEWS_SINCE.as_slice())
@@ -422,7 +428,8 @@ fn certificate_holders<'a>(
     org: &'a Subject,
 ) -> impl Iterator<Item = &'a Subject> {
     let has_certificate = |subject: &&Subject| {
-        subject.kind != kind::SERVER || extra::of::<extra::Server>(subject).is_ok_and(|it| it.tls)
+        subject.kind != kind::SERVER
+            || extra::of::<extra::Server>(subject).is_ok_and(|server| server.tls)
     };
     [
         kind::USER,
@@ -455,7 +462,8 @@ fn is_revoked(
             .is_ok_and(|pem| is_revoked_by_import(org, &pem))
 }
 
-/// A rotation would not revoke a new certificate for the old key. A chaincode server must stay with the CA in its package.
+/// Returns whether a key or CA rotation rules out a renewal. A rotation would not revoke a new certificate for the old key, and a
+/// chaincode server must stay with the CA in its package.
 fn is_being_rotated(subject: &Subject, org: &OrgIdentity, host: &dyn Host) -> bool {
     let key = |name: &str| {
         Some(

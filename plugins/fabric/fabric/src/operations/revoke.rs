@@ -1,8 +1,8 @@
-//! The operation `identity-revoke`: the certificates of a user or a node go into the revocation list of its organisation, in
-//! every channel. Orderers and peers then refuse what it signs.
+//! The `identity-revoke` operation. It adds the certificates of a user or node to its organization's revocation list in every channel.
+//! Orderers and peers then reject that identity's signatures.
 //!
-//! The list is signed by the organisation's CA, whose key is read for that alone. It is remembered before the first channel
-//! gets it, so the same command finishes a run that was cut off, and channels that are made later begin with it.
+//! The organization's CA signs the list; its key is read only for this purpose. The list is stored before any channel is updated, so
+//! the same command completes an interrupted run, and new channels are created with the list.
 
 mod own_folders;
 
@@ -31,12 +31,12 @@ use crate::report::report;
 
 /// The name of the operation.
 pub const NAME: &str = "identity-revoke";
-/// Secrets of the operation: keys of administrators, who change channels, and of the CA, which signs the list.
+/// The secrets that the operation reads: the admin keys to update channels, and the CA key to sign the list.
 pub const SECRETS: &[&str] = &[item::KEY, item::CA_KEY];
-/// How many names an error lists.
+/// The maximum number of names in an error message.
 const LISTED: usize = 12;
 
-/// Arguments of `identity-revoke`.
+/// Returns the argument schema of `identity-revoke`.
 pub fn args() -> Value {
     json!({
         "x-chain-irreversible": "revokes the certificate permanently",
@@ -52,14 +52,14 @@ pub fn args() -> Value {
     })
 }
 
-/// A certificate that is to be revoked, and whose it is.
+/// A certificate to revoke, with the name of its owner.
 #[derive(Debug)]
 struct Target {
     name: String,
     serial: Vec<u8>,
 }
 
-/// What is to be revoked, and the authority that does it.
+/// The certificates to revoke, and the CA that revokes them.
 #[derive(Debug)]
 pub struct Revocation {
     /// Whether the identity continues with a new key.
@@ -77,10 +77,10 @@ pub struct Revocation {
 }
 
 /// Starts the operation.
-pub fn start(it: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
-    let (revocation, remaining) = Revocation::gather(&it.network, &it.what, it.host)?;
-    let signer = first_signer(it.host, &revocation.msp_id, &remaining)?;
-    it.run(|mut run| async move {
+pub fn start(inputs: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
+    let (revocation, remaining) = Revocation::gather(&inputs.network, &inputs.what, inputs.host)?;
+    let signer = first_signer(inputs.host, &revocation.msp_id, &remaining)?;
+    inputs.run(|mut run| async move {
         if let Some(org) = run
             .context
             .orgs
@@ -124,7 +124,7 @@ impl Revocation {
         })
     }
 
-    /// Also returns the administrators that remain.
+    /// Collects the certificates to revoke, and also returns the admins that remain.
     fn gather<'a>(
         network: &'a Network,
         what: &Request,
@@ -160,7 +160,7 @@ impl Revocation {
             notes.extend(removed.is_none().then(|| still_listed(subject)));
             own_certificates(host, subject)?
         } else {
-            notes.extend(can_enrol_again(network, org));
+            notes.extend(can_enroll_again(network, org));
             certificates_of_files(&what.files, &authority, &org.name)?
         };
         let (is_admin, remaining) = check_needed(network, host, org, &targets)?;
@@ -184,7 +184,7 @@ impl Revocation {
             .map_err(fault_at("ca", ""))
     }
 
-    /// All that the organisation has revoked so far, and the targets.
+    /// Returns the organization's existing revocation list with the targets added.
     fn wanted(&self) -> Result<RevocationList, Diagnostics> {
         let mut list = RevocationList::new(&self.authority).map_err(fault_at("ca", ""))?;
         if let Ok(old) = RevocationList::parse_pem(&self.known.list) {
@@ -240,7 +240,11 @@ impl Revocation {
                 }
             }
         }
-        let mut names: Vec<String> = self.targets.iter().map(|it| it.name.clone()).collect();
+        let mut names: Vec<String> = self
+            .targets
+            .iter()
+            .map(|target| target.name.clone())
+            .collect();
         names.dedup();
         let state = if pending.is_empty() {
             "revoked"
@@ -276,23 +280,31 @@ impl Revocation {
     }
 }
 
-/// The user or node that a name means: its id, its name, or the part before its organisation where that is one alone.
+/// Finds a user or node by ID, by full name, or by its name without the organization if that is unique.
 fn identity<'a>(network: &'a Network, name: &str) -> Result<&'a Subject, Diagnostics> {
-    let of_kind =
-        |it: &&Subject| [kind::USER, kind::PEER, kind::ORDERER].contains(&it.kind.as_str());
+    let of_kind = |subject: &&Subject| {
+        [kind::USER, kind::PEER, kind::ORDERER].contains(&subject.kind.as_str())
+    };
     let all: Vec<&Subject> = network.topology.subjects.iter().filter(of_kind).collect();
-    if let Some(found) = all.iter().find(|it| it.id == name || it.name == name) {
+    if let Some(found) = all
+        .iter()
+        .find(|subject| subject.id == name || subject.name == name)
+    {
         return Ok(found);
     }
-    let short = |it: &Subject| it.name.split(['@', '.']).next() == Some(name);
-    let found: Vec<&Subject> = all.iter().copied().filter(|it| short(it)).collect();
+    let short = |subject: &Subject| subject.name.split(['@', '.']).next() == Some(name);
+    let found: Vec<&Subject> = all
+        .iter()
+        .copied()
+        .filter(|subject| short(subject))
+        .collect();
     if let [only] = found.as_slice() {
         return Ok(only);
     }
     let near = if found.is_empty() { &all } else { &found };
     let names: Vec<&str> = near
         .iter()
-        .map(|it| it.name.as_str())
+        .map(|subject| subject.name.as_str())
         .take(LISTED)
         .collect();
     let message = if found.is_empty() {
@@ -309,11 +321,11 @@ fn identity<'a>(network: &'a Network, name: &str) -> Result<&'a Subject, Diagnos
 
 fn organization<'a>(network: &'a Network, name: &str) -> Result<&'a Subject, Diagnostics> {
     let mut all = network.of_kind(kind::ORG);
-    let found = all.find(|it| it.name == name || it.id == name);
+    let found = all.find(|org| org.name == name || org.id == name);
     found.ok_or_else(|| {
         let names: Vec<&str> = network
             .of_kind(kind::ORG)
-            .map(|it| it.name.as_str())
+            .map(|org| org.name.as_str())
             .collect();
         let message =
             format!("with `--file`, {name} must be the organization that issued the certificate");
@@ -326,7 +338,7 @@ fn organization<'a>(network: &'a Network, name: &str) -> Result<&'a Subject, Dia
     })
 }
 
-/// The certificate of a user or node, and those that were replaced by a renewal and have not expired.
+/// Returns the current certificate of a user or node, and the unexpired certificates that renewals replaced.
 fn own_certificates(host: &dyn Host, subject: &Subject) -> Result<Vec<Target>, Diagnostics> {
     let certificate = match fact::<NodeIdentity>(host, &subject.id, role::MSP)? {
         Some(facts) => facts.certificate,
@@ -334,7 +346,10 @@ fn own_certificates(host: &dyn Host, subject: &Subject) -> Result<Vec<Target>, D
     };
     let current = Certificate::parse_pem(&certificate).map_err(fault_at("certificate", ""))?;
     let replaced: IdentityState = remembered(host, &subject.id);
-    let older = replaced.replaced.iter().filter_map(|it| serial_bytes(it));
+    let older = replaced
+        .replaced
+        .iter()
+        .filter_map(|text| serial_bytes(text));
     let target = |serial: Vec<u8>| Target {
         name: subject.name.clone(),
         serial,
@@ -353,8 +368,8 @@ fn certificates_of_files(
     let mut targets = Vec::new();
     for file in files {
         let fault = |why: String| refuse("file", "", format!("{}: {why}", file.name));
-        let text = str::from_utf8(&file.bytes).map_err(|it| fault(it.to_string()))?;
-        let all = Certificate::parse_pem_all(text).map_err(|it| fault(it.to_string()))?;
+        let text = str::from_utf8(&file.bytes).map_err(|error| fault(error.to_string()))?;
+        let all = Certificate::parse_pem_all(text).map_err(|error| fault(error.to_string()))?;
         for certificate in all {
             if certificate.is_ca() {
                 return Err(fault(
@@ -379,8 +394,10 @@ fn certificates_of_files(
     Ok(targets)
 }
 
-/// Refuses certificates without which the organisation or its channels would stand still: of its last administrator, and of
-/// orderers, whose signatures are under every block. Returns whether an administrator is a target, and the administrators that remain.
+/// Refuses to revoke the last admin, or an orderer, whose signature is on every block. The organization or its channels would halt
+/// without them.
+///
+/// Returns whether an admin is being revoked, and the admins that remain.
 fn check_needed<'a>(
     network: &'a Network,
     host: &dyn Host,
@@ -393,7 +410,9 @@ fn check_needed<'a>(
         };
         let certificate =
             Certificate::parse_pem(&facts.certificate).map_err(fault_at("certificate", ""))?;
-        Ok(targets.iter().any(|it| it.serial == certificate.serial()))
+        Ok(targets
+            .iter()
+            .any(|target| target.serial == certificate.serial()))
     };
     let mut left = administrators(network, host, &org.id)?;
     let mut last = None;
@@ -449,7 +468,7 @@ fn authority_key(host: &dyn Host, org: &Subject) -> Result<PrivateKey, Diagnosti
     PrivateKey::parse_pem(&text).map_err(fault_at("ca", ""))
 }
 
-/// A revoked identity that the file still lists keeps its key and, for a peer, its pod.
+/// Warns that a revoked identity that is still in the spec keeps its key and, for a peer, its pod.
 fn still_listed(subject: &Subject) -> Diagnostic {
     let what = match subject.kind.as_str() {
         kind::PEER => "its pod keeps running, but other peers no longer communicate with it",
@@ -460,8 +479,8 @@ fn still_listed(subject: &Subject) -> Diagnostic {
         .hint("remove it from chain.yaml, then run: kubectl chain apply -f chain.yaml")
 }
 
-/// Whoever enrolled at a CA server has a password there, too.
-fn can_enrol_again(network: &Network, org: &Subject) -> Option<Diagnostic> {
+/// Warns that an identity can enroll again with its password, if the organization has a CA server.
+fn can_enroll_again(network: &Network, org: &Subject) -> Option<Diagnostic> {
     let server = network.children(&org.id, kind::CA).next()?;
     let message = format!(
         "{} does not know about the revocation, so anyone with the identity's password can enroll again",

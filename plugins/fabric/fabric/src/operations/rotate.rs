@@ -45,7 +45,7 @@ enum MemberStep {
 enum CaStep {
     /// Adds the staged CA to the channels, and then to the nodes.
     Trust,
-    /// Waits for one run, in which other parties restart their nodes.
+    /// Pauses the rotation until the next run, so that other parties can restart their nodes.
     Parties,
     /// Renews the certificates of both CAs, and of all nodes and users.
     Renew,
@@ -71,7 +71,7 @@ enum Step {
     },
 }
 
-/// The entry for the descriptor.
+/// Returns the operation's entry for the plugin's descriptor.
 pub fn description() -> Operation {
     Operation {
         secrets: kinds(revoke::SECRETS),

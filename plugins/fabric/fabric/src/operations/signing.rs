@@ -1,5 +1,5 @@
-//! The operations `channel-sign` and `channel-submit`: changes of a channel that come as files. `channel-submit` takes
-//! transactions too.
+//! The `channel-sign` and `channel-submit` operations, which process channel updates from files. `channel-submit` also accepts
+//! transactions.
 
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_channel::block::{ConfigBlock, decode_update_file};
@@ -24,14 +24,14 @@ use crate::names::comma_separated;
 use crate::operations::transactions;
 use crate::report::report;
 
-/// A change as the user reads it before signing: its differences, the policies that must allow it, and the result.
+/// A change as shown to the user before signing: the differences, the policies that must authorize it, and the resulting configuration.
 struct ReviewedChange {
     lines: Vec<String>,
     guards: Vec<String>,
     result: ConfigGroup,
 }
 
-/// Shows a change, signs it with the administrators of this party whose signatures it lacks, and writes it into a file.
+/// Shows a change, adds the missing signatures of this party's admins, and writes the change to a file.
 pub async fn sign(
     context: &OperationContext,
     id: &str,
@@ -84,8 +84,8 @@ pub async fn sign(
     })
 }
 
-/// Submits a change, with the signatures of all its files and those that this party can add; or transactions that are
-/// endorsed and signed.
+/// Submits a change with the signatures from all its files, plus any that this party can add. Alternatively, submits transactions that
+/// are already endorsed and signed.
 pub async fn submit_files(
     context: &OperationContext,
     id: &str,
@@ -95,7 +95,7 @@ pub async fn submit_files(
     let channel = context.channel(id)?;
     if files
         .iter()
-        .any(|it| file_kind(it) == FileKind::Transaction)
+        .any(|file| file_kind(file) == FileKind::Transaction)
     {
         return transactions::submit(context, channel, files).await;
     }
@@ -189,7 +189,7 @@ fn check_signatures(channel: &Channel, signed: &Signatures) -> Result<(), Diagno
     Err(refuse_with("signatures", "", message, hint))
 }
 
-/// Reads one change from several files, with all their signatures.
+/// Reads several files that contain the same change, and merges their signatures.
 fn read(
     channel: &Channel,
     files: &[Blob],
@@ -226,7 +226,7 @@ fn read(
         all.push(envelope);
     }
     let merged = merge(&all).map_err(|fault| {
-        let names: Vec<&str> = files.iter().map(|it| it.name.as_str()).collect();
+        let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
         refuse("file", "", format!("{}: {fault}", names.join(", ")))
     })?;
     let update =
@@ -250,7 +250,7 @@ fn outdated(channel: &Channel, why: &str) -> Diagnostics {
     refuse_with("channel", "", message, hint)
 }
 
-/// Computes what a change does to the channel as it is.
+/// Computes the effect of a change on the channel's current configuration.
 fn review_change(
     channel: &Channel,
     block: &ConfigBlock,
@@ -278,25 +278,27 @@ fn review_change(
     })
 }
 
-/// Whether the channel has this change already, since it was submitted before.
+/// Returns whether the change was already submitted and applied.
 fn is_applied(block: &ConfigBlock, update: &ConfigUpdate) -> bool {
     fn within(there: &ConfigGroup, written: &ConfigGroup) -> bool {
         let values = written.values.iter().all(|(name, value)| {
-            there.values.get(name).is_some_and(|it| {
-                it.version == value.version
-                    && (value.mod_policy.is_empty() || it.value == value.value)
+            there.values.get(name).is_some_and(|current| {
+                current.version == value.version
+                    && (value.mod_policy.is_empty() || current.value == value.value)
             })
         });
         let policies = written.policies.iter().all(|(name, policy)| {
-            there.policies.get(name).is_some_and(|it| {
-                it.version == policy.version
-                    && (policy.mod_policy.is_empty() || it.policy == policy.policy)
+            there.policies.get(name).is_some_and(|current| {
+                current.version == policy.version
+                    && (policy.mod_policy.is_empty() || current.policy == policy.policy)
             })
         });
-        let groups = written
-            .groups
-            .iter()
-            .all(|(name, group)| there.groups.get(name).is_some_and(|it| within(it, group)));
+        let groups = written.groups.iter().all(|(name, group)| {
+            there
+                .groups
+                .get(name)
+                .is_some_and(|current| within(current, group))
+        });
         there.version == written.version && values && policies && groups
     }
     update

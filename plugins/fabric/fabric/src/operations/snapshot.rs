@@ -28,7 +28,7 @@ struct Arguments {
     path: String,
 }
 
-/// The schema of the arguments.
+/// Returns the argument schema of `snapshot-join`.
 pub fn args() -> Value {
     schema::of::<Arguments>()
 }

@@ -1,7 +1,7 @@
-//! The user's spec, made again from the chain's subjects.
+//! Reconstructs the user's spec from the chain's subjects.
 //!
-//! An amendment of the spec replaces a whole list, so a change of one entry needs all others too. The result expands to
-//! the same subjects; defaults are left out. Counts become entries: `orgs: 2` is a list of two.
+//! An amendment replaces a whole list in the spec, so changing one entry requires all the others. The result expands to the same
+//! subjects, and omits defaults. Counts become lists: `orgs: 2` becomes two entries.
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_service::fault::{at as fault_at, refuse_with};
@@ -12,15 +12,17 @@ use crate::input::{Chaincode, Channel, Node, Org, Several, key};
 use crate::names;
 use crate::options::{Namespaces, Options};
 
-/// The organisations of this party.
+/// Returns the spec entries of this party's organizations.
 pub fn orgs(network: &Network) -> Result<Vec<Org>, Diagnostics> {
     let options = Options::of(&network.session.options)?;
     let home = network.chain()?.namespace.clone();
-    let own = || network.of_kind(kind::ORG).filter(|it| !it.foreign);
+    let own = || network.of_kind(kind::ORG).filter(|org| !org.foreign);
     let mut all = Vec::new();
     for org in own() {
         let about: extra::Org = extra::of(org)?;
-        let tenants = own().filter(|it| it.namespace == org.namespace).count();
+        let tenants = own()
+            .filter(|other| other.namespace == org.namespace)
+            .count();
         let usual_namespace = match options.namespaces {
             Namespaces::PerOrg => &org.name,
             Namespaces::One => &home,
@@ -79,14 +81,14 @@ fn nodes(network: &Network, org: &Subject, of_kind: &str) -> Result<Several<Node
     })
 }
 
-/// The address that the user gave: with a port when all ports are reached at one.
+/// Returns the `host` that the user set. It includes a port if the node is not exposed on its own port numbers.
 fn external_address(subject: &Subject) -> Option<String> {
     let first = subject.endpoints.first()?.outside.as_deref()?;
     let usual = subject.endpoints.iter().all(|endpoint| {
         let port = endpoint
             .outside
             .as_deref()
-            .and_then(|it| it.rsplit_once(':'));
+            .and_then(|address| address.rsplit_once(':'));
         port.is_some_and(|(_, port)| port == endpoint.number.to_string())
     });
     if usual {
@@ -96,22 +98,22 @@ fn external_address(subject: &Subject) -> Option<String> {
     }
 }
 
-/// The further names of the certificate that the user gave, without those that every node has.
+/// Returns the additional certificate names that the user set, without the names that every node has.
 fn own_sans(
     network: &Network,
     org: &Subject,
     subject: &Subject,
     about: &extra::Node,
 ) -> Vec<String> {
-    // The names in the cluster, `localhost` and its address.
+    // Skip the in-cluster names, `localhost` and the loopback address.
     let mut usual = 5;
     if external_address(subject).is_some() {
         usual += 1;
     }
-    // And those of the Service in front of all peers.
+    // Also skip the names of the Service in front of all peers.
     let shared = names::peer_service_hosts(&network.topology.chain, &org.name, &org.namespace);
     let own = about.sans.iter().skip(usual);
-    own.filter(|it| !shared.contains(it)).cloned().collect()
+    own.filter(|name| !shared.contains(name)).cloned().collect()
 }
 
 /// The names of an organization's users with a role, except `Admin`.
@@ -141,10 +143,14 @@ fn users(network: &Network, org: &Subject) -> Several<String> {
     }
 }
 
-/// The channels, with all members by name: so an organisation that is added later joins none of them by itself.
+/// Returns the spec entries of the channels. Lists all members explicitly, so that an organization that is added later does not join
+/// automatically.
 pub fn channels(network: &Network) -> Result<Vec<Channel>, Diagnostics> {
     let mut all = Vec::new();
-    for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
+    for channel in network
+        .of_kind(kind::CHANNEL)
+        .filter(|channel| !channel.foreign)
+    {
         let about: extra::Channel = extra::of(channel)?;
         let mut orgs = Vec::new();
         for id in &about.orgs {
@@ -161,10 +167,13 @@ pub fn channels(network: &Network) -> Result<Vec<Channel>, Diagnostics> {
     Ok(all)
 }
 
-/// The chaincodes.
+/// Returns the spec entries of the chaincodes.
 pub fn chaincodes(network: &Network) -> Result<Vec<Chaincode>, Diagnostics> {
     let mut all = Vec::new();
-    for chaincode in network.of_kind(kind::CHAINCODE).filter(|it| !it.foreign) {
+    for chaincode in network
+        .of_kind(kind::CHAINCODE)
+        .filter(|chaincode| !chaincode.foreign)
+    {
         let about: extra::Chaincode = extra::of(chaincode)?;
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let data = match about.file_keys {
@@ -198,22 +207,22 @@ pub fn chaincodes(network: &Network) -> Result<Vec<Chaincode>, Diagnostics> {
     Ok(all)
 }
 
-/// The entry of an organisation.
+/// Finds an organization's entry by name.
 pub fn org<'a>(orgs: &'a mut [Org], name: &str) -> Result<&'a mut Org, Diagnostics> {
-    let known: Vec<String> = orgs.iter().map(|it| it.name.clone()).collect();
+    let known: Vec<String> = orgs.iter().map(|org| org.name.clone()).collect();
     orgs.iter_mut()
-        .find(|it| it.name == name)
+        .find(|org| org.name == name)
         .ok_or_else(|| unknown("org", "organization", name, &known))
 }
 
-/// The error that there is no such entry, with the names that there are.
+/// Returns a not-found error that lists the available names.
 pub fn unknown(code: &str, what: &str, name: &str, known: &[String]) -> Diagnostics {
     let message = format!("this party has no {what} {name}");
     let hint = format!("available: {}", known.join(", "));
     refuse_with(code, &format!("/{code}"), message, hint)
 }
 
-/// All nodes as entries, also where the spec has only a number.
+/// Returns the nodes as a list, expanding a count into entries.
 pub fn node_list(said: Option<&Several<Node>>, word: &str) -> Vec<Node> {
     match said {
         None => Vec::new(),
@@ -228,7 +237,7 @@ pub fn node_list(said: Option<&Several<Node>>, word: &str) -> Vec<Node> {
     }
 }
 
-/// All users by name, also where the spec has only a number.
+/// Returns the user names, expanding a count into `User1`, `User2` and so on.
 pub fn user_names(said: Option<&Several<String>>) -> Vec<String> {
     match said {
         None => Vec::new(),
@@ -237,17 +246,17 @@ pub fn user_names(said: Option<&Several<String>>) -> Vec<String> {
     }
 }
 
-/// The amendment that replaces the list of organisations.
+/// Returns the patch that replaces the list of organizations.
 pub fn orgs_patch(orgs: &[Org]) -> Value {
     json!({ (key::ORGS): orgs })
 }
 
-/// The amendment that replaces the list of channels.
+/// Returns the patch that replaces the list of channels.
 pub fn channels_patch(channels: &[Channel]) -> Value {
     json!({ (key::CHANNELS): channels })
 }
 
-/// The amendment that replaces the list of chaincodes.
+/// Returns the patch that replaces the list of chaincodes.
 pub fn chaincodes_patch(chaincodes: &[Chaincode]) -> Value {
     json!({ (key::CHAINCODES): chaincodes })
 }
@@ -330,7 +339,7 @@ mod tests {
             );
             let second = expand(&again, &first, &BTreeMap::new(), 9).unwrap();
             let show = |all: &[Subject]| -> Vec<String> {
-                all.iter().map(|it| format!("{it:?}")).collect()
+                all.iter().map(|subject| format!("{subject:?}")).collect()
             };
             assert_eq!(show(&first), show(&second), "{kinds}");
         }

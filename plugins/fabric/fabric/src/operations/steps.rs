@@ -1,6 +1,6 @@
-//! Operations for single steps of the chaincode lifecycle: package, install, approve, commit, and upgrade.
+//! Operations for the individual steps of the chaincode lifecycle: package, install, approve, commit and upgrade.
 //!
-//! Each does only its own step, so that parties can agree on when.
+//! Each operation performs only its own step, so that parties can coordinate the timing.
 
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
@@ -21,7 +21,7 @@ use crate::operations::invoke::committed_definition;
 use crate::operations::{admission, legacy, new_servers, old_servers, spec};
 use crate::report::report;
 
-/// The package of each organisation, as files, and its id. Organisations with the same package share a file.
+/// Returns each organization's package as a file, with its package ID. Organizations with identical packages share a file.
 pub fn package(context: &OperationContext, id: &str) -> Result<Report, Diagnostics> {
     let chaincode = context.chaincode(id)?;
     let mut files: Vec<Blob> = Vec::new();
@@ -30,7 +30,7 @@ pub fn package(context: &OperationContext, id: &str) -> Result<Report, Diagnosti
     for (org, said) in &chaincode.packages {
         let made = chaincode::package(said)?;
         let org = org.rsplit('/').next().unwrap_or(org);
-        let same = files.iter().find(|it| it.bytes == made.bytes);
+        let same = files.iter().find(|file| file.bytes == made.bytes);
         let name = if let Some(same) = same {
             same.name.clone()
         } else {
@@ -61,7 +61,7 @@ pub fn package(context: &OperationContext, id: &str) -> Result<Report, Diagnosti
     })
 }
 
-/// Queries the state of a chaincode, and gives the step that comes next.
+/// Queries the state of a chaincode, and returns the next lifecycle step.
 async fn next_step<'a>(
     context: &'a OperationContext,
     chaincode: &Chaincode,
@@ -84,7 +84,7 @@ async fn next_step<'a>(
     }
 }
 
-/// Installs the packages that peers of this party lack.
+/// Installs the packages that this party's peers lack.
 pub async fn install(context: &OperationContext, id: &str) -> Result<Report, Diagnostics> {
     let chaincode = context.chaincode(id)?;
     let (.., state, step) = next_step(context, chaincode).await?;
@@ -95,12 +95,12 @@ pub async fn install(context: &OperationContext, id: &str) -> Result<Report, Dia
     }
     let mut lines = Vec::new();
     let mut rows = Vec::new();
-    for (msp_id, organisation) in &state.organisations {
-        let Some(package) = &organisation.package_id else {
+    for (msp_id, organization) in &state.organisations {
+        let Some(package) = &organization.package_id else {
             lines.push(format!("{msp_id} does not run this chaincode"));
             continue;
         };
-        for peer in organisation.peers.keys() {
+        for peer in organization.peers.keys() {
             let now = fresh.iter().any(|(org, at, _)| org == msp_id && at == peer);
             let word = if now {
                 "installed"
@@ -126,7 +126,7 @@ fn missing_step(what: &str, chaincode: &Chaincode) -> Diagnostics {
     refuse_with("chaincode", "", message, hint)
 }
 
-/// Approves the definition for the organisations of this party.
+/// Approves the definition for this party's organizations.
 pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Diagnostics> {
     let chaincode = context.chaincode(id)?;
     let (channel, peers, goal, _, step) = next_step(context, chaincode).await?;
@@ -136,11 +136,11 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
         Step::Install(_) => return Err(missing_step("installed", chaincode)),
         Step::Approve {
             definition,
-            organisations,
+            organisations: organizations,
         } => {
             new_servers::check(context, chaincode).await?;
-            chaincode::approve(context, channel, &peers, &definition, &organisations).await?;
-            by = organisations.into_iter().map(|(org, _)| org).collect();
+            chaincode::approve(context, channel, &peers, &definition, &organizations).await?;
+            by = organizations.into_iter().map(|(org, _)| org).collect();
         }
         _ => {}
     }
@@ -167,12 +167,12 @@ fn uses_gateway(args: &Value) -> bool {
     args.get("gateway") == Some(&Value::Bool(true))
 }
 
-/// Arguments of `chaincode-commit`.
+/// Returns the argument schema of `chaincode-commit`.
 pub fn commit_args() -> Value {
     json!({"type": "object", "additionalProperties": false, "properties": {"gateway": gateway_schema()}})
 }
 
-/// Commits the definition, when enough organisations have approved it.
+/// Commits the definition if enough organizations have approved it.
 pub async fn commit(
     context: &OperationContext,
     id: &str,
@@ -225,7 +225,7 @@ pub async fn commit(
     ))
 }
 
-/// The same diagnostic as an error: a commit cannot go on without approvals of others.
+/// Turns a warning into an error. A commit cannot proceed without the other organizations' approvals.
 fn as_error(note: chain_plugin_sdk::Diagnostic) -> chain_plugin_sdk::Diagnostic {
     chain_plugin_sdk::Diagnostic {
         severity: chain_plugin_sdk::Severity::Error,
@@ -233,7 +233,7 @@ fn as_error(note: chain_plugin_sdk::Diagnostic) -> chain_plugin_sdk::Diagnostic 
     }
 }
 
-/// Arguments of `chaincode-upgrade`.
+/// Returns the argument schema of `chaincode-upgrade`.
 pub fn upgrade_args() -> Value {
     let mut properties = legacy::sources();
     for (name, schema) in [
@@ -261,7 +261,7 @@ pub fn upgrade_args() -> Value {
     })
 }
 
-/// Writes another version into the spec; or deploys it, if the spec has it already.
+/// Writes a new version to the spec, or deploys it if the spec already has it.
 ///
 /// The amendment starts the new servers and calls the hook `after-ready`, which installs, approves and commits.
 pub async fn upgrade(
@@ -288,12 +288,12 @@ pub async fn upgrade(
         ));
     }
     let about = &chaincode.about;
-    let is_so = said("version").is_none_or(|it| it == about.version)
-        && said("image").is_none_or(|it| it == about.image)
-        && said("policy").is_none_or(|it| it == about.policy);
-    // The label of a package contains the version, by which peers tell old code from new.
-    if said("image").is_some_and(|it| it != about.image)
-        && said("version").is_none_or(|it| it == about.version)
+    let is_so = said("version").is_none_or(|version| version == about.version)
+        && said("image").is_none_or(|image| image == about.image)
+        && said("policy").is_none_or(|policy| policy == about.policy);
+    // Peers distinguish old code from new code by the version in the package label.
+    if said("image").is_some_and(|image| image != about.image)
+        && said("version").is_none_or(|version| version == about.version)
     {
         let message = format!(
             "chaincode {name}: a new image requires a version other than {}",
@@ -317,12 +317,15 @@ pub async fn upgrade(
         return chaincode::deploy_one(context, id).await;
     }
     let mut chaincodes = spec::chaincodes(&context.network)?;
-    for entry in chaincodes.iter_mut().filter(|it| chaincode.is_entry(it)) {
+    for entry in chaincodes
+        .iter_mut()
+        .filter(|entry| chaincode.is_entry(entry))
+    {
         let chosen = |key: &str, old: Option<String>| said(key).map(ToOwned::to_owned).or(old);
         entry.version = chosen("version", entry.version.take());
         entry.image = chosen("image", entry.image.take());
         entry.source = entry.source.take().filter(|_| entry.image.is_none());
-        entry.policy = chosen("policy", entry.policy.take()).filter(|it| !it.is_empty());
+        entry.policy = chosen("policy", entry.policy.take()).filter(|rule| !rule.is_empty());
     }
     let says = format!("updating chaincode {name} in the spec");
     amend(context, &says, &spec::chaincodes_patch(&chaincodes)).await?;

@@ -1,5 +1,5 @@
-//! The system channel, out of which orderers of 1.4 made all others. Orderers of 2.5 start with the one that lies on their
-//! volume, join no channel while they have it, and leave it one after the other, as Fabric describes it.
+//! Removes the system channel, from which Fabric 1.4 orderers created all other channels. Fabric 2.5 orderers load it from their
+//! volume, and cannot join channels while they have it. They leave it one at a time, following Fabric's documentation.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::edit;
@@ -16,7 +16,7 @@ use crate::config::change::{self, ChangeOutcome};
 use crate::config::consenters::listed;
 use crate::config::system_channel::system_channel;
 
-/// The name of the system channel that an orderer of 2.5 still has. None if it has left it, or never had one.
+/// Returns the name of the system channel on a Fabric 2.5 orderer, or `None` if the orderer has left it or never had one.
 async fn name_on(
     context: &OperationContext,
     orderer: &Node,
@@ -27,7 +27,7 @@ async fn name_on(
     Ok(channels.system)
 }
 
-/// This party's orderers that still have a system channel, each with its name.
+/// Returns this party's orderers that still have a system channel, each with that channel's name.
 pub async fn holders(context: &OperationContext) -> Result<Vec<(&Node, String)>, Diagnostics> {
     let mut all = Vec::new();
     for orderer in context.orgs.iter().flat_map(|org| &org.orderers) {
@@ -38,16 +38,16 @@ pub async fn holders(context: &OperationContext) -> Result<Vec<(&Node, String)>,
     Ok(all)
 }
 
-/// Lets this party's orderers leave the system channel, one after the other, and gives the names of those that did.
+/// Makes this party's orderers leave the system channel one at a time, and returns their names.
 ///
-/// While one leaves, its other channels stand still on it. So the next one waits until all work together again.
+/// An orderer pauses its other channels while it leaves, so the next orderer waits until all channels have recovered.
 pub async fn leave(context: &OperationContext) -> Result<Vec<String>, Diagnostics> {
     let holders = holders(context).await?;
     let Some((_, name)) = holders.first() else {
         return Ok(Vec::new());
     };
     let orderers = context.orgs.iter().map(|org| org.orderers.len());
-    // Once the first one has left it, too few may be there to change it; it has been in maintenance since before that.
+    // Close the channel before the first orderer leaves. After that, too few orderers may remain to change it.
     if holders.len() == orderers.sum::<usize>() {
         let system = Channel {
             name: name.clone(),
@@ -73,7 +73,7 @@ pub async fn leave(context: &OperationContext) -> Result<Vec<String>, Diagnostic
     Ok(left)
 }
 
-/// Puts the system channel into maintenance, so that nobody makes a channel by it any more.
+/// Puts the system channel into maintenance mode, so that no more channels can be created through it.
 async fn close(context: &OperationContext, system: &Channel) -> Result<(), Diagnostics> {
     let changed = change::apply(context, system, |group| {
         edit::set_maintenance(group, true).map_err(fault_at("channel", ""))
@@ -94,8 +94,8 @@ async fn close(context: &OperationContext, system: &Channel) -> Result<(), Diagn
     }
 }
 
-/// This party's orderers that are consenters of a channel. Others have a copy of its blocks at most, which they lose with the
-/// system channel.
+/// Returns this party's orderers that are consenters of a channel. Other orderers have at most a copy of its blocks, which they lose
+/// when they leave the system channel.
 async fn consenters_here<'a>(
     context: &'a OperationContext,
     channel: &Channel,
@@ -103,7 +103,7 @@ async fn consenters_here<'a>(
     let block = blocks::configuration(context, channel).await?;
     let listed = listed(&block.group).unwrap_or_default();
     let own = context.orgs.iter().flat_map(|org| &org.orderers);
-    let takes_part = |node: &&Node| listed.iter().any(|it| it.is(node));
+    let takes_part = |node: &&Node| listed.iter().any(|entry| entry.is(node));
     Ok(own.filter(takes_part).collect())
 }
 
@@ -117,7 +117,7 @@ async fn remove_from(context: &OperationContext, orderer: &Node) -> Result<(), D
     }
 }
 
-/// One attempt. An earlier one may have worked though its answer was lost, so the orderer is asked first.
+/// Makes one attempt to leave. Queries the orderer first, because an earlier attempt may have succeeded without a response.
 async fn try_remove_from(
     context: &OperationContext,
     orderer: &Node,

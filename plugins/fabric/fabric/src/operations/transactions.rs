@@ -1,4 +1,4 @@
-//! Submits endorsed and signed transactions that come as files.
+//! Submits endorsed and signed transactions from files.
 
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_channel::block::open_envelope;
@@ -23,13 +23,13 @@ use crate::operations::endorse::{
 };
 use crate::report::report;
 
-/// Submits the transactions of several files, one after the other.
+/// Submits the transactions in several files, one at a time.
 pub async fn submit(
     context: &OperationContext,
     channel: &Channel,
     files: &[Blob],
 ) -> Result<Report, Diagnostics> {
-    // All are read before the first is sent.
+    // Parse all files before sending any transaction.
     let mut all = Vec::new();
     for file in files {
         all.push((file.name.as_str(), read_transaction(channel, file)?));
@@ -77,8 +77,7 @@ async fn submit_one(
     let checked = proposed.check(&membership, name)?;
     let creator = &checked.creator.msp_id;
     let peer_query = peer_query(context, channel).await;
-    // Without a peer here it is unknown what is committed: only peers of other parties can tell whether the transaction
-    // is valid.
+    // Without a peer, this party cannot see what is committed. Only other parties' peers can tell whether the transaction is valid.
     let (rule, others) = match (peer_query, &proposed.kind) {
         (Some(peer_query), _) => {
             match proposal_state(context, channel, proposed, creator, peer_query).await? {
@@ -93,8 +92,8 @@ async fn submit_one(
     if !rule.is_met(&root, &checked.by) {
         let left = rule
             .missing(&root, &checked.by, &others)
-            .map_or_else(String::new, |it| {
-                format!(", but not by {}", comma_separated(&it))
+            .map_or_else(String::new, |orgs| {
+                format!(", but not by {}", comma_separated(&orgs))
             });
         let message = format!(
             "{name}: the transaction that {} is endorsed by {}{left}; peers would mark it invalid",
@@ -112,7 +111,7 @@ async fn submit_one(
     }
 }
 
-/// Submits a transaction without a peer: waits until an orderer has it in a block.
+/// Submits a transaction when this party has no peer, and waits until an orderer has it in a block.
 async fn submit_without_peer(
     context: &OperationContext,
     channel: &Channel,
@@ -121,7 +120,7 @@ async fn submit_without_peer(
 ) -> Result<String, Diagnostics> {
     let tx_id = &proposed.prepared.tx_id;
     let newest = blocks::fetch(context, channel, BlockSelector::Newest).await?;
-    let mut number = newest.header.map_or(0, |it| it.number) + 1;
+    let mut number = newest.header.map_or(0, |header| header.number) + 1;
     let order = async || order_and_find(context, channel, envelope, tx_id, &mut number).await;
     context.retry(&channel.id, order).await?;
     Ok(format!(
@@ -171,8 +170,8 @@ async fn order_and_find(
 }
 
 fn contains_transaction(block: &Block, tx_id: &str) -> bool {
-    let data = block.data.iter().flat_map(|it| &it.data);
+    let data = block.data.iter().flat_map(|body| &body.data);
     data.filter_map(|bytes| Envelope::decode(bytes.as_slice()).ok())
-        .filter_map(|it| open_envelope(&it).ok())
-        .any(|it| it.channel_header.tx_id == tx_id)
+        .filter_map(|envelope| open_envelope(&envelope).ok())
+        .any(|payload| payload.channel_header.tx_id == tx_id)
 }

@@ -1,5 +1,5 @@
-//! A call of a chaincode that its channel does not define: what it waits for is said at once, and it does not wait for what
-//! nobody has begun.
+//! Handles a call to a chaincode that is not defined on its channel. Reports what is missing immediately, and keeps waiting only if a
+//! deployment is in progress.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::Retry;
@@ -15,14 +15,14 @@ use crate::client::retry::NodeRetry;
 use crate::operations::chaincode::{approvals, spec_definition};
 use crate::operations::invoke::committed_definition;
 
-/// For how long a definition is waited for that an organisation has approved, in milliseconds.
+/// How long to wait for a definition that at least one organization has approved, in milliseconds.
 const WHILE_DEPLOYING_MS: u64 = 30_000;
-/// The same where none has, so that only a block which the peer has not got yet could bring it.
+/// How long to wait if no organization has approved, in milliseconds. This only covers a peer that is slightly behind.
 const FOR_A_BLOCK_MS: u64 = 5_000;
-/// Pause between two queries, in milliseconds.
+/// The polling interval, in milliseconds.
 const PAUSE_MS: u32 = 500;
 
-/// Who has approved a chaincode that is not defined, by MSP id.
+/// The MSP IDs of the organizations that have and have not approved an undefined chaincode.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Undefined {
     approved: Vec<String>,
@@ -38,7 +38,7 @@ impl Undefined {
         }
     }
 
-    /// What is so, in words.
+    /// Describes the state for the user.
     fn text(&self, channel: &str, chaincode: &str, is_legacy: bool) -> String {
         let word = if is_legacy { "instantiated" } else { "defined" };
         let approvals = match (self.approved.as_slice(), self.missing.as_slice()) {
@@ -54,7 +54,7 @@ impl Undefined {
     }
 }
 
-/// Asks a peer whether a chaincode is defined. None if it is.
+/// Queries a peer for the approvals of an undefined chaincode. Returns `None` if the chaincode is defined.
 async fn query(
     context: &OperationContext,
     channel: &Channel,
@@ -71,9 +71,9 @@ async fn query(
     if found.is_some() {
         return Ok(None);
     }
-    // A definition that cannot be asked about is no reason to wait for it.
+    // If the spec's definition is invalid, its approvals cannot be queried, so do not wait for it.
     let wanted = spec_definition(chaincode).ok();
-    let Some(wanted) = wanted.and_then(|it| target(&it, None).ok()) else {
+    let Some(wanted) = wanted.and_then(|definition| target(&definition, None).ok()) else {
         return Ok(Some(Undefined::default()));
     };
     let all = approvals(context, channel, &wanted, peer, signer).await?;
@@ -87,10 +87,7 @@ async fn query(
     }))
 }
 
-/// Waits until a chaincode is defined on its channel, as long as that may still happen.
-///
-/// # Errors
-/// It is not defined, with what has to be done.
+/// Waits until a chaincode is defined on its channel, for as long as that is plausible. Fails with instructions if it stays undefined.
 pub async fn wait_until_defined(
     context: &OperationContext,
     channel: &Channel,
@@ -134,7 +131,7 @@ mod tests {
 
     #[test]
     fn what_is_waited_for_is_said_with_who_has_not_approved() {
-        let names = |all: &[&str]| all.iter().map(|it| (*it).to_owned()).collect();
+        let names = |all: &[&str]| all.iter().map(|name| (*name).to_owned()).collect();
         let nobody = Undefined {
             approved: Vec::new(),
             missing: names(&["Org1MSP", "Org2MSP"]),

@@ -1,4 +1,4 @@
-//! The operation `channel-update`: its arguments, and the changes that they make.
+//! The `channel-update` operation, which changes the settings of a channel.
 
 use std::collections::BTreeMap;
 
@@ -56,12 +56,12 @@ pub struct ChannelSettings {
     maintenance: Option<bool>,
 }
 
-/// The schema of the arguments.
+/// Returns the argument schema of `channel-update`.
 pub fn args() -> Value {
     schema::of::<ChannelSettings>()
 }
 
-/// Changes what the arguments say.
+/// Applies the settings in the arguments to a channel.
 pub async fn update(
     context: &OperationContext,
     id: &str,
@@ -129,10 +129,10 @@ impl ChannelSettings {
         let value = group
             .groups
             .get(ORDERER)
-            .and_then(|it| it.values.get("BatchSize"))
+            .and_then(|section| section.values.get("BatchSize"))
             .ok_or_else(|| refuse("args", "", "the channel has no BatchSize"))?;
         let size = configuration::BatchSize::decode(value.value.as_slice())
-            .map_err(|it| fault_at("args", "")(it))?;
+            .map_err(|error| fault_at("args", "")(error))?;
         let size = BatchSize {
             max_message_count: self.max_message_count.unwrap_or(size.max_message_count),
             absolute_max_bytes: self.absolute_max_bytes.unwrap_or(size.absolute_max_bytes),
@@ -142,16 +142,17 @@ impl ChannelSettings {
     }
 }
 
-/// Whether the orderers of a channel agree by BFT.
+/// Returns whether a channel uses BFT consensus.
 fn is_bft(group: &ConfigGroup) -> bool {
     let orderer = group.groups.get(ORDERER);
-    let value = orderer.and_then(|it| it.values.get("ConsensusType"));
-    value.is_some_and(|it| {
-        configuration::ConsensusType::decode(it.value.as_slice()).is_ok_and(|it| it.r#type == BFT)
+    let value = orderer.and_then(|section| section.values.get("ConsensusType"));
+    value.is_some_and(|entry| {
+        configuration::ConsensusType::decode(entry.value.as_slice())
+            .is_ok_and(|consensus| consensus.r#type == BFT)
     })
 }
 
-/// Sets a policy, and keeps its version and its `mod_policy`.
+/// Sets the rule of a policy, keeping its version and `mod_policy`.
 pub fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), Diagnostics> {
     let mut parts: Vec<&str> = match name.strip_prefix('/') {
         Some(path) => path.split('/').collect(),
@@ -280,7 +281,7 @@ mod tests {
                 ChannelSettings::read(&json!({"policies": {bad: "ANY Readers"}})).unwrap();
             assert!(settings.apply(&mut before.clone()).is_err(), "{bad}");
         }
-        // It is a change that raises the version of that policy alone.
+        // The resulting update raises the version of only that policy.
         let mut after = before.clone();
         ChannelSettings::read(&json!({"policies": {"Endorsement": "ANY Endorsement"}}))
             .unwrap()

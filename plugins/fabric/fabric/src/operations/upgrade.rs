@@ -1,8 +1,10 @@
-//! The operation `upgrade`: a network goes from one release to the next.
+//! The `upgrade` operation, which moves a network to the next release.
 //!
-//! Programs come first, one orderer and one peer at a time, since every release takes part in channels of the one before. From
-//! 1.4 on, orderers then leave the system channel. Capabilities follow when all nodes know them: a node that does not stops at
-//! the block that asks for them. What is done is seen by asking the nodes, so the same command goes on after an interruption.
+//! Nodes are upgraded first, one orderer and one peer at a time, because each release can serve the previous release's channels. After
+//! an upgrade from 1.4, the orderers then leave the system channel. Capabilities are raised last, once all nodes support them: a node
+//! halts at a block that requires a capability it lacks.
+//!
+//! Progress is determined by querying the nodes, so the same command resumes after an interruption.
 
 mod from_legacy;
 
@@ -30,20 +32,20 @@ use crate::report::report;
 
 /// The name of the operation.
 pub const NAME: &str = "upgrade";
-/// The argument that says that other parties have upgraded, too.
+/// The argument that confirms that the other parties have upgraded too.
 const OTHERS_READY: &str = "othersReady";
-/// How often a node is asked for its version: a connection that was lost says nothing about its program.
+/// The maximum number of version requests per node. A lost connection does not mean that the node runs an old version.
 const VERSION_ATTEMPTS: u32 = 4;
-/// The pause between two of these requests, in milliseconds.
+/// The pause between two version requests, in milliseconds.
 const VERSION_PAUSE_MS: u32 = 1_000;
 
-/// Releases that may follow one another, as the host checks them: by name, each with the next ones.
+/// The supported upgrades, as pairs of old and new release. The host enforces them.
 pub const STEPS: [(Release, Release); 2] = [
     (Release::V1_4, Release::V2_5),
     (Release::V2_5, Release::V3_1),
 ];
 
-/// Arguments of `upgrade`.
+/// Returns the argument schema of `upgrade`.
 pub fn args() -> Value {
     json!({
         "x-chain-irreversible": "moves the nodes to a release from which no command returns",
@@ -63,7 +65,7 @@ pub fn args() -> Value {
     })
 }
 
-/// Upgrades nodes, then channels.
+/// Upgrades the nodes, then the channels.
 pub async fn upgrade(
     mut context: OperationContext,
     roster: &Roster,
@@ -88,7 +90,7 @@ pub async fn upgrade(
         let says = format!("upgrading nodes to {}", target.name());
         amend(&context, &says, &patch).await?;
     } else if check_programs(&context, target).await.is_err() {
-        // One that does not answer may be stopped since the replacement was interrupted.
+        // An unresponsive node may have been left stopped by an interrupted upgrade.
         amend(&context, "resuming the node upgrade", &patch).await?;
     }
     context.network.release = target;
@@ -103,7 +105,7 @@ pub async fn upgrade(
     Ok(done)
 }
 
-/// Refuses a step that Fabric or this stack does not go.
+/// Fails if Fabric or this stack does not support the upgrade.
 fn check_step(from: Release, to: Release) -> Result<(), Diagnostics> {
     if from == to || STEPS.contains(&(from, to)) {
         return Ok(());
@@ -127,7 +129,7 @@ fn check_step(from: Release, to: Release) -> Result<(), Diagnostics> {
     Err(refuse_with("release", "/release", message, hint))
 }
 
-/// Refuses a channel whose chaincodes have the lifecycle of 1.4, which later peers do not run.
+/// Fails if a channel uses the 1.4 chaincode lifecycle, which Fabric 3.x peers do not support.
 fn check_lifecycle(channel: &Channel, group: &ConfigGroup) -> Result<(), Diagnostics> {
     if !has_old_lifecycle(group) {
         return Ok(());
@@ -142,12 +144,12 @@ fn check_lifecycle(channel: &Channel, group: &ConfigGroup) -> Result<(), Diagnos
     Err(refuse_with("lifecycle", "", message, hint))
 }
 
-/// Refuses to go on while a node of this party runs an older release, or does not tell what it runs.
+/// Fails if any of this party's nodes runs an older release or does not report its version.
 async fn check_programs(context: &OperationContext, release: Release) -> Result<(), Diagnostics> {
     let runner = context.runner()?;
     let nodes = context.orgs.iter().flat_map(|org| {
-        let orderers = org.orderers.iter().map(|it| (it, port::ORDERER_OPS));
-        orderers.chain(org.peers.iter().map(|it| (it, port::PEER_OPS)))
+        let orderers = org.orderers.iter().map(|node| (node, port::ORDERER_OPS));
+        orderers.chain(org.peers.iter().map(|node| (node, port::PEER_OPS)))
     });
     let asked = nodes.map(|(node, ops)| async move {
         let version = ask_version(runner, &node.id, ops).await;
@@ -184,7 +186,7 @@ async fn check_programs(context: &OperationContext, release: Release) -> Result<
     }
 }
 
-/// The version of a node, or why it does not tell after several attempts.
+/// Fetches a node's version, with retries.
 async fn ask_version(runner: &StepRunner, node: &str, ops: &str) -> Result<String, String> {
     for _ in 1..VERSION_ATTEMPTS {
         if let Ok(version) = fetch_version(runner, node, ops).await {
@@ -195,7 +197,7 @@ async fn ask_version(runner: &StepRunner, node: &str, ops: &str) -> Result<Strin
     fetch_version(runner, node, ops).await
 }
 
-/// Raises the capabilities of all channels to those of a release.
+/// Enables the capabilities of `release` on all channels.
 async fn raise_channels(
     context: &OperationContext,
     release: Release,
@@ -217,7 +219,7 @@ async fn raise_channels(
         let others: Vec<&str> = members
             .iter()
             .map(String::as_str)
-            .filter(|it| !own.contains(it))
+            .filter(|msp_id| !own.contains(msp_id))
             .collect();
         let said = &channel.about.policies;
         if !others.is_empty() && !others_ready && is_below(&block.group, release, said) {
@@ -257,7 +259,7 @@ async fn raise_channels(
     })
 }
 
-/// The capabilities of each level in a release.
+/// Returns the capability of each config level for a release.
 fn capabilities(release: Release) -> [(Level, &'static str); 3] {
     let line = channel_release(release);
     [
@@ -267,7 +269,8 @@ fn capabilities(release: Release) -> [(Level, &'static str); 3] {
     ]
 }
 
-/// Raises a channel. One of 1.4 also gets what the lifecycle of 2.0 needs, by the policies that the user's file has.
+/// Raises a channel's capabilities. A 1.4 channel also gets the policies that the 2.0 lifecycle needs; `said` holds those from the
+/// user's file.
 fn raise(
     group: &mut ConfigGroup,
     release: Release,
@@ -282,7 +285,7 @@ fn raise(
     Ok(())
 }
 
-/// Whether a channel lacks a capability of a release.
+/// Returns whether a channel lacks any capability of `release`.
 fn is_below(group: &ConfigGroup, release: Release, said: &BTreeMap<String, String>) -> bool {
     let mut raised = group.clone();
     raise(&mut raised, release, said).is_ok() && raised != *group
@@ -315,7 +318,7 @@ mod tests {
         let mut after = before.clone();
         raise(&mut after, Release::V3_1, &said).unwrap();
         let lines = differences(&before, &after);
-        assert!(lines.iter().any(|it| it.contains("V3_0")), "{lines:?}");
+        assert!(lines.iter().any(|line| line.contains("V3_0")), "{lines:?}");
         assert!(!is_below(&after, Release::V3_1, &said));
     }
 }

@@ -1,4 +1,4 @@
-//! Published files of cryptogen and configtxgen as chains, and what is told of every key without effect.
+//! Tests the conversion of cryptogen and configtxgen files, and the notes about keys that have no effect.
 
 #[path = "convert/documented.rs"]
 mod documented;
@@ -49,12 +49,12 @@ impl Read {
         assert!(self.says(parts), "{parts:?} in {:#?}", self.notes);
     }
 
-    /// The subjects that the stack makes of it.
+    /// Expands the converted spec into subjects.
     fn expanded(&self) -> Vec<Subject> {
         let services = self.spec.get("services").and_then(Value::as_object);
         let said = |role: &str| {
             let service = services.and_then(|all| all.get(role));
-            service.map(|it| it["plugin"].as_str().unwrap().to_owned())
+            service.map(|entry| entry["plugin"].as_str().unwrap().to_owned())
         };
         let service = |role: &str, plugin: String, ports: &[(&str, u16)]| ServiceSpec {
             role: role.to_owned(),
@@ -105,9 +105,9 @@ impl Read {
 fn read_all(files: &[(&str, &str)]) -> Result<Read, Diagnostics> {
     let files = files.iter().map(|(name, text)| blob(name, text)).collect();
     let (json, notes) = Converter::read(CONFIGTX, files)?;
-    assert!(notes.iter().all(|it| it.severity != Severity::Error));
+    assert!(notes.iter().all(|note| note.severity != Severity::Error));
     let tree: Value = serde_json::from_str(&json).unwrap();
-    let notes: Vec<String> = notes.into_iter().map(|it| it.message).collect();
+    let notes: Vec<String> = notes.into_iter().map(|note| note.message).collect();
     let mut distinct = notes.clone();
     distinct.sort();
     distinct.dedup();
@@ -136,17 +136,17 @@ fn refused(files: &[(&str, &str)]) -> String {
 }
 
 fn ids(all: &[Subject], kind: &str) -> Vec<String> {
-    let of_kind = all.iter().filter(|it| it.kind == kind);
-    of_kind.map(|it| it.name.clone()).collect()
+    let of_kind = all.iter().filter(|subject| subject.kind == kind);
+    of_kind.map(|subject| subject.name.clone()).collect()
 }
 
 #[test]
 fn the_descriptor_says_what_is_read() {
     let mut formats = crate::descriptor::descriptor().formats;
-    formats.retain(|it| it.name != "fabric-helm-values");
-    let names: Vec<&str> = formats.iter().map(|it| it.name.as_str()).collect();
+    formats.retain(|format| format.name != "fabric-helm-values");
+    let names: Vec<&str> = formats.iter().map(|format| format.name.as_str()).collect();
     assert_eq!(names, [CRYPTO_CONFIG, CONFIGTX, FABLO]);
-    assert!(formats.iter().all(|it| it.read && !it.write));
+    assert!(formats.iter().all(|format| format.read && !format.write));
     assert!(formats[0].detect.contains(&"crypto-config.yaml".to_owned()));
     assert!(
         formats[1]

@@ -1,4 +1,4 @@
-//! From specs to subjects.
+//! Tests the expansion of specs into subjects.
 
 use std::collections::BTreeMap;
 
@@ -76,16 +76,16 @@ fn refused(kinds: &Value) -> String {
 
 fn find<'a>(all: &'a [Subject], id: &str) -> &'a Subject {
     all.iter()
-        .find(|it| it.id == id)
+        .find(|subject| subject.id == id)
         .unwrap_or_else(|| panic!("no {id} among {:?}", ids(all)))
 }
 
 fn ids(all: &[Subject]) -> Vec<&str> {
-    all.iter().map(|it| it.id.as_str()).collect()
+    all.iter().map(|subject| subject.id.as_str()).collect()
 }
 
 #[test]
-fn without_a_word_there_are_two_organisations_and_one_that_orders() {
+fn without_a_word_there_are_two_organizations_and_one_that_orders() {
     let all = expanded(&json!({})).unwrap();
     assert_eq!(
         ids(&all),
@@ -139,7 +139,7 @@ fn one_command_names_everything() {
     let ports: Vec<&str> = orderer
         .endpoints
         .iter()
-        .map(|it| it.port.as_str())
+        .map(|endpoint| endpoint.port.as_str())
         .collect();
     assert_eq!(
         ports,
@@ -163,7 +163,7 @@ fn one_command_names_everything() {
 }
 
 #[test]
-fn in_one_namespace_names_say_the_organisation() {
+fn in_one_namespace_names_say_the_organization() {
     let spec = spec(&json!({"orgs": 1}), &json!({"namespaces": "one"}));
     let all = expand(&spec, &[], &BTreeMap::new(), 5).unwrap();
     let peer = find(&all, "peer/peer0.org1");
@@ -194,7 +194,7 @@ fn who_was_born_stays_who_he_is() {
     assert_eq!(fresh.born_ms, 9);
     let mut ordinals: Vec<(&str, u32)> = again
         .iter()
-        .map(|it| (it.kind.as_str(), it.ordinal))
+        .map(|subject| (subject.kind.as_str(), subject.ordinal))
         .collect();
     let count = ordinals.len();
     ordinals.sort_unstable();
@@ -325,7 +325,7 @@ fn who_was_taken_as_he_is_stays() {
     assert_eq!(ids(&again.unwrap()), ids(&first));
 }
 
-/// By its `host` a node is known in channels, so its port is that of what leads there.
+/// Channels list a node by its `host`, so its port must be the port of the Service or Ingress that exposes it.
 #[test]
 fn a_node_is_reached_at_its_host_by_the_way_that_is_open() {
     let kinds = json!({
@@ -339,10 +339,10 @@ fn a_node_is_reached_at_its_host_by_the_way_that_is_open() {
             let endpoints = &find(&all, id).endpoints;
             endpoints
                 .iter()
-                .map(|it| it.outside.clone())
+                .map(|endpoint| endpoint.outside.clone())
                 .collect::<Vec<_>>()
         };
-        [of("peer/p.a"), of("peer/q.a")].map(|it| it[0].clone().unwrap())
+        [of("peer/p.a"), of("peer/q.a")].map(|addresses| addresses[0].clone().unwrap())
     };
     let second = "q.example:31555";
     assert_eq!(at(Value::Null, json!({})), ["p.example:7051", second]);
@@ -352,11 +352,15 @@ fn a_node_is_reached_at_its_host_by_the_way_that_is_open() {
     assert_eq!(at(Value::Null, passed), ["p.example:443", second]);
 }
 
-/// A peer has a port for chaincode where some dials it: a server is dialled itself.
+/// A peer has a chaincode port only if chaincode connects to the peer. With a chaincode server, the peer connects instead.
 #[test]
-fn peers_are_dialled_by_chaincode_that_is_no_server() {
+fn peers_are_dialed_by_chaincode_that_is_no_server() {
     let mut spec = spec(&json!({}), &json!({}));
-    for service in spec.services.iter_mut().filter(|it| it.role == role::PEER) {
+    for service in spec
+        .services
+        .iter_mut()
+        .filter(|service| service.role == role::PEER)
+    {
         service
             .ports
             .push(port("peer-chaincode", 7052, "peers", ""));
@@ -364,13 +368,13 @@ fn peers_are_dialled_by_chaincode_that_is_no_server() {
     let ports = |spec: &ExpandSpec| -> Vec<String> {
         let all = expand(spec, &[], &BTreeMap::new(), 5).unwrap();
         let peer = find(&all, "peer/peer0.org1").endpoints.iter();
-        peer.map(|it| it.port.clone()).collect()
+        peer.map(|endpoint| endpoint.port.clone()).collect()
     };
     assert_eq!(ports(&spec), ["peer", "peer-ops"]);
     for service in spec
         .services
         .iter_mut()
-        .filter(|it| it.role == role::CHAINCODE)
+        .filter(|service| service.role == role::CHAINCODE)
     {
         service.ports.clear();
     }
@@ -397,7 +401,7 @@ fn brokers_come_with_their_role() {
     assert_eq!(keeper.endpoints.len(), 2);
 }
 
-/// A party that joins others has no orderers unless it says so: those of the others order.
+/// A party that joins a network has no orderers by default, because the other parties provide ordering.
 #[test]
 fn who_joins_a_network_that_is_ordered_has_no_orderers() {
     let kinds = json!({"orgs": [{"name": "two"}], "channels": [{"name": "shared"}]});
@@ -410,12 +414,12 @@ fn who_joins_a_network_that_is_ordered_has_no_orderers() {
     };
     spec.foreign = vec![foreign("one", false)];
     let all = expand(&spec, &[], &BTreeMap::new(), 5).unwrap();
-    assert!(all.iter().any(|it| it.id == "org/orderer"));
+    assert!(all.iter().any(|subject| subject.id == "org/orderer"));
     spec.foreign.push(foreign("orders", true));
     // A party that already runs orderers keeps them.
     assert_eq!(expand(&spec, &all, &BTreeMap::new(), 5).unwrap(), all);
     let all = expand(&spec, &[], &BTreeMap::new(), 5).unwrap();
-    assert!(all.iter().all(|it| it.kind != "orderer"));
+    assert!(all.iter().all(|subject| subject.kind != "orderer"));
     let about: Channel = extra::of(find(&all, "channel/shared")).unwrap();
     assert_eq!(about.ordering, ["org/alpha/orders"]);
     assert_eq!(about.orgs, ["org/two"]);

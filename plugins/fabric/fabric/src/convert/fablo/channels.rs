@@ -9,16 +9,16 @@ use crate::convert::notes::Notes;
 use crate::convert::org::Node;
 use crate::convert::place::Place;
 
-/// A channel.
+/// A channel in Fablo's file.
 pub struct Channel<'a> {
-    /// Its name.
+    /// The channel name.
     pub name: &'a str,
-    /// Its members, in the order of `orgs`.
+    /// The members, in the order of `orgs`.
     pub members: Vec<&'a Org<'a>>,
 }
 
 impl Channel<'_> {
-    /// Its entry in the chain.
+    /// Returns the channel's entry in the chain file.
     pub fn entry(&self) -> Value {
         let orgs: Vec<&String> = self.members.iter().map(|org| &org.converted.name).collect();
         json!({"name": self.name, "orgs": orgs})

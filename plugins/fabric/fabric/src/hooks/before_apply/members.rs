@@ -22,7 +22,7 @@ use crate::operations::chaincode::definition_of;
 use crate::operations::update::{has_policy, policies_command, set_policy};
 use crate::remarks;
 
-/// A change of a channel's configuration.
+/// A change to a channel's members and policies.
 struct Update<'a> {
     /// The organizations to remove, each with its group: `Application` or `Orderer`.
     leaving: Vec<(&'static str, &'a Org)>,

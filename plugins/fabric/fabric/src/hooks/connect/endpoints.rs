@@ -18,8 +18,8 @@ const MAX_ENDPOINTS: usize = 64;
 /// The name that the certificates of all generated nodes share.
 const LOCALHOST: &str = "localhost";
 
-/// Each kind of node with its port, its first local port, and the distance between the local ports of two organizations.
-/// The numbers are those of the test network, because sample applications hard-code them.
+/// Each kind of node with its port, its first local port, and the distance between the local ports of two organizations. The numbers
+/// match the test network, because sample applications hard-code them.
 const KINDS: [(&str, &str, usize, usize); 3] = [
     (kind::PEER, port::PEER, 7051, 2000),
     (kind::ORDERER, port::ORDERER, 7050, 1000),
@@ -61,7 +61,8 @@ impl Route<'_> {
     }
 }
 
-/// Lists the endpoints. If there are too many, keeps those of the `preferred` organizations, and then those of orderers.
+/// Lists the endpoints. If there are too many, keeps the endpoints of the `preferred` organizations first, and then the orderer
+/// endpoints.
 pub fn routes<'a>(
     network: &'a Network,
     host: &dyn Host,
@@ -127,7 +128,11 @@ fn route<'a>(
     // Imported certificates, and those issued before an option was set, can lack a name.
     let all_cover = |name: &str| {
         let mut certificates = certificates.iter();
-        certificates.all(|it| it.as_ref().is_some_and(|it| it.covers(name)))
+        certificates.all(|parsed| {
+            parsed
+                .as_ref()
+                .is_some_and(|certificate| certificate.covers(name))
+        })
     };
     let (node_host, port) = network.address(first, port_name)?;
     let [_, shared_host, ..] =

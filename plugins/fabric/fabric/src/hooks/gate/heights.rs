@@ -11,7 +11,7 @@ use crate::client::metrics::height;
 /// The progress of a node that lacks blocks.
 pub(super) struct Import {
     pace: Pace,
-    /// When the node last got such a block.
+    /// When the node last received a missing block.
     pub(super) advanced_ms: u64,
 }
 
@@ -55,9 +55,10 @@ pub(super) struct TargetHeights(pub(super) BTreeMap<String, BTreeMap<String, u64
 
 impl TargetHeights {
     pub(super) fn record(&mut self, snapshot: Option<&Snapshot>) {
-        for (id, metrics) in snapshot.iter().flat_map(|it| &it.others) {
+        for (id, metrics) in snapshot.iter().flat_map(|taken| &taken.others) {
             let heights = metrics.channels.iter();
-            let heights = heights.map(|(name, it)| (name.clone(), height(it).unwrap_or(0)));
+            let heights =
+                heights.map(|(name, channel)| (name.clone(), height(channel).unwrap_or(0)));
             self.0
                 .entry(id.clone())
                 .or_insert_with(|| heights.collect());

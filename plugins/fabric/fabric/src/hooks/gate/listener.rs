@@ -10,7 +10,7 @@ use crate::client::context::fact;
 
 /// Timeout of the check, in milliseconds.
 const TIMEOUT_MS: u32 = 5_000;
-/// A call that every gRPC server answers, if only with the error that it has no such service.
+/// A method that every gRPC server answers, even if only with an "unimplemented" error.
 const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
 
 /// The gRPC listener of a node.
@@ -69,7 +69,7 @@ impl Listener {
     /// Whether the node serves an expired certificate. It does so until it restarts, even after a renewal.
     pub async fn serves_expired_certificate(&self, runner: &StepRunner) -> bool {
         let failure = self.check(runner).await.err();
-        // The contract has one kind for all failed handshakes, also for that with a node that is starting.
+        // The plugin contract has one error kind for all failed handshakes, including a handshake with a node that is still starting.
         failure.is_some_and(|failure| failure.kind == "tls" && failure.message.contains("expired"))
     }
 }

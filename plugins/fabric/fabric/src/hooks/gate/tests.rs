@@ -1,4 +1,4 @@
-//! When a restarted node counts as back.
+//! Tests when a restarted node counts as recovered.
 
 use fabric_transaction::metrics::read;
 
@@ -7,7 +7,7 @@ use super::*;
 fn gate(is_founding_consenter: bool) -> Gate {
     let subject = fabric_service::fixture::subjects(fabric_service::fixture::Size::default())
         .into_iter()
-        .find(|it| it.kind == kind::ORDERER)
+        .find(|subject| subject.kind == kind::ORDERER)
         .unwrap();
     let other = |n: u32| OtherNode {
         id: format!("orderer/orderer{n}.orderer"),
@@ -36,9 +36,9 @@ fn raft(relation: u32, active: u32, height: u64) -> Metrics {
 }
 
 fn snapshot(mine: Metrics, others: &[Metrics]) -> Snapshot {
-    let others = others.iter().enumerate().map(|(at, it)| {
+    let others = others.iter().enumerate().map(|(at, metrics)| {
         let id = format!("orderer/orderer{}.orderer", at + 1);
-        (id, it.clone())
+        (id, metrics.clone())
     });
     Snapshot {
         mine,
@@ -50,9 +50,9 @@ fn snapshot(mine: Metrics, others: &[Metrics]) -> Snapshot {
 fn why(gate: &Gate, snapshot: Snapshot) -> Option<String> {
     let mut targets = TargetHeights::default();
     targets.record(Some(&snapshot));
-    gate.missing(&snapshot, &targets).map(|it| {
-        assert_eq!(it.channel_without_quorum, None);
-        it.why
+    gate.missing(&snapshot, &targets).map(|not_ready| {
+        assert_eq!(not_ready.channel_without_quorum, None);
+        not_ready.why
     })
 }
 
@@ -73,9 +73,9 @@ fn an_orderer_is_back_when_it_takes_part_again_and_has_all_blocks() {
         let said = why(&gate, snapshot(mine, &both)).unwrap();
         assert!(said.contains(word), "{word}: {said}");
     }
-    // One that was stopped for a reason is not waited for.
+    // The check does not wait for an orderer that was stopped on purpose.
     assert_eq!(why(&gate, snapshot(raft(1, 2, 9), &both[..1])), None);
-    // Nor is one back that is silent about a channel which it never joined.
+    // The check also ignores a channel that the node never joined.
     assert_eq!(why(&gate, snapshot(Metrics::default(), &both)), None);
 }
 
@@ -143,7 +143,7 @@ fn orderers_with_expired_certificates_are_not_waited_for() {
         let mut targets = TargetHeights::default();
         targets.record(Some(&snapshot));
         gate.missing(&snapshot, &targets)
-            .map(|it| it.channel_without_quorum)
+            .map(|not_ready| not_ready.channel_without_quorum)
     };
     assert_eq!(missing(0, &[1, 2]), Some(Some("a".to_owned())));
     // Two renewed orderers are a quorum, and must elect a leader.

@@ -83,7 +83,8 @@ async fn between_parties(
     let Some(reference) = references.into_iter().max_by_key(|own| own.height()) else {
         return problems;
     };
-    // A forked peer with more blocks is ahead of the orderers, and a forked peer with fewer blocks crashes.
+    // Compare only peers at the same height. A forked peer with more blocks is reported as ahead of the orderers, and a forked peer
+    // with fewer blocks crashes.
     let level = state
         .others
         .peers
@@ -204,7 +205,7 @@ async fn tip(
     Ok((info.height.saturating_sub(1), info.current_block_hash))
 }
 
-/// A block of a node; the newest without a number.
+/// Fetches the block with the given number from a node, or its newest block.
 async fn block(
     context: &OperationContext,
     channel: &Channel,

@@ -69,7 +69,8 @@ pub async fn check(context: &OperationContext, state: &ChannelState<'_>) -> Opti
 fn lacks_quorum(known: &[Listed], current: &[Listed]) -> bool {
     let remaining = known.iter().filter(|former| {
         let certificate = String::from_utf8_lossy(&former.certificate);
-        let is_same = |it: &Listed| it.address() == former.address() || it.has_key_of(&certificate);
+        let is_same =
+            |entry: &Listed| entry.address() == former.address() || entry.has_key_of(&certificate);
         current.iter().any(is_same)
     });
     remaining.count() < bft_quorum(known.len())

@@ -35,8 +35,8 @@ pub fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Dia
     )))
 }
 
-/// Whether discovery depends only on these peers: one of them is an anchor peer, and none has an external address. Otherwise
-/// the peers may never find each other, which clients that name their endorsers do not need.
+/// Returns whether these peers can discover each other on their own: one is an anchor peer, and none has an external address. Otherwise
+/// they may never find each other, which does not affect clients that name their endorsers.
 fn can_discover(state: &ChannelState<'_>, peers: &[&Member<'_>]) -> bool {
     let organizations = state
         .model()

@@ -77,10 +77,17 @@ pub async fn of_orderers(
 ) -> Option<Diagnostic> {
     state.outage.as_ref()?;
     let consenters = listed(&state.config_or_first()?)?;
-    let running: Vec<&Member<'_>> = state.orderers.iter().filter(|it| it.is_voting()).collect();
+    let running: Vec<&Member<'_>> = state
+        .orderers
+        .iter()
+        .filter(|member| member.is_voting())
+        .collect();
     let attempts = running.iter().zip(running.iter().cycle().skip(1));
     let attempts = attempts.filter_map(|(orderer, from)| {
-        let address = consenters.iter().find(|it| it.is(orderer.node))?.address();
+        let address = consenters
+            .iter()
+            .find(|entry| entry.is(orderer.node))?
+            .address();
         let node = context.network.subject(&orderer.node.id).ok()?;
         let (host, number) = Network::outside(node, port::ORDERER)?;
         let is_moved = address != format!("{host}:{number}");

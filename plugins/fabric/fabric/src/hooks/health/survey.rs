@@ -34,7 +34,7 @@ pub enum Problem {
     NotConsenter,
     /// The peer has more blocks than the orderers, which have this many.
     Ahead(u64),
-    /// The node has another block with this number than the named node.
+    /// The node's block with this number differs from the named node's block.
     Forked(u64, String),
     /// The node has fewer blocks than this and receives none.
     Stuck(u64),
@@ -51,7 +51,7 @@ pub enum Problem {
 pub struct Member<'a> {
     /// The node's organization.
     pub org: &'a Org,
-    /// The node.
+    /// The orderer or peer.
     pub node: &'a Node,
     /// Whether the node accepts requests.
     pub is_serving: bool,
@@ -84,10 +84,10 @@ impl Member<'_> {
     }
 }
 
-/// One channel.
+/// The state of one channel.
 #[derive(Debug)]
 pub struct ChannelState<'a> {
-    /// The channel.
+    /// The channel that this state describes.
     pub channel: &'a Channel,
     /// The newest configuration. None without a key, or if no node delivers it.
     pub config: Option<ConfigGroup>,
@@ -193,7 +193,7 @@ pub fn greatest_height(members: &[Member<'_>]) -> u64 {
 /// The state of this party's nodes and channels.
 #[derive(Debug)]
 pub struct Survey<'a> {
-    /// The nodes that were asked, by id.
+    /// The nodes that were probed, by subject ID.
     pub nodes: BTreeMap<&'a str, (&'a Node, Probe)>,
     /// The channels of the spec. Empty if no node answers.
     pub channels: Vec<ChannelState<'a>>,
@@ -240,7 +240,8 @@ pub async fn snapshot(context: &OperationContext, is_asked: impl Fn(&str) -> boo
             });
         survey.nodes.extend(join_all(probes).await);
     }
-    // A node crashes only because of another running node, which may belong to another party.
+    // A node crashes only in contact with another running node. If no node responds and no other party shares a channel, there is no
+    // crash to look for.
     if !survey.has_answers()
         && !context
             .channels

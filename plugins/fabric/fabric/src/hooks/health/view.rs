@@ -260,7 +260,7 @@ async fn ask_orderer(
             "it answers FORBIDDEN to this party's peer".clone_into(&mut orderer.reason);
         }
         OrdererAnswer::NoLeader => orderer.state = Liveness::Alive,
-        // Otherwise, the orderer may have left the channel since the record was written.
+        // Count an orderer as down only if the member list is current. An old record may list an orderer that has left the channel.
         OrdererAnswer::Absent(reason)
             if state.config.is_some() || state.orderers.iter().any(Member::is_voting) =>
         {

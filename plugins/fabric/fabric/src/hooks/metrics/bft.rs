@@ -1,12 +1,12 @@
-//! What orderers tell of channels that are ordered by BFT: who leads, and which requests wait.
+//! Alerts and panels for BFT channels, covering the leader and pending requests.
 //!
-//! An orderer reports its leader with each block, so in a channel at rest nobody may seem to lead. Requests that wait while no
-//! block is made are the sign that it stands still.
+//! An orderer updates its leader metric with each block, so an idle channel may appear to have no leader. A halted channel is detected
+//! by requests that stay pending while no block is produced.
 
 use chain_plugin_sdk::metrics::{Alert, Panel};
 use fabric_service::{Network, Release, kind};
 
-/// The alerts; none before the release that has BFT.
+/// Returns the BFT alerts, or none if the release does not support BFT.
 pub fn alerts(network: &Network) -> Vec<Alert> {
     if network.release < Release::V3_1 {
         return Vec::new();
@@ -32,8 +32,11 @@ pub fn alerts(network: &Network) -> Vec<Alert> {
             "only {{ $labels.instance }} has pending requests ({{ $value }}) in channel {{ $labels.channel }}; restart this orderer",
         ),
     ];
-    // Orderers of other parties take part, and tell nothing here.
-    if !network.of_kind(kind::ORDERER).any(|it| it.foreign) {
+    // Other parties' orderers are not scraped, so they would always appear to be missing.
+    if !network
+        .of_kind(kind::ORDERER)
+        .any(|orderer| orderer.foreign)
+    {
         all.push(alert(
             "BftMissesOrderers",
             "max by (channel) (consensus_BFT_cluster_size{$chain}) - count by (channel) (consensus_BFT_leader_id{$chain} > 0) > 0",
@@ -44,7 +47,7 @@ pub fn alerts(network: &Network) -> Vec<Alert> {
     all
 }
 
-/// The charts; none before the release that has BFT.
+/// Returns the BFT panels, or none if the release does not support BFT.
 pub fn panels(network: &Network) -> Vec<Panel> {
     if network.release < Release::V3_1 {
         return Vec::new();
@@ -89,18 +92,18 @@ mod tests {
         assert!(alerts(&old).is_empty() && panels(&old).is_empty());
         let names = |of: &Network| {
             let all = alerts(of).into_iter();
-            all.map(|it| it.name).collect::<Vec<_>>()
+            all.map(|alert| alert.name).collect::<Vec<_>>()
         };
         let alone = network(Release::V3_1, false);
         assert_eq!(
             names(&alone),
             ["BftStandsStill", "BftOrdererHangs", "BftMissesOrderers"]
         );
-        // Who cannot be seen from here is not missed.
+        // Other parties' orderers are not reported as missing.
         let shared = network(Release::V3_1, true);
         assert_eq!(names(&shared), ["BftStandsStill", "BftOrdererHangs"]);
-        let queries = alerts(&alone).into_iter().map(|it| it.query);
-        let drawn = panels(&alone).into_iter().map(|it| it.query);
+        let queries = alerts(&alone).into_iter().map(|alert| alert.query);
+        let drawn = panels(&alone).into_iter().map(|panel| panel.query);
         for query in queries.chain(drawn) {
             assert!(query.contains("{$chain}"), "{query}");
             assert!(!query.contains("etcdraft"), "{query}");

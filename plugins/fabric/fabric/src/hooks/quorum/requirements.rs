@@ -46,7 +46,10 @@ pub fn of(
         }
     };
     let mut chaincodes: BTreeMap<String, Vec<_>> = BTreeMap::new();
-    for subject in network.of_kind(kind::CHAINCODE).filter(|it| !it.foreign) {
+    for subject in network
+        .of_kind(kind::CHAINCODE)
+        .filter(|chaincode| !chaincode.foreign)
+    {
         let about: extra::Chaincode = extra::of(subject)?;
         let entry = (
             Some(subject.id.as_str()),
@@ -55,7 +58,10 @@ pub fn of(
         );
         chaincodes.entry(about.channel).or_default().push(entry);
     }
-    for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
+    for channel in network
+        .of_kind(kind::CHANNEL)
+        .filter(|channel| !channel.foreign)
+    {
         let mut about: extra::Channel = extra::of(channel)?;
         let view = views.get(&channel.name);
         if let Some(policies) = view.and_then(|view| view.policies.as_ref()) {
@@ -102,7 +108,12 @@ pub fn of(
 
 fn orgs(network: &Network) -> Result<BTreeMap<&str, Org>, Diagnostics> {
     let mut orgs: BTreeMap<&str, Org> = BTreeMap::new();
-    for subject in network.topology.subjects.iter().filter(|it| !it.foreign) {
+    for subject in network
+        .topology
+        .subjects
+        .iter()
+        .filter(|subject| !subject.foreign)
+    {
         let is_relevant = subject.kind == kind::ORG || subject.workload.is_some();
         let Some(Ok(org)) = is_relevant.then(|| network.org(subject)) else {
             continue;

@@ -1,5 +1,5 @@
-//! What `address-update` looks at before it changes a channel. Orderers keep the connections that they have, so an address
-//! that leads nowhere may show only when they start again, and then no quorum is left that could order the way back.
+//! The checks that `address-update` runs before it changes a channel. Orderers keep their existing connections, so an unreachable
+//! address may go unnoticed until they restart. By then, there is no quorum left to revert the change.
 
 use std::collections::BTreeSet;
 
@@ -13,16 +13,16 @@ use crate::hosts::check_certificate_host;
 use crate::operations::channel::anchors;
 use crate::remarks::shared_addresses;
 
-/// An address that channels are to name, and who tries it.
+/// An address to test, and the orderer that tests it.
 struct Attempt<'a> {
-    /// Whose address it is, for messages.
+    /// The owner of the address, for messages.
     of: String,
     from: &'a Node,
     host: String,
     port: Option<u16>,
 }
 
-/// Refuses addresses at which nobody could reach a node. Gives the names of the orderers that another one has reached.
+/// Fails if any node would be unreachable at its address. Returns the names of the orderers that another orderer reached.
 pub async fn check(context: &OperationContext) -> Result<BTreeSet<String>, Diagnostics> {
     let as_error = |note| Diagnostic {
         severity: Severity::Error,
@@ -32,7 +32,7 @@ pub async fn check(context: &OperationContext) -> Result<BTreeSet<String>, Diagn
     if !shared.is_empty() {
         return Err(shared.into_iter().map(as_error).collect());
     }
-    // Before the certificates: nobody shall renew one for a name with a typing error.
+    // Check routes before certificates, so that the user does not renew a certificate for a mistyped name.
     let reached = check_routes(context).await?;
     for org in &context.orgs {
         for node in org.orderers.iter().chain(&org.peers) {
@@ -44,8 +44,8 @@ pub async fn check(context: &OperationContext) -> Result<BTreeSet<String>, Diagn
     Ok(reached)
 }
 
-/// Adds to the faults of a network that does not come up which addresses lead nowhere. A hook cannot try any, or each `apply`
-/// would need the right to run programs in pods: it names the operation that can.
+/// Adds unreachable addresses to the errors of a network that does not come up. A hook cannot test addresses, because every `apply`
+/// would then need permission to execute commands in pods. In a hook, adds a hint that names the operation to run instead.
 pub async fn explain(context: &OperationContext, faults: &mut Diagnostics) {
     match check_routes(context).await {
         Err(causes) => faults.extend(causes),
@@ -62,10 +62,10 @@ pub async fn explain(context: &OperationContext, faults: &mut Diagnostics) {
     }
 }
 
-/// Each orderer is dialled by the next one. Of one that is alone, and of anchor peers, the name is only looked up: some
-/// balancers do not lead back to the pod that dials, and no orderer needs a way to peers.
+/// Lists the connection tests. Each orderer is tested from the next orderer. For a sole orderer and for anchor peers, only the host
+/// name is resolved: some load balancers do not route back to the calling pod, and orderers never connect to peers.
 fn attempts(context: &OperationContext) -> Result<Vec<Attempt<'_>>, Diagnostics> {
-    let orderers: Vec<&Node> = context.orgs.iter().flat_map(|it| &it.orderers).collect();
+    let orderers: Vec<&Node> = context.orgs.iter().flat_map(|org| &org.orderers).collect();
     let mut all = Vec::new();
     for (orderer, &from) in orderers.iter().zip(orderers.iter().cycle().skip(1)) {
         let subject = context.network.subject(&orderer.id)?;
@@ -80,13 +80,13 @@ fn attempts(context: &OperationContext) -> Result<Vec<Attempt<'_>>, Diagnostics>
     }
     if let Some(&from) = orderers.first() {
         for org in &context.orgs {
-            let is_service = |host: &str| org.peers.iter().any(|it| it.host == host);
+            let is_service = |host: &str| org.peers.iter().any(|peer| peer.host == host);
             let mut outside = anchors(context, org)?;
-            outside.retain(|it| !is_service(&it.host));
-            all.extend(outside.into_iter().map(|it| Attempt {
+            outside.retain(|anchor| !is_service(&anchor.host));
+            all.extend(outside.into_iter().map(|anchor| Attempt {
                 of: format!("an anchor peer of {}", org.name()),
                 from,
-                host: it.host,
+                host: anchor.host,
                 port: None,
             }));
         }
@@ -94,23 +94,23 @@ fn attempts(context: &OperationContext) -> Result<Vec<Attempt<'_>>, Diagnostics>
     Ok(all)
 }
 
-/// Refuses addresses that lead nowhere from the pods of orderers. Gives the names of the orderers that another one has reached.
+/// Fails if an address is unreachable from the orderers' pods. Returns the names of the orderers that another orderer reached.
 async fn check_routes(context: &OperationContext) -> Result<BTreeSet<String>, Diagnostics> {
     let runner = context.runner()?;
     let all = attempts(context)?;
-    let dialled = all
+    let dialed = all
         .iter()
-        .map(|it| dial(runner, &it.from.id, &it.host, it.port));
-    let dialled = join_all(dialled.collect::<Vec<_>>()).await;
+        .map(|attempt| dial(runner, &attempt.from.id, &attempt.host, attempt.port));
+    let dialed = join_all(dialed.collect::<Vec<_>>()).await;
     let (mut reached, mut faults) = (BTreeSet::new(), Diagnostics::new());
-    for (attempt, dialled) in all.into_iter().zip(dialled) {
+    for (attempt, dialed) in all.into_iter().zip(dialed) {
         let Attempt {
             of,
             from,
             host,
             port,
         } = attempt;
-        let why = match (dialled, port) {
+        let why = match (dialed, port) {
             (Dialled::Unresolved, _) => format!("{host}, which does not resolve in"),
             (Dialled::Unanswered, Some(port)) => {
                 format!("{host}:{port}, which does not accept connections from")

@@ -89,7 +89,7 @@ pub async fn commit(
             .await;
         }
     }
-    // Peers that did not endorse learn of it by gossip: the next call may go to any of them.
+    // Peers that did not endorse receive the commit through gossip, and the next call may go to any of them.
     context
         .submit_and_wait(channel, &call, signer, &peers, &says)
         .await?;

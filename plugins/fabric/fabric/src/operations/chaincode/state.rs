@@ -1,4 +1,4 @@
-//! Queries what is committed, installed and approved of a chaincode.
+//! Queries the committed definition, the installed packages and the approvals of a chaincode.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,12 +23,12 @@ use crate::client::error::NodeError;
 use crate::files::missing_endorsements::{self, Rule};
 use crate::operations::current_peers::CurrentPeers;
 
-/// An error while the state of a chaincode is queried.
+/// An error while querying the state of a chaincode.
 #[derive(Debug)]
 pub enum StateError {
-    /// Of a node: a retry may help.
+    /// A node returned an error. A retry may help.
     Node(NodeError),
-    /// A retry does not help.
+    /// A retry cannot help.
     Final(Diagnostics),
 }
 
@@ -44,7 +44,7 @@ impl From<Diagnostics> for StateError {
     }
 }
 
-/// Queries the state of a chaincode: what is committed, installed and approved.
+/// Queries which definition of a chaincode is committed, and where it is installed and approved.
 pub async fn state(
     context: &OperationContext,
     channel: &Channel,
@@ -71,13 +71,13 @@ pub async fn state(
         join_all(installed.collect::<Vec<_>>()),
     )
     .await;
-    let committed = found?.map(|it| Definition::from_committed(name, &it));
+    let committed = found?.map(|result| Definition::from_committed(name, &result));
     let goal = target(spec_definition, committed.as_ref()).map_err(fault_at("chaincode", ""))?;
     let approved = members.iter().map(|(org, admin)| {
         let package = chaincode.package_of(org);
         approved(context, channel, peers.of(org), admin, &goal, package)
     });
-    let is_committed = committed.as_ref().map(|it| it.sequence) == Some(goal.sequence);
+    let is_committed = committed.as_ref().map(|current| current.sequence) == Some(goal.sequence);
     let readiness = async {
         if is_committed {
             return Ok(BTreeMap::new());
@@ -85,26 +85,29 @@ pub async fn state(
         approvals(context, channel, &goal, peer, admin).await
     };
     let (approved, approvals) = join(join_all(approved.collect::<Vec<_>>()), readiness).await;
-    let mut organisations = BTreeMap::new();
+    let mut organizations = BTreeMap::new();
     for (((org, _), peers), approved) in members.iter().zip(installed).zip(approved) {
         let said = chaincode.package_of(org);
-        let organisation = Organisation {
+        let organization = Organisation {
             package_id: said.map(|said| said.package_id.clone()),
             peers: peers?,
             approved: approved?,
         };
-        organisations.insert(org.msp_id.clone(), organisation);
+        organizations.insert(org.msp_id.clone(), organization);
     }
     let approvals = approvals?;
-    let possible_endorsers = possible_endorsers(&approvals, organisations.keys());
-    // Either all have approved, or the channel's policy decides whether these are enough.
-    let can_commit = approvals.keys().all(|it| possible_endorsers.contains(it)) || {
-        let root = blocks::configuration(context, channel).await?.group;
-        Rule::of_commit().is_met(&root, &possible_endorsers)
-    };
+    let possible_endorsers = possible_endorsers(&approvals, organizations.keys());
+    // If some organizations have not approved, the channel's policy decides whether the others are enough.
+    let can_commit = approvals
+        .keys()
+        .all(|msp_id| possible_endorsers.contains(msp_id))
+        || {
+            let root = blocks::configuration(context, channel).await?.group;
+            Rule::of_commit().is_met(&root, &possible_endorsers)
+        };
     Ok(State {
         committed,
-        organisations,
+        organisations: organizations,
         approvals,
         can_commit,
     })
@@ -120,7 +123,7 @@ fn possible_endorsers<'a>(
     possible_endorsers
 }
 
-/// For each organisation of the channel, whether it has approved a definition that is not committed yet.
+/// Queries which of the channel's organizations have approved an uncommitted definition.
 pub async fn approvals(
     context: &OperationContext,
     channel: &Channel,
@@ -146,7 +149,7 @@ pub async fn approvals(
     Ok(result.approvals)
 }
 
-/// What is installed on each peer of an organisation, by the peer's name.
+/// Returns the IDs of the packages installed on each of an organization's peers, by peer name.
 pub(super) async fn installed(
     context: &OperationContext,
     org: &Org,
@@ -159,7 +162,7 @@ pub(super) async fn installed(
             .unwrap_or_default()
             .installed_chaincodes
             .into_iter()
-            .map(|it| it.package_id)
+            .map(|package| package.package_id)
             .collect();
         Ok::<_, NodeError>((peer.name.clone(), ids))
     });
@@ -167,7 +170,7 @@ pub(super) async fn installed(
     peers.into_iter().collect()
 }
 
-/// What an organisation has approved of a definition.
+/// Queries the definition that an organization has approved for the sequence of `goal`.
 async fn approved(
     context: &OperationContext,
     channel: &Channel,
@@ -184,7 +187,7 @@ async fn approved(
         .find::<QueryApprovedChaincodeDefinitionResult>(peer, &call, admin)
         .await
     {
-        Ok(found) => Ok(found.map(|it| Definition::from_approved(&goal.name, &it))),
+        Ok(found) => Ok(found.map(|result| Definition::from_approved(&goal.name, &result))),
         // The approval probably names the package of the old peers, which this peer does not have.
         Err(error) if channel.is_external() && lacks_private_data(&error.message) => {
             let message = format!(

@@ -1,4 +1,4 @@
-//! Code in a file of the user's: sources, or a package of 1.4.
+//! Reads chaincode from the user's file, which holds either sources or a Fabric 1.4 package.
 
 use chain_plugin_sdk::{Blob, Diagnostics};
 use fabric_proto::Message as _;
@@ -8,7 +8,7 @@ use fabric_service::fault::{refuse, refuse_with};
 use fabric_transaction::proposal::legacy::LegacyChaincode;
 use serde_json::Value;
 
-/// The first bytes of a gzip file.
+/// The magic number of a gzip file.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// Code that is ready to be installed.
@@ -18,7 +18,7 @@ pub(super) struct Code {
     pub(super) bytes: Vec<u8>,
 }
 
-/// Reads the user's file: a gzip tar of sources, or what `peer chaincode package` of 1.4 makes without a signature.
+/// Reads the user's file: a gzipped tar archive of sources, or an unsigned package from Fabric 1.4's `peer chaincode package`.
 pub(super) fn read(
     about: &extra::Chaincode,
     args: &Value,

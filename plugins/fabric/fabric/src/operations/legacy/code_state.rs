@@ -1,4 +1,4 @@
-//! Queries which peers have the code of a chaincode, and what is instantiated.
+//! Queries which peers have a chaincode installed, and which version is instantiated.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use fabric_transaction::proposal::legacy;
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
 
-/// Which peers have the code, and what is instantiated.
+/// The peers with and without the code, and the instantiated version.
 pub(super) struct CodeState<'a> {
     pub(super) peers_without_code: Vec<(&'a Identity, &'a Node)>,
     pub(super) peers_with_code: Vec<String>,
@@ -32,8 +32,10 @@ async fn query_once<'a>(
                 let found: Option<ChaincodeQueryResponse> =
                     context.find(peer, &legacy::installed(), admin).await?;
                 let mut all = found.unwrap_or_default().chaincodes.into_iter();
-                let found = all.find(|it| it.name == about.name && it.version == about.version);
-                Ok::<_, NodeError>((admin, peer, found.map(|it| it.id)))
+                let found = all.find(|installed| {
+                    installed.name == about.name && installed.version == about.version
+                });
+                Ok::<_, NodeError>((admin, peer, found.map(|installed| installed.id)))
             });
         }
     }
@@ -85,7 +87,7 @@ pub(super) fn first_peer<'a>(
     context.members(channel).find_map(peer)
 }
 
-/// Queries it, with retries.
+/// Queries the [`CodeState`] of a chaincode, with retries.
 pub(super) async fn query_code_state<'a>(
     context: &'a OperationContext,
     channel: &'a Channel,

@@ -1,4 +1,4 @@
-//! Files with code that are read and refused, and a policy of 1.4.
+//! Tests which code files are accepted and rejected, and Fabric 1.4 endorsement policies.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn file(bytes: Vec<u8>) -> Vec<Blob> {
     }]
 }
 
-/// What `peer chaincode package` makes.
+/// Returns a package in the format of `peer chaincode package`.
 fn packed(version: &str) -> Vec<u8> {
     let chaincode = LegacyChaincode {
         name: "kv".to_owned(),

@@ -1,8 +1,9 @@
-//! From Kafka to Raft, in release 1.4, as Fabric describes it. Orderers of 2.5 leave the system channel only with Raft.
+//! Migrates Fabric 1.4 from Kafka to Raft, following Fabric's documentation. Fabric 2.5 orderers can leave the system channel only with
+//! Raft.
 //!
-//! All channels go into maintenance, the system channel first, and change their consensus. When every orderer has that block, all
-//! start again, and the channels leave maintenance. Then nobody needs the brokers any more. Where a channel is stands in its
-//! configuration, so the same command goes on after an interruption.
+//! All channels enter maintenance mode, the system channel first, and change their consensus type. Once every orderer has that block,
+//! all orderers restart and the channels leave maintenance mode. The brokers are then no longer needed. Each channel's configuration
+//! shows its progress, so the same command resumes after an interruption.
 
 use chain_plugin_sdk::{Diagnostics, Report, warning};
 use fabric_channel::edit;
@@ -28,10 +29,10 @@ use crate::config::system_channel::system_channel;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::report::report;
 
-/// Capabilities of 1.4 below which orderers change no consensus.
+/// The capabilities that are too old for a consensus migration.
 const TOO_OLD: [&str; 3] = ["V1_1", "V1_2", "V1_3"];
 
-/// Goes from Kafka to Raft, or on with it.
+/// Starts or resumes the migration from Kafka to Raft.
 pub async fn migrate(
     mut context: OperationContext,
     roster: &Roster,
@@ -76,7 +77,7 @@ pub async fn migrate(
         }
         Some(json!({"services": {"orderer": {"plugin": "orderer_raft", "options": null}}}))
     } else {
-        // A run that was cut off while orderers started again goes on.
+        // Resume a run that was interrupted while the orderers restarted.
         is_maintained(&context, &channels).await?.then(|| json!({}))
     };
     let has_brokers = context.network.service(role::KAFKA).is_some();
@@ -88,7 +89,7 @@ pub async fn migrate(
         amend(&context, "starting orderers with Raft", &patch).await?;
         RAFT.clone_into(&mut context.ordering.kind);
         for channel in &channels {
-            let orderers: Vec<&Node> = context.orderers(channel).map(|(_, it)| it).collect();
+            let orderers: Vec<&Node> = context.orderers(channel).map(|(_, node)| node).collect();
             wait_for_leader(&context, channel, &orderers).await?;
             must_apply(&context, channel, leave_maintenance).await?;
         }
@@ -106,9 +107,13 @@ pub async fn migrate(
     })
 }
 
-/// Refuses a chain in which others have orderers: all must start again at the same time.
+/// Fails if other parties have orderers, because all orderers must restart at the same time.
 fn check_party(context: &OperationContext) -> Result<(), Diagnostics> {
-    if !context.network.of_kind(kind::ORDERER).any(|it| it.foreign) {
+    if !context
+        .network
+        .of_kind(kind::ORDERER)
+        .any(|node| node.foreign)
+    {
         return Ok(());
     }
     let message = "other parties have orderers in this network, and all orderers must restart at the same time";
@@ -116,10 +121,10 @@ fn check_party(context: &OperationContext) -> Result<(), Diagnostics> {
     Err(refuse_with("orderer", "", message, hint))
 }
 
-/// Refuses a channel whose capabilities are older than such a change.
+/// Fails if a channel's capabilities are too old for a consensus migration.
 fn check_capabilities(channel: &Channel, root: &ConfigGroup) -> Result<(), Diagnostics> {
     let orderer = root.groups.get(ORDERER).map(capability_names);
-    let is_old = |names: &[String]| names.iter().all(|it| TOO_OLD.contains(&it.as_str()));
+    let is_old = |names: &[String]| names.iter().all(|name| TOO_OLD.contains(&name.as_str()));
     if !is_old(&capability_names(root)) && !is_old(&orderer.unwrap_or_default()) {
         return Ok(());
     }
@@ -132,7 +137,7 @@ fn check_capabilities(channel: &Channel, root: &ConfigGroup) -> Result<(), Diagn
     Err(refuse_with("capability", "", message, hint))
 }
 
-/// Refuses orderers with channels that the chain's file does not have: those would stay with Kafka, and stop.
+/// Fails if an orderer is in a channel that is not in the spec. That channel would stay on Kafka and halt.
 async fn check_other_channels(
     context: &OperationContext,
     channels: &[Channel],
@@ -144,7 +149,7 @@ async fn check_other_channels(
             let message = format!("cannot list the channels of {}: {why}", node.name);
             refuse_with("orderer", "", message, "all orderers must be running")
         })?;
-        let known = |name: &String| channels.iter().any(|it| it.name == *name);
+        let known = |name: &String| channels.iter().any(|channel| channel.name == *name);
         if let Some(other) = metrics.channels.keys().find(|name| !known(name)) {
             let message = format!(
                 "{} is in channel {other}, which is not in the spec; all channels must migrate together",
@@ -159,17 +164,17 @@ async fn check_other_channels(
     Ok(())
 }
 
-/// All orderers: each of 1.4 has every channel.
+/// Returns all orderers as consenters. In Fabric 1.4, every orderer serves every channel.
 fn consenters(
     context: &OperationContext,
     roster: &Roster,
 ) -> Result<Vec<RaftConsenter>, Diagnostics> {
     let all = context.network.of_kind(kind::ORDERER);
-    all.map(|it| Ok(roster.consenter(&it.id)?.raft.clone()))
+    all.map(|node| Ok(roster.consenter(&node.id)?.raft.clone()))
         .collect()
 }
 
-/// A channel of Raft stays as it is: an earlier run has changed it.
+/// Puts a Kafka channel into maintenance mode. Skips a Raft channel, which an earlier run already migrated.
 fn enter_maintenance(group: &mut ConfigGroup) -> Result<(), Diagnostics> {
     if is_kafka(group)? {
         set_maintenance(group, true)?;
@@ -198,7 +203,7 @@ fn is_kafka(group: &ConfigGroup) -> Result<bool, Diagnostics> {
     ))
 }
 
-/// Whether some channel is in maintenance.
+/// Returns whether any channel is in maintenance mode.
 async fn is_maintained(
     context: &OperationContext,
     channels: &[Channel],
@@ -212,13 +217,13 @@ async fn is_maintained(
     Ok(false)
 }
 
-/// Waits until all orderers have the newest configuration: one that started without it would begin with the consensus before.
+/// Waits until all orderers have the newest configuration. An orderer that restarted without it would use the old consensus type.
 pub(super) async fn wait_until_written(
     context: &OperationContext,
     channel: &Channel,
 ) -> Result<(), Diagnostics> {
     let newest = blocks::fetch(context, channel, BlockSelector::Config).await?;
-    let wanted = newest.header.map_or(0, |it| it.number);
+    let wanted = newest.header.map_or(0, |header| header.number);
     let signer = reader_identity(context, channel)?;
     for (_, node) in context.orderers(channel) {
         let check = async || {

@@ -1,4 +1,4 @@
-//! The list in the folders `msp` of the organisation's own peers, where the chain has it there.
+//! Writes the revocation list to the local `msp` folders of the organization's peers, if the chain enables that.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::kind;
@@ -8,13 +8,13 @@ use crate::client::context::OperationContext;
 use crate::operations::amend::amend;
 use crate::options::Options;
 
-/// Brings the list to the peers of an organisation. Gives what is left to do, if anything: they read it when they start.
+/// Writes the list to an organization's peers. Returns the remaining step for the user, if any: peers read the list only at startup.
 pub async fn write(context: &OperationContext, org: &str) -> Result<Option<String>, Diagnostics> {
     if !Options::of(&context.network.session.options)?.revocation_lists {
         return Ok(None);
     }
     let peers = context.network.children(org, kind::PEER);
-    let names: Vec<&str> = peers.map(|it| it.name.as_str()).collect();
+    let names: Vec<&str> = peers.map(|peer| peer.name.as_str()).collect();
     if names.is_empty() {
         return Ok(None);
     }

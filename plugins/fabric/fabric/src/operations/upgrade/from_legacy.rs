@@ -1,5 +1,5 @@
-//! What 1.4 leaves to later releases: brokers, a system channel, chaincodes that peers built. Each is dealt with, or refused by
-//! name, before a release comes that does not know it.
+//! Handles the leftovers of Fabric 1.4: Kafka brokers, the system channel, and chaincode that peers built. Each is either migrated or
+//! reported as an error before an upgrade to a release that does not support it.
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
 use fabric_service::fault::refuse_with;
@@ -12,11 +12,11 @@ use crate::operations::channel::create_and_join;
 use crate::operations::orderers::make_consenters;
 use crate::operations::{inherited, migrate, system_channel, upgrade};
 
-/// What a chaincode needs to follow the lifecycle of 2.0.
+/// The instructions for moving a chaincode to the 2.0 lifecycle.
 const NEW_LIFECYCLE: &str = "give each chaincode an `image` that runs as a server, set `services: {chaincode: ccaas}`, and run `kubectl \
  chain apply`; the chaincode keeps its data under a new definition that the organizations approve";
 
-/// Refuses chains of 1.4 whose orderers 2.5 cannot take over.
+/// Fails if a Fabric 1.4 chain has a consensus type that cannot be upgraded to 2.5.
 pub fn check_ordering(context: &OperationContext) -> Result<(), Diagnostics> {
     let kind = context.ordering.kind.as_str();
     if [RAFT, BFT].contains(&kind) {
@@ -42,7 +42,7 @@ pub fn check_ordering(context: &OperationContext) -> Result<(), Diagnostics> {
     Err(refuse_with("orderer", "", message, hint))
 }
 
-/// Refuses a chain that still has something of 1.4 which peers and orderers of 3.x would not start with, or not run.
+/// Fails if the chain still uses a 1.4 feature that Fabric 3.x peers or orderers do not support.
 pub async fn check_remains(context: &OperationContext) -> Result<(), Diagnostics> {
     let holders = system_channel::holders(context).await?;
     if let Some((orderer, name)) = holders.first() {
@@ -70,9 +70,9 @@ pub async fn check_remains(context: &OperationContext) -> Result<(), Diagnostics
     Ok(())
 }
 
-/// Brings orderers back that lost a channel with the system channel, and says which chaincodes still run as in 1.4.
+/// Rejoins orderers that lost a channel when they left the system channel, and reports the chaincodes that still use the 1.4 lifecycle.
 ///
-/// `left` are the orderers that have left the system channel in this run.
+/// `left` lists the orderers that left the system channel in this run.
 pub async fn complete(
     context: &OperationContext,
     roster: &Roster,

@@ -37,7 +37,7 @@ fn documented_operations_exist() {
     operations.extend(
         <kafka_zookeeper::KafkaZooKeeper as chain_plugin_sdk::Plugin>::descriptor().operations,
     );
-    let known = |name: &str| operations.iter().any(|it| it.name == name);
+    let known = |name: &str| operations.iter().any(|operation| operation.name == name);
     let table = PAGES.split("| Operation | Description |").nth(1).unwrap();
     let rows: Vec<&str> = table
         .lines()

@@ -1,4 +1,4 @@
-//! Keys of both files: what they become, and what is told of those without effect.
+//! Tests how each key of the two files is converted, and the notes about keys that have no effect.
 
 use super::*;
 
@@ -21,13 +21,16 @@ fn domains_with_dots_become_namespaces() {
     read.must_say(&["line 3", "/PeerOrgs/0/Domain", "org1-example-com"]);
     read.must_say(&["no ordering organization"]);
     let all = read.expanded();
-    let peer = all.iter().find(|it| it.name == "peer1.org1").unwrap();
+    let peer = all
+        .iter()
+        .find(|subject| subject.name == "peer1.org1")
+        .unwrap();
     let about: NodeExtra = extra::of(peer).unwrap();
     assert_eq!(about.host, "peer1.org1-example-com");
     assert!(about.sans.contains(&"peer1.org1.example.com".to_owned()));
 }
 
-/// Where cryptogen of 3.x reads it: beside each thing that has keys, and not beside the organisation's name.
+/// cryptogen 3.x reads the algorithm from each section that has keys, not from the organization itself.
 #[test]
 fn another_algorithm_of_keys_is_told_wherever_it_can_stand() {
     let read = crypto(
@@ -61,7 +64,7 @@ PeerOrgs:
     let told = read
         .notes
         .iter()
-        .filter(|it| it.contains("keys are always ECDSA"));
+        .filter(|note| note.contains("keys are always ECDSA"));
     assert_eq!(told.count(), 4, "{:#?}", read.notes);
 }
 
@@ -232,7 +235,7 @@ Profiles:
     ] {
         read.must_say(&parts);
     }
-    // Nothing else is said of a key.
+    // No other key produces a note.
     let lines = read.notes.iter().filter(|note| note.contains(" line "));
     assert_eq!(lines.count(), 18 + 1, "{:#?}", read.notes);
     assert_eq!(
@@ -262,8 +265,8 @@ fn anchors_are_peers_by_name() {
     let all = read.expanded();
     let anchors: Vec<&str> = all
         .iter()
-        .filter(|it| it.kind == "peer" && extra::of::<NodeExtra>(it).unwrap().anchor)
-        .map(|it| it.name.as_str())
+        .filter(|subject| subject.kind == "peer" && extra::of::<NodeExtra>(subject).unwrap().anchor)
+        .map(|subject| subject.name.as_str())
         .collect();
     assert_eq!(anchors, ["peer1.org1", "peer0.org2"]);
 
@@ -302,7 +305,7 @@ Profiles:
         "/Profiles/Three/Orderer",
         "different orderer settings",
     ]);
-    // Orderers of BFT do not read it.
+    // BFT orderers ignore the batch timeout.
     assert!(read.spec["options"]["batchTimeout"].is_null());
     assert_eq!(read.spec["channels"].as_array().unwrap().len(), 3);
 }
@@ -338,7 +341,7 @@ Profiles:
     assert!(!read.says(&["ignored"]), "{:#?}", read.notes);
 }
 
-/// Such a policy is of the lifecycle of 2.0: in 1.4 it may stand in the file, and nothing reads it.
+/// These policies belong to the 2.0 lifecycle. A 1.4 file may contain them, but they have no effect.
 #[test]
 fn an_endorsement_policy_in_1_4_is_told_and_left_out() {
     let tx = r#"

@@ -1,13 +1,18 @@
-//! What organisations are called: ids of the files are kept, those that must be made follow from the organisation alone.
+//! Tests organization naming: MSP IDs in the files are kept, and generated IDs depend only on the organization.
 
 use super::*;
 
-/// Names under `orgs` with the MSP ids that the stack makes of them.
+/// Returns each name under `orgs` with the MSP ID that the stack derives for it.
 fn ids_of(read: &Read) -> Vec<(String, String)> {
     let all = read.expanded();
-    let orgs = all.iter().filter(|it| it.kind == "org");
-    orgs.map(|it| (it.name.clone(), extra::of::<Org>(it).unwrap().msp_id))
-        .collect()
+    let orgs = all.iter().filter(|subject| subject.kind == "org");
+    orgs.map(|subject| {
+        (
+            subject.name.clone(),
+            extra::of::<Org>(subject).unwrap().msp_id,
+        )
+    })
+    .collect()
 }
 
 fn pairs(all: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -35,7 +40,7 @@ fn capitals_stay_with_the_second_file_and_without() {
     let read = self::crypto(&crypto);
     assert_eq!(ids_of(&read), wanted);
     assert!(!read.says(&["in channels"]), "{:#?}", read.notes);
-    // The paths of the second file are not those of cryptogen's tree.
+    // The MSP paths in `configtx.yaml` do not follow cryptogen's layout.
     let tx = r"
 Organizations:
   - &O {Name: HighTideMSP, ID: HighTideMSP, MSPDir: msp/tide}
@@ -70,7 +75,7 @@ fn a_name_in_another_script_is_called_after_its_domain_and_told() {
         mill,
         ("mofang-example".to_owned(), "MofangExampleMSP".to_owned())
     );
-    // Nobody's name depends on who else is there.
+    // An organization's name does not depend on the other organizations.
     let both = format!(
         "PeerOrgs:\n{}{}",
         org("粮仓", "liangcang.example"),
@@ -79,11 +84,11 @@ fn a_name_in_another_script_is_called_after_its_domain_and_told() {
     let all = ids_of(&crypto(&both));
     assert_eq!(all[2], mill);
     assert_eq!(all[1].1, "LiangcangExampleMSP");
-    // Accents may be letters of their own, or marks on others.
+    // An accented letter may be precomposed, or use a combining mark.
     let composed = one("M\u{fc}ller", "mueller.example");
     assert_eq!(composed.1, "MuellerExampleMSP");
     assert_eq!(one("Mu\u{308}ller", "mueller.example"), composed);
-    // A domain in such a script is what DNS makes of it.
+    // A non-ASCII domain is encoded as in DNS.
     let (name, id) = one("磨坊", "磨坊.example");
     assert!(
         name.starts_with("xn-") && name.ends_with("-example"),
@@ -101,7 +106,7 @@ fn a_digit_may_stand_first() {
     );
 }
 
-/// An organisation that orders and has peers, as cryptogen has it: twice.
+/// An organization with both orderers and peers, which cryptogen's file must list twice.
 const TWICE: &str = "OrdererOrgs:\n  - {Name: Reef, Domain: reef.example, EnableNodeOUs: true, Specs: [{Hostname: orderer0}]}\n\
                      PeerOrgs:\n  - {Name: Reef, Domain: reef.example, EnableNodeOUs: true, Template: {Count: 3}, Users: {Count: 2}}\n  \
                      - {Name: Dune, Domain: dune.example, EnableNodeOUs: true, Template: {Count: 1}}\n";
@@ -151,7 +156,7 @@ fn two_of_one_name_are_two_with_an_id_each() {
         read.spec["channels"][0]["orgs"],
         json!(["reef-example", "dune"])
     );
-    // Peers of one name: the second is called after its domain.
+    // If two peer organizations share a name, the second is named after its domain.
     let peers = format!(
         "PeerOrgs:\n{}{}",
         org("Reef", "a.example"),
@@ -190,7 +195,7 @@ fn one_msp_that_orders_and_has_peers_has_the_nodes_of_both() {
 }
 
 #[test]
-fn of_configtx_alone_an_organisation_has_peers_too_when_it_orders() {
+fn of_configtx_alone_an_organization_has_peers_too_when_it_orders() {
     let tx = r"
 Organizations:
   - &Tin
@@ -232,7 +237,7 @@ Profiles:
     assert_eq!(read.spec["channels"][0]["orgs"], json!(["elm-1"]));
 }
 
-/// Samples of 1.4 have the organisation of the orderers under `Application` of a profile too.
+/// The Fabric 1.4 samples also list the ordering organization under a profile's `Application`.
 #[test]
 fn who_only_orders_has_no_peers_wherever_it_is_listed() {
     let tx = r"

@@ -1,4 +1,4 @@
-//! Files as they are published, and in the manner of the samples.
+//! Tests published files, and files in the style of Fabric's samples.
 
 use super::*;
 
@@ -39,15 +39,21 @@ fn the_old_pair_is_a_chain_of_1_4() {
         ids(&all, "peer"),
         ["peer0.org1", "peer1.org1", "peer0.org2", "peer1.org2"]
     );
-    let orderer = all.iter().find(|it| it.kind == "orderer").unwrap();
+    let orderer = all
+        .iter()
+        .find(|subject| subject.kind == "orderer")
+        .unwrap();
     let about: NodeExtra = extra::of(orderer).unwrap();
     assert_eq!(about.host, "orderer0.orgorderer1");
-    let channel = all.iter().find(|it| it.kind == "channel").unwrap();
+    let channel = all
+        .iter()
+        .find(|subject| subject.kind == "channel")
+        .unwrap();
     let about: Channel = extra::of(channel).unwrap();
     assert_eq!(about.orgs, ["org/org1", "org/org2"]);
 }
 
-/// The sample of 1.4 lists five orderers, for its profile of Raft, and orders by solo unless told otherwise.
+/// The Fabric 1.4 sample lists five orderers for its Raft profile, but uses solo by default.
 #[test]
 fn solo_is_one_orderer_however_many_are_listed() {
     let orderers = "OrdererOrgs:\n  - Name: Orderer\n    Domain: example.com\n    Specs:\n      - Hostname: other\n      \
@@ -131,7 +137,7 @@ fn bft_brings_its_orderers() {
         read.spec["channels"],
         json!([{"name": "bft", "orgs": ["org1"]}])
     );
-    // The published files do not belong together: cryptogen's has another organisation that orders.
+    // The published files do not match: cryptogen's file has a different ordering organization.
     read.must_say(&[
         "crypto-config.yaml line 2",
         "skipped",
@@ -143,7 +149,10 @@ fn bft_brings_its_orderers() {
     ]);
     let all = read.expanded();
     assert_eq!(ids(&all, "orderer").len(), 4);
-    let org = all.iter().find(|it| it.id == "org/orderer").unwrap();
+    let org = all
+        .iter()
+        .find(|subject| subject.id == "org/orderer")
+        .unwrap();
     let about: Org = extra::of(org).unwrap();
     assert_eq!(about.msp_id, "OrdererMSP");
 }
@@ -189,7 +198,7 @@ fn solo_after_1_4_is_raft_and_options_of_bft_are_carried() {
     read.must_say(&["RequestBatchMaxCount", "BatchSize instead"]);
 }
 
-/// As the samples of 2.5 write them: defaults that profiles merge, domains with dots, a file for each organisation.
+/// Uses the style of the Fabric 2.5 samples: defaults merged into profiles, dotted domains, and one file per organization.
 #[test]
 fn files_in_the_manner_of_the_samples_leave_few_words() {
     let org = |n: u32| {
@@ -260,7 +269,7 @@ Profiles:
         ("crypto-config-orderer.yaml", orderer),
     ])
     .unwrap();
-    // Three domains, the name of the channel, the keys.
+    // Three notes are about domains, one is about the channel name, and one is about the keys.
     assert_eq!(read.notes.len(), 5, "{:#?}", read.notes);
     assert_eq!(
         read.spec["orgs"][0],

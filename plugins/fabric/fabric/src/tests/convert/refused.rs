@@ -1,4 +1,4 @@
-//! Files that are refused, and hostile ones.
+//! Tests invalid and malicious files.
 
 use super::*;
 
@@ -105,7 +105,7 @@ fn hostile_files_end_soon() {
         said.contains("too many nodes: the limit is 10000"),
         "{said}"
     );
-    // Many profiles over the same section, and organisations of one name.
+    // Many profiles that share one section, and many organizations with the same name.
     let profiles = |count: usize| {
         let one = |n| {
             format!(
