@@ -1,22 +1,22 @@
-//! `fabric-ca-server-config.yaml`, as `fabric-ca-server` 1.5 reads it.
+//! Renders `fabric-ca-server-config.yaml` for `fabric-ca-server` 1.5.
 
 use serde_json::json;
 
 /// Placeholder for the password, which `start.sh` replaces when the pod starts.
 pub const PASSWORD_PLACEHOLDER: &str = "%CA_ADMIN_PASSWORD%";
 
-/// How the server listens.
+/// The TLS mode of the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Tls {
-    /// Without TLS.
+    /// The server listens without TLS.
     Off,
-    /// With a certificate that the server signs itself at each start, for these names.
+    /// The server generates a self-signed certificate for these names on each start.
     SelfSigned(Vec<String>),
-    /// With a certificate and a key that were made for it: their paths.
+    /// The server uses an existing certificate and key.
     Provided {
-        /// Path of the certificate.
+        /// The path of the certificate.
         certificate: String,
-        /// Path of the key.
+        /// The path of the private key.
         key: String,
     },
 }
@@ -24,57 +24,57 @@ pub enum Tls {
 /// A second CA in the same server, which issues TLS certificates.
 #[derive(Debug, Clone)]
 pub struct TlsAuthority {
-    /// Name of the CA, as clients address it.
+    /// The CA name that clients use.
     pub name: String,
-    /// Path of its certificate.
+    /// The path of the CA's certificate.
     pub certificate: String,
-    /// Path of its key.
+    /// The path of the CA's private key.
     pub key: String,
-    /// Its home, a folder in memory.
+    /// The CA's home directory, which is in memory.
     pub home: String,
-    /// The file with the registrations, which both CAs share: one registration and one password are good for both.
+    /// The database file. Both CAs share it, so one registration and password work for both.
     pub database: String,
 }
 
-/// What differs between two CA servers.
+/// The settings of one CA server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Name of the CA, as clients address it.
+    /// The CA name that clients use.
     pub name: String,
-    /// Path of the CA's certificate.
+    /// The path of the CA's certificate.
     pub certificate: String,
-    /// Path of the key.
+    /// The path of the CA's private key.
     pub key: String,
-    /// A folder in memory for keys and for files that are created at each start.
+    /// An in-memory directory for keys and for files that are created on each start.
     pub memory: String,
-    /// Name of the first administrator.
+    /// The name of the bootstrap admin.
     pub admin: String,
-    /// How the server listens.
+    /// The TLS mode of the server.
     pub tls: Tls,
-    /// How long certificates of identities are valid, as Go writes durations.
+    /// The validity of enrollment certificates, as a Go duration.
     pub expiry: String,
-    /// How long TLS certificates are valid.
+    /// The validity of TLS certificates, as a Go duration.
     pub tls_expiry: String,
-    /// How often a password can be used to enrol; -1 for no limit.
+    /// How many times a password can be used to enroll, or -1 for no limit.
     pub max_enrollments: i32,
-    /// The CA for TLS certificates.
+    /// The CA that issues TLS certificates.
     pub tls_authority: Option<TlsAuthority>,
-    /// The type of an external database. Its address comes as a variable.
+    /// The type of the external database. Its address is passed in an environment variable.
     pub database: Option<String>,
 }
 
 impl Config {
-    /// The text of the file. Strings are quoted as JSON quotes them, which YAML reads.
+    /// Returns the contents of the file. Strings use JSON quoting, which is valid YAML.
     ///
-    /// The version is 1.5.0, since a server refuses a file of a newer version than its own. The folder `msp` is a link into
-    /// memory: the server copies the CA's key there, which must not be on a persistent volume, and looks only there for the key
-    /// of its self-signed TLS certificate.
+    /// The version is 1.5.0, because a server rejects a file with a version newer than its own. The `msp` directory is a link to an
+    /// in-memory directory. The server copies the CA's key there, and that key must not reach a persistent volume. The server also
+    /// looks only there for the key of its self-signed TLS certificate.
     pub fn text(&self) -> String {
         let quoted = |text: &str| json!(text).to_string();
         let path = |file: &str| quoted(&format!("{}/{file}", self.memory));
         let (enabled, certificate, key) = match &self.tls {
             Tls::Off => (false, quoted(""), quoted("")),
-            // Without a key's name the server makes both, and keeps the key with its others.
+            // Without a key file name, the server generates both certificate and key, and stores the key in its keystore.
             Tls::SelfSigned(_) => (true, path("tls-cert.pem"), quoted("")),
             Tls::Provided { certificate, key } => (true, quoted(certificate), quoted(key)),
         };
@@ -94,10 +94,13 @@ impl Config {
             quoted(&self.key),
         );
         let (admin, hosts) = (quoted(&self.admin), hosts.join(", "));
-        let more = self.tls_authority.as_ref().map_or_else(String::new, |it| {
-            let file = quoted(&format!("{}/fabric-ca-server-config.yaml", it.home));
-            format!("cafiles: [{file}]\n")
-        });
+        let more = self
+            .tls_authority
+            .as_ref()
+            .map_or_else(String::new, |authority| {
+                let file = quoted(&format!("{}/fabric-ca-server-config.yaml", authority.home));
+                format!("cafiles: [{file}]\n")
+            });
         let database = match &self.database {
             Some(database) => format!("type: {database}\n  datasource: \"\""),
             None => "type: sqlite3\n  datasource: fabric-ca-server.db".to_owned(),
@@ -172,18 +175,21 @@ metrics:
         )
     }
 
-    /// The file of the second CA. What it does not say is as in the first one's: the administrator, and an external
-    /// database.
+    /// Returns the configuration file of the TLS CA. It inherits the admin and any external database from the main file.
     pub fn tls_text(&self) -> Option<String> {
         let quoted = |text: &str| json!(text).to_string();
-        let it = self.tls_authority.as_ref()?;
-        let (name, certificate, key) = (quoted(&it.name), quoted(&it.certificate), quoted(&it.key));
+        let authority = self.tls_authority.as_ref()?;
+        let (name, certificate, key) = (
+            quoted(&authority.name),
+            quoted(&authority.certificate),
+            quoted(&authority.key),
+        );
         let expiry = &self.tls_expiry;
         let database = match &self.database {
             Some(_) => String::new(),
             None => format!(
                 "db:\n  type: sqlite3\n  datasource: {}\n",
-                quoted(&it.database)
+                quoted(&authority.database)
             ),
         };
         let usage = "[signing, key encipherment, server auth, client auth, key agreement]";

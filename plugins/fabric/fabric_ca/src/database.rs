@@ -1,4 +1,4 @@
-//! Where a CA server keeps who is registered: a file on its volume, or a database outside of the chain.
+//! Selects where a CA server stores registrations: in a file on its volume, or in an external database.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Item, Subject};
 use fabric_service::descriptor::text_item;
@@ -7,14 +7,14 @@ use fabric_service::{Network, kind};
 
 use crate::Options;
 
-/// The kept type of an external database. It is public, so later runs see by it that there is one.
+/// The item that stores the type of the external database. It is public, so later runs can tell that a database is configured.
 pub const DATABASE: &str = "database";
-/// The kept address of an external database with its password, a secret.
+/// The secret item that stores the data source of the external database, including its password.
 pub const DATASOURCE: &str = "datasource";
-/// What stands in the address for the name of the database: each CA server needs one of its own.
+/// The placeholder for the database name in the data source. Each CA server needs its own database.
 const NAME: &str = "{ca}";
 
-/// Keeps the address of the database when the option names one for the first time.
+/// Returns the items that store the database settings, the first time that the options specify a database.
 pub fn keep(
     options: &Options,
     at: &CallContext<'_>,
@@ -27,7 +27,11 @@ pub fn keep(
     if at.kept(DATABASE).is_some() {
         return Ok(Vec::new());
     }
-    let Some(datasource) = options.datasource.as_deref().filter(|it| !it.is_empty()) else {
+    let Some(datasource) = options
+        .datasource
+        .as_deref()
+        .filter(|source| !source.is_empty())
+    else {
         let message = format!(
             "{} stores its registrations in {database}, but no data source is set",
             here.name
@@ -42,7 +46,10 @@ pub fn keep(
         };
         return Err(refuse_with("datasource", "/datasource", message, hint));
     };
-    let servers = network.of_kind(kind::CA).filter(|it| !it.foreign).count();
+    let servers = network
+        .of_kind(kind::CA)
+        .filter(|server| !server.foreign)
+        .count();
     if servers > 1 && !datasource.contains(NAME) {
         let message = format!(
             "{servers} CA servers would share one database, so they would reject their own admins"
@@ -51,7 +58,7 @@ pub fn keep(
         return Err(refuse_with("datasource", "/datasource", message, hint));
     }
     let org = &network.org(here)?.name;
-    // A server refuses names with `-`.
+    // The server rejects database names that contain `-`.
     let name = format!("ca_{}", org.replace('-', "_"));
     let datasource = datasource.trim().replace(NAME, &name);
     Ok(vec![

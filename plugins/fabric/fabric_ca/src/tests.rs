@@ -1,4 +1,4 @@
-//! Where the password goes and where it does not, what the server is told, and the script that starts it.
+//! Tests the handling of the admin password, the server's configuration and the start script.
 
 use super::*;
 use chain_plugin_sdk::{Call, Content, Item, Source, Target, TestHost};
@@ -34,7 +34,11 @@ fn render(host: &TestHost, options: &Value) -> Rendered {
 }
 
 fn file<'a>(rendered: &'a Rendered, name: &str) -> &'a str {
-    let file = rendered.files.iter().find(|it| it.name == name).unwrap();
+    let file = rendered
+        .files
+        .iter()
+        .find(|file| file.name == name)
+        .unwrap();
     let Content::Bytes(bytes) = &file.content else {
         panic!("no bytes")
     };
@@ -66,7 +70,7 @@ fn the_password_is_born_once_and_known_by_the_name_beside_it() {
     let kept: Vec<(&str, bool, usize)> = first
         .keep
         .iter()
-        .map(|it| (it.name.as_str(), it.secret, it.bytes.len()))
+        .map(|entry| (entry.name.as_str(), entry.secret, entry.bytes.len()))
         .collect();
     assert_eq!(
         kept,
@@ -79,8 +83,8 @@ fn the_password_is_born_once_and_known_by_the_name_beside_it() {
     assert_eq!(
         secrets
             .iter()
-            .filter(|it| it.secret)
-            .map(|it| &*it.name)
+            .filter(|entry| entry.secret)
+            .map(|entry| &*entry.name)
             .collect::<Vec<_>>(),
         [PASSWORD, DATASOURCE]
     );
@@ -109,7 +113,7 @@ fn the_password_reaches_the_pod_by_reference_alone() {
 }
 
 #[test]
-fn it_signs_with_the_ca_of_its_organisation_and_keeps_its_database_on_a_volume() {
+fn it_signs_with_the_ca_of_its_organization_and_keeps_its_database_on_a_volume() {
     let rendered = render(&TestHost::new(), &json!({}));
     let own = |path: &str, from: &str| (path.to_owned(), from.to_owned());
     let all = bound(&rendered);
@@ -148,7 +152,7 @@ fn it_signs_with_the_ca_of_its_organisation_and_keeps_its_database_on_a_volume()
     let takes: Vec<String> = FabricCa::descriptor()
         .takes
         .into_iter()
-        .map(|it| it.item)
+        .map(|take| take.item)
         .collect();
     assert_eq!(takes, [item::CA_KEY, item::TLS_CA_KEY, item::TLS_KEY]);
 }
@@ -253,7 +257,7 @@ fn a_second_ca_issues_under_the_tls_root_and_older_servers_stay_as_they_are() {
     assert!(!file(&without, CONFIG).contains("cafiles"));
 }
 
-/// A server does not start with a usage that it does not know.
+/// The server refuses to start with an unknown key usage.
 #[test]
 fn each_usage_of_tls_certificates_is_an_item_of_its_own() {
     let born = provision(&TestHost::new(), &json!({})).keep;
@@ -264,8 +268,10 @@ fn each_usage_of_tls_certificates_is_an_item_of_its_own() {
         (TLS_CONFIG, "signing.default.usage"),
     ] {
         let root = plugin_yaml::Node::parse(file(&rendered, name)).unwrap();
-        let list = path.split('.').fold(&root, |it, key| it.get(key).unwrap());
-        let usages: Vec<&str> = list.items().iter().filter_map(|it| it.text()).collect();
+        let list = path
+            .split('.')
+            .fold(&root, |node, key| node.get(key).unwrap());
+        let usages: Vec<&str> = list.items().iter().filter_map(|node| node.text()).collect();
         let wanted = [
             "signing",
             "key encipherment",
@@ -282,10 +288,10 @@ fn an_external_database_is_one_for_each_server_and_its_password_a_secret() {
     let source = "host=db user=ca password=5ec4e7 dbname={ca}";
     let options = json!({"database": "postgres", "datasource": source});
     let born = provision(&TestHost::new(), &options).keep;
-    let kept = born.iter().find(|it| it.name == DATASOURCE).unwrap();
+    let kept = born.iter().find(|entry| entry.name == DATASOURCE).unwrap();
     assert!(kept.secret);
     assert_eq!(kept.bytes, source.replace("{ca}", "ca_org1").into_bytes());
-    // Later runs have the type alone, and need no address.
+    // Later runs need only the database type, not the data source.
     let host = TestHost::new().kept(CA, role::CA, &born);
     let later = json!({"database": "postgres"});
     assert!(provision(&host, &later).keep.is_empty());
@@ -328,7 +334,7 @@ fn the_script_makes_the_home_of_the_second_ca_and_goes_on() {
     assert!(!run("start.sh").status.success());
 }
 
-/// What a run of the script left: what the server was given, or what was complained of.
+/// The result of running the start script: the files for the server, and the script's output.
 struct Run {
     folder: tempfile::TempDir,
     output: std::process::Output,
