@@ -1,7 +1,7 @@
-//! The plugin `fabric_cli`: a pod with Fabric's own command line, set up as an administrator of an organisation.
+//! The `fabric_cli` plugin: a pod with Fabric's command-line tools, configured as an organization's admin.
 //!
-//! The pod idles until somebody opens a shell in it. It holds the key of the user that is its parent, so whoever may open that
-//! shell acts as that user.
+//! The pod idles until someone opens a shell in it. It holds the private key of its parent user, so anyone who may open that shell can
+//! act as that user.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
@@ -15,19 +15,19 @@ use fabric_service::{Network, Release, container, descriptor, extra, image, kind
 use serde::Deserialize;
 use serde_json::json;
 
-/// The name of the container and of its image.
+/// The name of the container and its image.
 const CONTAINER: &str = "cli";
-/// The image with all programs, of the releases that have one.
+/// The image with all Fabric tools. Not every release has one.
 const TOOLS: &str = "hyperledger/fabric-tools";
 /// The releases that the plugin supports.
 const SERIES: [Release; 3] = Release::ALL;
-/// The volume for the files of whoever works here, and where it is mounted.
+/// The volume for the user's working files, and its mount path.
 const WORK: &str = "cli-work";
 const HOME: &str = "/var/hyperledger/work";
-/// The certificates of all TLS CAs of the network, in one file.
+/// The file that bundles the certificates of all TLS CAs in the network.
 const ROOTS: &str = "tls-roots.pem";
 const ROOTS_PATH: &str = "/etc/hyperledger/network/tls-roots.pem";
-/// Idles, and exits at once on SIGTERM, which a plain `sleep` as first process of a container would ignore.
+/// A script that idles and exits immediately on SIGTERM. A plain `sleep` would ignore the signal as PID 1.
 const SLEEP: &str =
     "trap 'kill \"$!\"; exit 0' TERM INT; while :; do sleep 3600 & wait \"$!\"; done";
 
@@ -41,7 +41,7 @@ struct Options {
     logging: String,
 }
 
-/// The plugin.
+/// The plugin that runs a pod with the Fabric CLI tools.
 #[derive(Debug)]
 pub struct FabricCli {
     network: Network,
@@ -68,7 +68,7 @@ impl Plugin for FabricCli {
             images: vec![
                 image(CONTAINER, "hyperledger/fabric-tools:2.5.16"),
                 image("cli-1.4", "hyperledger/fabric-tools:1.4.12"),
-                // There are no tools in 3.x; the image of peers has the program `peer`.
+                // Fabric 3.x has no tools image, but the peer image contains the `peer` command.
                 image("cli-3.1", "hyperledger/fabric-peer:3.1.5"),
             ],
             volumes: vec![descriptor::disk(WORK, "1Gi", kind::CLI)],
@@ -133,7 +133,7 @@ impl Plugin for FabricCli {
 }
 
 impl FabricCli {
-    /// The user whose identity the pod of the call has.
+    /// Returns the user whose identity the pod `here` uses.
     fn user(&self, here: &Subject) -> Result<&Subject, Diagnostics> {
         let parent = self.network.parent(here)?;
         if parent.kind == kind::USER {
@@ -172,7 +172,7 @@ impl FabricCli {
             all.push(("CORE_PEER_ADDRESS", format!("{host}:{number}")));
         }
         let mut orderers = self.network.of_kind(kind::ORDERER);
-        if let Some(orderer) = orderers.find(|it| !it.foreign) {
+        if let Some(orderer) = orderers.find(|node| !node.foreign) {
             let (host, number) = self.network.address(orderer, port::ORDERER)?;
             all.push(("ORDERER_ADDRESS", format!("{host}:{number}")));
             all.push(("ORDERER_CA", ROOTS_PATH.to_owned()));
@@ -180,7 +180,7 @@ impl FabricCli {
         Ok(all)
     }
 
-    /// The certificates of all TLS CAs, in the order of organisations: whichever node is called, its root is there.
+    /// Concatenates the TLS root certificates of all organizations, so that the tools can verify any node.
     fn roots(&self, at: &CallContext<'_>) -> Result<String, Diagnostics> {
         let mut all = String::new();
         for org in self.network.of_kind(kind::ORG) {

@@ -1,4 +1,4 @@
-//! What the programs find in their environment in each release, whose key the pod has, and that it ends when told.
+//! Tests the tools' environment in each release, which key the pod mounts, and that the pod exits on SIGTERM.
 
 #[path = "../../../../tests/support/timing.rs"]
 mod timing;
@@ -46,15 +46,16 @@ fn container(rendered: &Rendered) -> Value {
 }
 
 fn bound(rendered: &Rendered) -> Vec<(String, String)> {
-    let of = rendered
-        .bindings
-        .iter()
-        .filter_map(|it| match (&it.target, &it.source) {
-            (Target::Path(path), Source::File(from)) => {
-                Some((path.clone(), format!("{} {}", from.subject, from.name)))
-            }
-            _ => None,
-        });
+    let of =
+        rendered
+            .bindings
+            .iter()
+            .filter_map(|binding| match (&binding.target, &binding.source) {
+                (Target::Path(path), Source::File(from)) => {
+                    Some((path.clone(), format!("{} {}", from.subject, from.name)))
+                }
+                _ => None,
+            });
     of.collect()
 }
 
@@ -101,7 +102,7 @@ fn it_has_the_keys_of_its_user_and_asks_for_them() {
     let takes: Vec<String> = FabricCli::descriptor()
         .takes
         .into_iter()
-        .map(|it| it.item)
+        .map(|take| take.item)
         .collect();
     assert_eq!(takes, ["key", "tls-key"]);
     let without = bound(&render(Release::V1_4, false, &[]));
@@ -114,7 +115,7 @@ fn it_has_the_keys_of_its_user_and_asks_for_them() {
 }
 
 #[test]
-fn a_command_line_of_an_organisation_has_no_key_to_use() {
+fn a_command_line_of_an_organization_has_no_key_to_use() {
     let call = call(&json!({}), &[]);
     let plugin = FabricCli::open(network(Release::V2_5, "org/org1")).unwrap();
     let fault = plugin.render(&host(true).at(&call)).unwrap_err();
@@ -129,9 +130,9 @@ fn a_command_line_of_an_organisation_has_no_key_to_use() {
 }
 
 #[test]
-fn an_ordering_organisation_has_no_peer_to_name() {
+fn an_ordering_organization_has_no_peer_to_name() {
     let mut all = network(Release::V2_5, "user/Admin@org1");
-    all.subjects.retain(|it| it.kind != kind::PEER);
+    all.subjects.retain(|subject| subject.kind != kind::PEER);
     let call = call(&json!({"logging": "debug"}), &[]);
     let rendered = FabricCli::open(all)
         .unwrap()
@@ -153,7 +154,7 @@ fn timed_it_waits_and_ends_at_once_when_it_is_told() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| it.as_str().unwrap())
+        .map(|word| word.as_str().unwrap())
         .collect();
     let mut child = std::process::Command::new(words[0])
         .args(&words[1..])
@@ -161,7 +162,7 @@ fn timed_it_waits_and_ends_at_once_when_it_is_told() {
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
-    // Until the shell catches SIGTERM, which is bit 14 of the mask.
+    // Wait until the shell has a handler for SIGTERM, which is bit 14 of the mask.
     let status = format!("/proc/{}/status", child.id());
     let began = Instant::now();
     loop {
