@@ -1,4 +1,4 @@
-//! How a peer runs chaincode, from the facts of the role `chaincode`.
+//! Determines how a peer runs chaincode, from the facts of the `chaincode` role.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Subject};
 use fabric_service::facts::{self, Builder, Runtime};
@@ -6,29 +6,29 @@ use fabric_service::fault::refuse_with;
 use fabric_service::{CHAIN, Network, Release, kind, port, role};
 use serde_json::{Value, json};
 
-/// How chaincode runs.
+/// The way in which a peer runs chaincode.
 #[derive(Debug, PartialEq, Eq)]
 pub enum ChaincodeRuntime {
-    /// As servers to which the peer connects; also when no chaincode runs.
+    /// Chaincode runs as a server that the peer connects to. Also used if there is no chaincode runtime.
     Service,
-    /// The peer starts it with an external builder, and it connects to the peer.
+    /// The peer starts chaincode with an external builder, and the chaincode connects to the peer.
     ExternalBuilder {
-        /// The builder; `None` when the peer's image has the builder and its configuration.
+        /// The builder, or `None` if the peer's image already includes and configures it.
         builder: Option<Builder>,
-        /// `host:port` of the peer.
+        /// The peer's chaincode address, as `host:port`.
         address: String,
     },
-    /// A docker daemon builds and runs it, and it connects to the peer.
+    /// A Docker daemon builds and runs chaincode, and the chaincode connects to the peer.
     Docker {
-        /// The daemon, `tcp://host:port`.
+        /// The daemon's address, as `tcp://host:port`.
         daemon: String,
-        /// `host:port` of the peer.
+        /// The peer's chaincode address, as `host:port`.
         address: String,
     },
 }
 
 impl ChaincodeRuntime {
-    /// Reads the facts of the role `chaincode` for a peer of `org`.
+    /// Reads the facts of the `chaincode` role for a peer of `org`.
     pub fn of(
         at: &CallContext<'_>,
         network: &Network,
@@ -69,23 +69,23 @@ impl ChaincodeRuntime {
         }
     }
 
-    /// Whether a docker daemon runs it.
+    /// Returns whether a Docker daemon runs the chaincode.
     pub const fn uses_docker(&self) -> bool {
         matches!(self, Self::Docker { .. })
     }
 
-    /// Whether chaincode connects to the peer, which then needs a port for it.
+    /// Returns whether chaincode connects to the peer, which then needs a chaincode port.
     pub const fn dials_peer(&self) -> bool {
         !matches!(self, Self::Service)
     }
 
-    /// Whether the peer starts with a `core.yaml` that names no docker daemon. A peer of 1.4 cannot start
-    /// without that endpoint.
+    /// Returns whether the Docker endpoint is removed from the peer's `core.yaml`. A Fabric 1.4 peer cannot start without that
+    /// endpoint.
     pub fn without_docker(&self, release: Release) -> bool {
         !self.uses_docker() && release > Release::V1_4
     }
 
-    /// Where the builder is mounted, and from which volume.
+    /// Returns the builder's mount path and volume.
     pub fn builder_volume(&self) -> Option<(&str, &str)> {
         match self {
             Self::ExternalBuilder {
@@ -96,7 +96,7 @@ impl ChaincodeRuntime {
         }
     }
 
-    /// The peer's environment variables for it.
+    /// Returns the peer's environment variables for this runtime.
     pub fn variables(&self) -> Vec<(String, String)> {
         let mut all: Vec<(String, String)> = Vec::new();
         let mut set = |name: &str, value: String| all.push((name.to_owned(), value));
@@ -118,7 +118,7 @@ impl ChaincodeRuntime {
         match self {
             Self::Docker { daemon, .. } => {
                 set("CORE_VM_ENDPOINT", daemon.clone());
-                // The network of the daemon's pod, in which the names of the cluster are known.
+                // Use the network of the daemon's pod, where cluster DNS names resolve.
                 set("CORE_VM_DOCKER_HOSTCONFIG_NETWORKMODE", "host".to_owned());
             }
             Self::ExternalBuilder {
@@ -139,7 +139,7 @@ impl ChaincodeRuntime {
     }
 }
 
-/// The list of external builders, which replaces that of the image: `builder`, and the image's own one for `ccaas`.
+/// Returns the list of external builders: `builder` and the image's `ccaas` builder. It replaces the image's default list.
 fn builders(builder: &Builder) -> Value {
     let mut seen: Vec<&String> = builder.environment.keys().collect();
     seen.extend(&builder.passed);

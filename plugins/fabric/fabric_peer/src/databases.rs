@@ -1,24 +1,26 @@
-//! The databases of a peer that ran 1.4. Their format changed in 2.0: the peer refuses to start until its own command has dropped
-//! them, and then makes them again from its blocks, which may take hours.
+//! Upgrades the databases of a peer that ran Fabric 1.4. Their format changed in 2.0, and the peer refuses to start until `peer node
+//! upgrade-dbs` has dropped them. The peer then rebuilds them from its blocks, which can take hours.
 //!
-//! The command does nothing to databases that have the format, so it runs at each start: a volume may come back from a backup.
+//! The command does not touch databases in the new format. It runs on every start, because a volume may be restored from a backup.
 
 use chain_plugin_sdk::{CallContext, reference};
 use fabric_service::{CHAIN, Release, item, role};
 
-/// Drops databases of 1.4. It says so, and fails, where there are none; a peer that cannot start tells why itself.
+/// Drops 1.4 databases. Errors are ignored: the command fails if there are none, and a peer that cannot start logs its own error.
 const UPGRADE: &str = "{ peer node upgrade-dbs || true; }";
 
-/// How a peer starts.
+/// The command that starts a peer.
 pub const START: &str = "exec peer node start";
 
-/// The command that comes before the peer's own. None for a chain that never ran 1.4: only such a one has a system channel.
+/// Returns the command to run before the peer starts. Returns `None` unless a 2.5 chain has a system channel block, which shows that it
+/// ran 1.4.
 pub fn upgrade(at: &CallContext<'_>, release: Release) -> Option<&'static str> {
     let genesis = reference(role::STACK, CHAIN, item::GENESIS);
     (release == Release::V2_5 && at.host.kept(&genesis).is_some()).then_some(UPGRADE)
 }
 
-/// The command of the container; none where that of the image does. `without_docker` is the one that starts a peer so.
+/// Returns the container's command, or `None` to use the image's default. `without_docker` is the command that starts a peer without a
+/// Docker endpoint.
 pub fn command(
     without_docker: String,
     is_without_docker: bool,
@@ -69,7 +71,7 @@ mod tests {
         assert_eq!(command(usual(), false, None), None);
     }
 
-    /// The command fails where nothing is to be done.
+    /// The upgrade command fails if there is nothing to upgrade.
     #[test]
     fn the_peer_starts_after_it_whatever_it_says() {
         let folder = std::env::temp_dir().join(format!("fabric-peer-dbs-{}", std::process::id()));

@@ -4,7 +4,7 @@ use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use fabric_service::Release;
 use serde::Deserialize;
 
-/// The options.
+/// The peer options in the user's file.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[allow(clippy::doc_markdown, reason = "the comments are help text")]
@@ -28,7 +28,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Variables by which a docker daemon learns of images; those of the peer's own configuration stay otherwise.
+    /// Returns the environment variables that override the images for Docker builds. Other images keep the peer's defaults.
     pub fn images(&self) -> impl Iterator<Item = (&'static str, &String)> {
         [
             ("CORE_CHAINCODE_BUILDER", &self.chaincode_builder),
@@ -65,7 +65,7 @@ impl Options {
         })
     }
 
-    /// Whether some image for chaincode is named.
+    /// Returns whether any chaincode image option is set.
     pub fn names_images(&self) -> bool {
         self.images().next().is_some()
     }

@@ -20,12 +20,12 @@ use serde_json::{Value, json};
 
 use crate::CONTAINER;
 
-/// The file with the TLS roots of these orderers: with an override a peer does not take those of the channel.
+/// The file with the TLS roots of the overridden orderers. For an overridden address, a peer ignores the channel's roots.
 const ROOTS: &str = "orderer-roots.pem";
-/// Where it is mounted.
+/// The mount path of [`ROOTS`].
 const ROOTS_PATH: &str = "/etc/hyperledger/orderers/roots.pem";
 
-/// The overrides of one peer.
+/// The orderer address overrides of one peer.
 #[derive(Debug, Default)]
 pub struct AddressOverrides {
     /// The present `host:port` by the former address.
@@ -47,10 +47,13 @@ impl ChannelOverrides {
     ) -> Result<AddressOverrides, Diagnostics> {
         let mut cache = self.0.borrow_mut();
         let mut all = AddressOverrides::default();
-        for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
+        for channel in network
+            .of_kind(kind::CHANNEL)
+            .filter(|channel| !channel.foreign)
+        {
             let about: extra::Channel = extra::of(channel)?;
-            // While an imported channel has outside orderers, each move would restart all peers.
-            if about.block.is_some() || !about.orgs.iter().any(|it| it == org) {
+            // Skip imported channels that still have external orderers, because moving each of those orderers would restart all peers.
+            if about.block.is_some() || !about.orgs.iter().any(|member| member == org) {
                 continue;
             }
             let overrides = match cache.entry(channel.id.clone()) {
@@ -214,7 +217,7 @@ impl AddressOverrides {
         Ok(())
     }
 
-    /// Leads from an address to the orderer that has the key of a certificate, once its own certificate has the new name.
+    /// Maps an old address to the orderer whose key matches `certificate`, once that orderer's certificate covers its new host.
     fn add(
         &mut self,
         at: &CallContext<'_>,
@@ -227,7 +230,7 @@ impl AddressOverrides {
         };
         for orderer in network.of_kind(kind::ORDERER) {
             let identity: Option<NodeIdentity> = facts::optional(at, &orderer.id, role::MSP)?;
-            let new = identity.and_then(|it| Certificate::parse_pem(&it.tls_certificate).ok());
+            let new = identity.and_then(|node| Certificate::parse_pem(&node.tls_certificate).ok());
             if let (Some(new), Ok((host, number))) = (new, network.address(orderer, port::ORDERER))
                 && new.subject_public_key_info() == old.subject_public_key_info()
                 && new.covers(&host)
@@ -241,7 +244,7 @@ impl AddressOverrides {
         Ok(())
     }
 
-    /// The variable that tells a peer of them. It is read as YAML.
+    /// Returns the environment variable that passes the overrides to the peer, which parses it as YAML.
     pub fn variable(&self) -> Option<(String, String)> {
         let entry = |(from, to)| json!({"from": from, "to": to, "caCertsFile": ROOTS_PATH});
         let all: Value = self.addresses.iter().map(entry).collect();
@@ -249,7 +252,7 @@ impl AddressOverrides {
         (!self.addresses.is_empty()).then(|| (name.to_owned(), all.to_string()))
     }
 
-    /// Adds the file that the variable names.
+    /// Mounts the TLS roots file that the overrides refer to.
     pub fn mount(self, at: &CallContext<'_>, builder: RenderedBuilder) -> RenderedBuilder {
         if self.roots.is_empty() {
             return builder;
@@ -266,10 +269,10 @@ impl AddressOverrides {
     }
 }
 
-/// Host and port.
+/// A host and a port.
 type Address = (String, u16);
 
-/// Whether an address still leads to an orderer. Another party of the same cluster tells the long name of a Service.
+/// Returns whether an address still belongs to an orderer. Another party in the same cluster publishes the long name of its Service.
 fn is_current(network: &Network, (host, number): &Address) -> bool {
     let mut all = network.of_kind(kind::ORDERER).flat_map(|orderer| {
         network
@@ -277,21 +280,23 @@ fn is_current(network: &Network, (host, number): &Address) -> bool {
             .into_iter()
             .chain(Network::outside(orderer, port::ORDERER))
     });
-    all.any(|it| it.1 == *number && (it.0 == *host || it.0.starts_with(&format!("{host}.svc"))))
+    all.any(|known| {
+        known.1 == *number && (known.0 == *host || known.0.starts_with(&format!("{host}.svc")))
+    })
 }
 
-/// Address and TLS certificate of each consenter in a block.
+/// Returns the address and TLS certificate of each consenter in a block.
 fn consenters(channel: &str, block: &[u8]) -> Option<Vec<(Address, String)>> {
     let group = decode_config_block(block).ok()?.group;
     Some(
         match channel_model(channel, &group).ok()?.orderer?.consensus {
             Consensus::Etcdraft { consenters, .. } => consenters
                 .into_iter()
-                .map(|it| ((it.host, it.port), it.server_tls_cert))
+                .map(|consenter| ((consenter.host, consenter.port), consenter.server_tls_cert))
                 .collect(),
             Consensus::Bft { consenters, .. } => consenters
                 .into_iter()
-                .map(|it| ((it.host, it.port), it.server_tls_cert))
+                .map(|consenter| ((consenter.host, consenter.port), consenter.server_tls_cert))
                 .collect(),
             _ => Vec::new(),
         },
@@ -306,15 +311,17 @@ mod tests {
 
     use super::*;
 
-    /// Its one consenter is at 127.0.0.1:17050.
+    /// A genesis block whose only consenter is at 127.0.0.1:17050.
     const BLOCK: &[u8] =
         include_bytes!("../../../../tests/fixtures/fabric/25-etcdraft-app-genesis.block");
 
-    /// The overrides where that consenter is of another party, which tells an address.
+    /// Returns the overrides when that consenter belongs to another party and is published at `address`.
     fn overrides(address: &str) -> AddressOverrides {
         let mut all = fixture::topology(Release::V2_5, Size::default(), &ROLES);
         let mut subjects = all.subjects.iter_mut();
-        let orderer = subjects.find(|it| it.kind == kind::ORDERER).unwrap();
+        let orderer = subjects
+            .find(|subject| subject.kind == kind::ORDERER)
+            .unwrap();
         orderer.foreign = true;
         orderer.endpoints[0].outside = Some(address.to_owned());
         let node = NodeIdentity {

@@ -1,5 +1,5 @@
-//! The revocation list of a peer's own organisation. Each channel has it, too, but what a peer is asked outside of channels, such
-//! as to install a chaincode, it judges by its own folder `msp`.
+//! Mounts the revocation list of a peer's organization. Channels also have this list, but a peer checks requests outside channels, such
+//! as chaincode installation, against its local `msp` folder.
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use chain_plugin_sdk::{Change, Delivery, RenderedBuilder, reference};
@@ -10,11 +10,11 @@ use serde_json::Value;
 
 use crate::CONTAINER;
 
-/// The stack's option that asks for it.
+/// The stack option that enables the local revocation list.
 const OPTION: &str = "revocationLists";
 
-/// Puts the list into the folder, where the chain wants that. A peer reads its folder only when it starts, and a longer list alone
-/// restarts none.
+/// Mounts the list in the `msp` folder if the option is set. A peer reads the folder only at startup, and a change to the list does not
+/// restart it.
 pub fn list(builder: RenderedBuilder, network: &Network, org: &str) -> RenderedBuilder {
     if network.session.options.get(OPTION) != Some(&Value::Bool(true)) {
         return builder;

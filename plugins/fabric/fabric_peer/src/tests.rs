@@ -1,4 +1,4 @@
-//! The environment of each release as it was run, the configuration without docker, and the three ways of chaincode.
+//! Tests the peer's environment in each release, its configuration without Docker, and the three chaincode runtimes.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -54,7 +54,7 @@ fn usual(release: Release) -> Rendered {
 }
 
 fn has(all: &[String], expected: &str) -> bool {
-    all.iter().any(|it| it == expected)
+    all.iter().any(|entry| entry == expected)
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn the_environment_of_2_5_and_3_1_is_complete() {
         "CORE_PEER_CHAINCODELISTENADDRESS=127.0.0.1:7052",
         "CORE_PEER_GOSSIP_BOOTSTRAP=peer1.org1:7051",
         "CORE_PEER_GOSSIP_EXTERNALENDPOINT=peer0.org1:7051",
-        // Blocks come soon after an outage of all orderers, however long it was.
+        // These settings make block delivery resume quickly, even after a long outage of all orderers.
         "CORE_PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL=1s",
         "CORE_PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD=5s",
         "CORE_PEER_KEEPALIVE_MININTERVAL=5s",
@@ -136,13 +136,13 @@ fn it_is_asked_for_its_health_and_shows_only_the_ports_that_it_opens() {
     let ports = container["ports"].as_array().unwrap();
     let ports: Vec<&str> = ports
         .iter()
-        .map(|it| it["name"].as_str().unwrap())
+        .map(|port| port["name"].as_str().unwrap())
         .collect();
     assert_eq!(ports, ["peer", "peer-ops"]);
 }
 
 #[test]
-fn others_know_it_by_its_external_address_and_its_own_organisation_by_its_service() {
+fn others_know_it_by_its_external_address_and_its_own_organization_by_its_service() {
     let mut topology = topology(Release::V2_5, 2);
     for subject in &mut topology.subjects {
         if subject.id == PEER {
@@ -160,7 +160,7 @@ fn others_know_it_by_its_external_address_and_its_own_organisation_by_its_servic
     }
 }
 
-/// Whoever dials a peer at a name that its certificate has not hangs up: other organisations, and clients that use discovery.
+/// Other organizations and discovery clients drop the connection if a peer's certificate does not cover the announced host.
 #[test]
 fn a_host_is_told_to_others_when_the_certificate_has_it() {
     const PEM: &str = include_str!(
@@ -210,7 +210,7 @@ fn a_peer_that_cannot_be_reached_is_no_way_in() {
     );
 }
 
-/// Runs the script on a configuration, whose folder stands in place of that of the image.
+/// Runs the script on `config` instead of the image's `core.yaml`, and returns the result.
 fn without_docker(config: &str) -> String {
     let script = REMOVE_DOCKER_ENDPOINT
         .replace(
@@ -267,7 +267,7 @@ fn the_script_reads_where_the_image_says_its_configuration_lies() {
     );
 }
 
-/// The peer is the container's first process, so it hears when it is to stop; it is told where its configuration lies.
+/// The peer must become the container's first process to receive stop signals, and must be given its configuration path.
 #[test]
 fn the_program_takes_the_place_of_the_script() {
     let folder = std::env::temp_dir().join(format!("fabric-peer-start-{}", std::process::id()));
@@ -316,7 +316,7 @@ fn in_1_4_a_docker_daemon_runs_chaincode_that_dials_the_peer() {
     }
     assert!(
         !env.iter()
-            .any(|it| it.contains("SNAPSHOTS") || it.contains("CFG_PATH"))
+            .any(|variable| variable.contains("SNAPSHOTS") || variable.contains("CFG_PATH"))
     );
     let container = fixture::container(&rendered, CONTAINER);
     assert_eq!(container["readinessProbe"]["httpGet"]["path"], "/healthz");
@@ -353,7 +353,7 @@ fn a_builder_is_mounted_listed_and_told() {
     let env = fixture::variables(&rendered, CONTAINER);
     let list = env
         .iter()
-        .find_map(|it| it.strip_prefix("CORE_CHAINCODE_EXTERNALBUILDERS="))
+        .find_map(|variable| variable.strip_prefix("CORE_CHAINCODE_EXTERNALBUILDERS="))
         .unwrap();
     let list: Value = list.parse().unwrap();
     assert_eq!(
@@ -386,7 +386,10 @@ fn an_image_that_has_its_builder_is_left_alone() {
     )
     .unwrap();
     let env = fixture::variables(&rendered, CONTAINER);
-    assert!(!env.iter().any(|it| it.contains("EXTERNALBUILDERS")));
+    assert!(
+        !env.iter()
+            .any(|variable| variable.contains("EXTERNALBUILDERS"))
+    );
     assert!(has(&env, "CORE_PEER_CHAINCODELISTENADDRESS=0.0.0.0:7052"));
 }
 
@@ -396,7 +399,7 @@ fn the_state_lies_where_its_role_says_and_the_password_comes_by_reference() {
     let made = rendered(topology(Release::V2_5, 2), &levels, &json!({})).unwrap();
     let env = fixture::variables(&made, CONTAINER);
     assert!(has(&env, "CORE_LEDGER_STATE_STATEDATABASE=goleveldb"));
-    assert!(!env.iter().any(|it| it.contains("COUCHDB")));
+    assert!(!env.iter().any(|variable| variable.contains("COUCHDB")));
     let couch = json!({"kind": "CouchDB", "address": "127.0.0.1:5984", "user": "admin"});
     let couch = host().fact(PEER, role::STATE_DB, &couch);
     let made = rendered(topology(Release::V1_4, 2), &couch, &json!({})).unwrap();
@@ -415,7 +418,7 @@ fn the_state_lies_where_its_role_says_and_the_password_comes_by_reference() {
     assert!(
         takes
             .iter()
-            .any(|it| it.role == role::STATE_DB && it.item == PASSWORD)
+            .any(|take| take.role == role::STATE_DB && take.item == PASSWORD)
     );
 }
 
@@ -426,5 +429,5 @@ fn images_that_nobody_reads_are_remarked_upon_and_logging_is_the_users() {
     assert_eq!(made.notes.len(), 1);
     let env = fixture::variables(&made, CONTAINER);
     assert!(has(&env, "FABRIC_LOGGING_SPEC=gossip=warning:info"));
-    assert!(!env.iter().any(|it| it.contains("ccenv")));
+    assert!(!env.iter().any(|variable| variable.contains("ccenv")));
 }
