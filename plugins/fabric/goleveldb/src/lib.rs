@@ -1,4 +1,4 @@
-//! The state of a peer in `LevelDB`, within the peer itself: nothing to run, nothing to keep.
+//! The `LevelDB` state database. It is embedded in the peer, so this plugin runs no container and stores nothing.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use chain_plugin_sdk::{CallContext, Diagnostics, Plugin, Provisioned, Topology, export_plugin};
@@ -6,7 +6,7 @@ use fabric_service::descriptor::{kinds, plugin};
 use fabric_service::facts::{self, StateDatabase};
 use fabric_service::{Release, kind, role};
 
-/// The plugin.
+/// The plugin that selects the peer's embedded state database.
 #[derive(Debug)]
 pub struct LevelDb;
 
