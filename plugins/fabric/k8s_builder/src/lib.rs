@@ -1,7 +1,7 @@
-//! The chaincode runtime `k8s_builder`: peers start chaincode themselves, as Jobs, through an external builder.
+//! The `k8s_builder` chaincode runtime: peers start chaincode as Kubernetes Jobs through an external builder.
 //!
-//! A peer gets the builder's programs on a volume of its pod, a token of its own service account, and the right to create Jobs
-//! and Secrets in its namespace. Whoever may create Jobs can read every Secret of that namespace through one.
+//! Each peer gets the builder's binaries on a pod volume, a token for its own service account, and permission to create Jobs and
+//! Secrets in its namespace. Anyone who can create Jobs can use one to read every Secret in that namespace.
 
 use std::collections::BTreeMap;
 
@@ -19,21 +19,21 @@ use fabric_transaction::package::{Code, Image, Index, KUBERNETES_LABEL, build};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The name of the init container that brings the builder's programs, and of its image.
+/// The name of the init container that copies the builder's binaries, and of its image.
 const CONTAINER: &str = "k8s-builder";
-/// The volume on which they lie.
+/// The volume that holds the builder's binaries.
 const VOLUME: &str = "k8s-builder";
-/// Where the image has them, and where a peer finds them.
+/// The path of the binaries, both in the builder's image and in the peer's container.
 const PROGRAMS: &str = "/opt/hyperledger/k8s_builder";
-/// Where the init container puts them.
+/// The directory to which the init container copies the binaries.
 const TARGET: &str = "/builder";
-/// Variables of the peer's container that the builder needs beside its own: the peer's name and the address of the API server.
+/// The peer's environment variables that the builder also needs: the peer's name and the API server's address.
 const PASSED_VARIABLES: [&str; 3] = [
     "CORE_PEER_ID",
     "KUBERNETES_SERVICE_HOST",
     "KUBERNETES_SERVICE_PORT",
 ];
-/// API group of roles and role bindings.
+/// The API group of Roles and role bindings.
 const RBAC: &str = "rbac.authorization.k8s.io";
 
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
@@ -57,7 +57,7 @@ struct Options {
     debug: bool,
 }
 
-/// The plugin.
+/// The plugin that lets peers start chaincode as Kubernetes Jobs.
 #[derive(Debug)]
 pub struct K8sBuilder {
     network: Network,
@@ -156,7 +156,7 @@ impl Plugin for K8sBuilder {
 }
 
 impl K8sBuilder {
-    /// Name of the service account of chaincode pods, which has no rights and no token; one in each namespace with peers.
+    /// Returns the service account name for chaincode pods. Each namespace with peers has this account, without permissions or a token.
     fn account(&self) -> String {
         format!("{}-chaincode-jobs", self.network.topology.chain)
     }
@@ -186,7 +186,7 @@ impl K8sBuilder {
     }
 }
 
-/// The package of a chaincode: its image by digest, under a label that the builder takes.
+/// Builds a chaincode's package, which references its image by digest and has a label that the builder accepts.
 fn package(subject: &Subject) -> Result<Package, Diagnostics> {
     let chaincode: Chaincode = extra::of(subject)?;
     let Some((tagged, digest)) = chaincode.image.split_once('@') else {
@@ -220,8 +220,8 @@ fn package(subject: &Subject) -> Result<Package, Diagnostics> {
     })
 }
 
-/// The label of a chaincode's package: `name-version` as a DNS label, since the builder refuses any other, such as the usual
-/// `basic_1.0`. Two chaincodes may get the same label: the id of a package also has the hash of its bytes.
+/// Returns the package label: `name-version` converted to a DNS label. The builder rejects other labels, such as the usual `basic_1.0`.
+/// Two chaincodes may safely share a label, because a package ID also includes the package's hash.
 fn label(chaincode: &Chaincode) -> String {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
     let both = format!("{}-{}", chaincode.name, chaincode.version);
@@ -229,13 +229,13 @@ fn label(chaincode: &Chaincode) -> String {
     if !label.starts_with(|c: char| c.is_ascii_lowercase()) {
         label.insert_str(0, "cc-");
     }
-    // All characters are ASCII by now.
+    // The label is pure ASCII here, so truncating cannot split a character.
     label.truncate(KUBERNETES_LABEL);
     label.truncate(label.trim_end_matches('-').len());
     label
 }
 
-/// An image's name without its tag; a port of the registry stays.
+/// Removes the tag from an image name, keeping the registry's port.
 fn untagged(image: &str) -> &str {
     let start = image.rfind('/').map_or(0, |slash| slash + 1);
     let colon = image.get(start..).and_then(|last| last.find(':'));
@@ -244,15 +244,18 @@ fn untagged(image: &str) -> &str {
         .unwrap_or(image)
 }
 
-/// The workload of a peer, which is also the name of its account.
+/// Returns the name of a peer's workload, which is also the name of its service account.
 fn workload(peer: &Subject) -> Result<&str, Diagnostics> {
-    let named = peer.workload.as_deref().and_then(|it| it.split_once('/'));
+    let named = peer
+        .workload
+        .as_deref()
+        .and_then(|reference| reference.split_once('/'));
     named
         .map(|(_, name)| name)
         .ok_or_else(|| refuse("workload", "", format!("{} has no pod", peer.id)))
 }
 
-/// The Role with what the builder needs at the API server: it applies a Secret, creates a Job and watches it.
+/// Returns the Role that the builder needs to apply a Secret, and to create and watch a Job.
 fn builder_role(name: &str) -> Value {
     json!({
         "apiVersion": format!("{RBAC}/v1"),

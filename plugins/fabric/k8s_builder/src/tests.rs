@@ -1,4 +1,4 @@
-//! Packages by digest, and what a peer gets so that it can start Jobs: a token, rights of its own, the programs.
+//! Tests packages that reference images by digest, and the token, permissions and binaries that a peer needs to start Jobs.
 
 use super::*;
 use chain_plugin_sdk::{Call, Delivery, Place, Source, Target, TestHost};
@@ -20,7 +20,11 @@ fn call(subject: &str, options: &Value) -> Call {
 
 fn network(change: impl Fn(&mut Chaincode)) -> Topology {
     let mut all = topology(Release::V2_5, Size::default(), &ROLES);
-    for subject in all.subjects.iter_mut().filter(|it| it.id == CHAINCODE) {
+    for subject in all
+        .subjects
+        .iter_mut()
+        .filter(|subject| subject.id == CHAINCODE)
+    {
         let mut chaincode: Chaincode = from_str(&subject.extra).unwrap();
         change(&mut chaincode);
         subject.extra = serde_json::to_string(&chaincode).unwrap();
@@ -29,7 +33,7 @@ fn network(change: impl Fn(&mut Chaincode)) -> Topology {
 }
 
 fn image(image: &str) -> Topology {
-    network(|it| it.image = image.to_owned())
+    network(|chaincode| chaincode.image = image.to_owned())
 }
 
 fn provision(all: Topology, subject: &str, options: &Value) -> Result<Value, Diagnostics> {
@@ -50,8 +54,9 @@ fn objects(rendered: &Rendered) -> Vec<Value> {
     let of = rendered
         .fragments
         .iter()
-        .filter(|it| matches!(it.place, Place::Object(None)));
-    of.map(|it| from_str(&it.body).unwrap()).collect()
+        .filter(|fragment| matches!(fragment.place, Place::Object(None)));
+    of.map(|fragment| from_str(&fragment.body).unwrap())
+        .collect()
 }
 
 #[test]
@@ -84,9 +89,9 @@ fn a_package_names_the_image_by_digest_without_its_tag() {
 #[test]
 fn indexes_lie_in_the_package() {
     let definition = json!({"index": {"fields": ["owner"]}});
-    let all = network(|it| {
-        it.image = format!("basic@{DIGEST}");
-        it.indexes = [("owner".to_owned(), definition.clone())].into();
+    let all = network(|chaincode| {
+        chaincode.image = format!("basic@{DIGEST}");
+        chaincode.indexes = [("owner".to_owned(), definition.clone())].into();
     });
     let facts = provision(all, CHAINCODE, &json!({})).unwrap();
     assert_eq!(
@@ -124,7 +129,7 @@ fn an_image_without_its_digest_is_refused_with_a_hint() {
     );
 }
 
-/// The builder of 0.15.2 refused `basic_1.0`, which a peer and a server of chaincode take.
+/// Builder 0.15.2 rejected the label `basic_1.0`, although peers and chaincode servers accept it.
 #[test]
 fn whatever_a_chaincode_is_called_the_builder_takes_its_label() {
     let long = "b".repeat(61);
@@ -137,9 +142,9 @@ fn whatever_a_chaincode_is_called_the_builder_takes_its_label() {
         (long.as_str(), "1.0", cut.as_str()),
         (&cut[..62], "1.0", &cut[..61]),
     ] {
-        let all = network(|it| {
-            it.image = format!("basic@{DIGEST}");
-            (it.name, it.version) = (name.to_owned(), version.to_owned());
+        let all = network(|chaincode| {
+            chaincode.image = format!("basic@{DIGEST}");
+            (chaincode.name, chaincode.version) = (name.to_owned(), version.to_owned());
         });
         let facts = provision(all, CHAINCODE, &json!({})).unwrap();
         assert_eq!(facts["label"], label);
@@ -199,8 +204,8 @@ fn a_peer_gets_token_rights_and_programs_and_no_container_of_another_is_touched(
     let pods: Vec<Value> = rendered
         .fragments
         .iter()
-        .filter(|it| matches!(it.place, Place::Pod))
-        .map(|it| from_str(&it.body).unwrap())
+        .filter(|fragment| matches!(fragment.place, Place::Pod))
+        .map(|fragment| from_str(&fragment.body).unwrap())
         .collect();
     assert_eq!(pods.len(), 1);
     let spec = &pods[0]["spec"];
@@ -247,7 +252,7 @@ fn rights_are_of_the_peers_own_account_in_its_namespace_and_no_more_than_the_bui
                 .as_array()
                 .unwrap()
                 .iter()
-                .map(|it| it.as_str().unwrap());
+                .map(|verb| verb.as_str().unwrap());
             (rule["resources"][0].as_str().unwrap(), verbs.collect())
         })
         .collect();
