@@ -1,20 +1,20 @@
-//! The files of a broker and of the ensemble.
+//! Renders the configuration files of Kafka brokers and the `ZooKeeper` ensemble.
 
 use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-/// 99 MiB: above the 98 MiB that samples of Fabric have as the absolute limit of a block.
+/// The default message size limit. 99 MiB exceeds the maximum block size of 98 MiB in Fabric's samples.
 pub const MAX_MESSAGE_BYTES: u32 = 99 * 1024 * 1024;
 
-/// Where a broker's volume is mounted. Its data lies in a folder below: a broker refuses to start over a folder that is no
-/// partition, such as a file system's `lost+found`.
+/// The mount path of a broker's volume. The data is in a subdirectory, because a broker refuses to start if its data directory contains
+/// anything but partitions, such as `lost+found`.
 pub const KAFKA_VOLUME: &str = "/var/kafka";
 
-/// Where a member's volume is mounted.
+/// The mount path of a `ZooKeeper` member's volume.
 pub const ZOOKEEPER_VOLUME: &str = "/data";
 
-/// Everything from `INFO` on, to the output.
+/// The log4j configuration, which logs `INFO` and above to standard output.
 pub const LOG4J_TEXT: &str = "log4j.rootLogger=INFO, stdout
 log4j.appender.stdout=org.apache.log4j.ConsoleAppender
 log4j.appender.stdout.layout=org.apache.log4j.PatternLayout
@@ -24,23 +24,23 @@ log4j.appender.stdout.layout.ConversionPattern=[%d] %p %m (%c)%n
 /// The configuration of a broker.
 #[derive(Debug)]
 pub struct KafkaConfig {
-    /// Its `broker.id`, which never changes.
+    /// The `broker.id`, which never changes.
     pub id: u32,
-    /// `host:port` that it names to orderers and other brokers.
+    /// The `host:port` that the broker advertises to orderers and other brokers.
     pub advertised: String,
-    /// `host:port` of each member of the ensemble.
+    /// The `host:port` of each `ZooKeeper` member.
     pub ensemble: Vec<String>,
-    /// Copies of a topic.
+    /// The default replication factor of topics.
     pub copies: usize,
-    /// Largest message.
+    /// The maximum message size, in bytes.
     pub max_message_bytes: u32,
 }
 
 impl KafkaConfig {
-    /// `server.properties`. Orderers read a topic from its beginning, so nothing in it may ever expire, and a message that was
-    /// acknowledged may not be lost.
+    /// Returns `server.properties`. Orderers read a topic from the beginning, so messages must never expire, and an acknowledged
+    /// message must never be lost.
     pub fn text(&self) -> String {
-        // A message counts as written when all copies but one have it.
+        // A write is acknowledged once all replicas but one have it.
         let in_sync = self.copies.saturating_sub(1).max(1);
         let Self {
             id,
@@ -69,30 +69,30 @@ replica.fetch.max.bytes={max_message_bytes}
     }
 }
 
-/// A member of the ensemble.
+/// A member of the `ZooKeeper` ensemble.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its number, from one.
+    /// The member's ID, starting at one.
     pub id: u32,
-    /// Where the others reach it.
+    /// The host that the other members connect to.
     pub host: String,
 }
 
-/// Ticks that a member may take to connect and to get all data.
+/// The number of ticks that a member may take to connect and synchronize.
 const INIT_LIMIT: usize = 10;
 
-/// The configuration of the ensemble, the same for each member.
+/// The configuration of the ensemble, which all members share.
 #[derive(Debug)]
 pub struct ZooKeeperConfig {
-    /// All members.
+    /// The member list.
     pub members: Vec<Member>,
-    /// Whether some of them were added later. Then `initLimit` grows with the number of members: a member shows that number to
-    /// clients (`conf`), and not its list.
+    /// Whether members were added after creation. If so, `initLimit` encodes the number of members, because the `conf` command shows
+    /// `initLimit` but not the member list.
     pub has_grown: bool,
 }
 
 impl ZooKeeperConfig {
-    /// `initLimit`.
+    /// Returns the value of `initLimit`.
     pub fn init_limit(&self) -> usize {
         let more = if self.has_grown {
             self.members.len()
@@ -102,7 +102,8 @@ impl ZooKeeperConfig {
         INIT_LIMIT.saturating_add(more)
     }
 
-    /// `zoo.cfg`. A member listens on all addresses: its own name leads to its Service, on whose address it cannot listen.
+    /// Returns `zoo.cfg`. A member listens on all interfaces, because its own host name resolves to its Service's address, which it
+    /// cannot bind.
     pub fn text(&self) -> String {
         let init_limit = self.init_limit();
         let mut text = format!(

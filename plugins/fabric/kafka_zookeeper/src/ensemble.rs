@@ -1,7 +1,7 @@
-//! The list of members of the ensemble, and the folder in which an added member keeps its data.
+//! Determines the ensemble's member list, and the data directory of an added member.
 //!
-//! A removed member stays on the others' lists until the operation `zookeeper-forget`. Taken off while it may still run, it
-//! and those members that are not restarted yet could form a second majority.
+//! A removed member stays on the other members' lists until the `zookeeper-forget` operation runs. If it were dropped while it may
+//! still be running, it could form a second majority with the members that have not restarted yet.
 
 use chain_plugin_sdk::{Diagnostics, Host, Subject};
 use fabric_service::{CHAIN, Network, kind, port};
@@ -14,7 +14,8 @@ use crate::config::{Member, ZooKeeperConfig};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AddedMember {
-    /// How often it was added. Each time it starts with a new folder: with its old data it would vote at once.
+    /// How many times the member was added. It gets a new data directory each time, because with its old data it would vote
+    /// immediately.
     pub times: u32,
 }
 
@@ -22,44 +23,46 @@ pub struct AddedMember {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DepartedMembers {
-    /// Members that were removed and are still on the others' lists.
+    /// Removed members that are still on the other members' lists.
     pub members: Vec<Member>,
 }
 
-/// The stored state of a subject; the default where there is none, or one of another version.
+/// Loads the stored state of a subject. Returns the default if the state is missing or comes from another plugin version.
 pub fn stored_state<T: DeserializeOwned + Default>(host: &dyn Host, subject: &str) -> T {
     let state = host.state(subject);
     state
-        .and_then(|it| serde_json::from_str(&it).ok())
+        .and_then(|text| serde_json::from_str(&text).ok())
         .unwrap_or_default()
 }
 
-/// The id of a member, `myid`: `ZooKeeper` counts from one, ordinals from zero.
+/// Returns a member's `myid`. `ZooKeeper` IDs start at one, and ordinals start at zero.
 pub const fn number(member: &Subject) -> u32 {
     member.ordinal.saturating_add(1)
 }
 
-/// How many subjects of a kind were created together with the first one.
+/// Returns how many subjects of a kind were created initially.
 pub fn initial_count(network: &Network, of_kind: &str) -> usize {
-    let created = || network.of_kind(of_kind).map(|it| it.born_ms);
+    let created = || network.of_kind(of_kind).map(|subject| subject.born_ms);
     let first = created().min();
-    created().filter(|it| Some(*it) == first).count()
+    created().filter(|time| Some(*time) == first).count()
 }
 
-/// Whether a member was added to a running ensemble, whose other members have the data.
+/// Returns whether a member was added to a running ensemble, whose other members already have the data.
 pub fn was_added_later(network: &Network, host: &dyn Host, member: &Subject) -> bool {
-    let created = network.of_kind(kind::ZOOKEEPER).map(|it| it.born_ms);
+    let created = network
+        .of_kind(kind::ZOOKEEPER)
+        .map(|subject| subject.born_ms);
     created.min() < Some(member.born_ms) || stored_state::<AddedMember>(host, &member.id).times > 0
 }
 
-/// Whether brokers or members were added after the first ones.
+/// Returns whether any broker or member was added after the initial ones.
 pub fn have_grown(network: &Network, host: &dyn Host) -> bool {
     let mut members = network.of_kind(kind::ZOOKEEPER);
-    members.any(|it| was_added_later(network, host, it))
+    members.any(|member| was_added_later(network, host, member))
         || initial_count(network, kind::KAFKA) < network.of_kind(kind::KAFKA).count()
 }
 
-/// Folder on its volume in which a member has its data.
+/// Returns a member's data directory, relative to its volume.
 pub fn folder(host: &dyn Host, member: &Subject) -> String {
     match stored_state::<AddedMember>(host, &member.id).times {
         0 => String::new(),
@@ -67,7 +70,7 @@ pub fn folder(host: &dyn Host, member: &Subject) -> String {
     }
 }
 
-/// The members of the current topology.
+/// Returns the members in the current topology.
 pub fn members(network: &Network) -> Result<Vec<Member>, Diagnostics> {
     let members = network.of_kind(kind::ZOOKEEPER).map(|subject| {
         let (host, _) = network.address(subject, port::ZOOKEEPER)?;
@@ -77,21 +80,28 @@ pub fn members(network: &Network) -> Result<Vec<Member>, Diagnostics> {
     members.collect()
 }
 
-/// Members that were removed and are still on the others' lists, without any that were added again.
+/// Returns the removed members that are still on the other members' lists, except those that were added again.
 pub fn departed(network: &Network, host: &dyn Host) -> Vec<Member> {
     let DepartedMembers { members } = stored_state(host, CHAIN);
-    let is_there = |id: u32| network.of_kind(kind::ZOOKEEPER).any(|it| number(it) == id);
-    members.into_iter().filter(|it| !is_there(it.id)).collect()
+    let is_there = |id: u32| {
+        network
+            .of_kind(kind::ZOOKEEPER)
+            .any(|subject| number(subject) == id)
+    };
+    members
+        .into_iter()
+        .filter(|member| !is_there(member.id))
+        .collect()
 }
 
-/// The configuration that all members share.
+/// Builds the configuration that all members share.
 pub fn config(network: &Network, host: &dyn Host) -> Result<ZooKeeperConfig, Diagnostics> {
     let mut members = members(network)?;
     members.extend(departed(network, host));
-    members.sort_by_key(|it| it.id);
+    members.sort_by_key(|member| member.id);
     let mut all = network.of_kind(kind::ZOOKEEPER);
     Ok(ZooKeeperConfig {
         members,
-        has_grown: all.any(|it| was_added_later(network, host, it)),
+        has_grown: all.any(|member| was_added_later(network, host, member)),
     })
 }

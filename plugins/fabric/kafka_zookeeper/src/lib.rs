@@ -1,11 +1,11 @@
-//! Kafka's brokers and their `ZooKeeper` ensemble, which only orderers of release 1.4 can use.
+//! Kafka brokers and their `ZooKeeper` ensemble, which only Fabric 1.4 orderers can use.
 //!
-//! Both are configured by files that this plugin renders. The entry point of the Kafka image edits its own configuration from
-//! variables, which only root may do; that of `ZooKeeper` writes one only where there is none. So an image of another version
-//! works too, if it has the same programs at the same places.
+//! This plugin renders the configuration files of both. The Kafka image's entry point edits its configuration from environment
+//! variables, which requires root. The `ZooKeeper` entry point writes a configuration only if none exists. Other image versions
+//! therefore work too, if they have the same programs at the same paths.
 //!
-//! Both can grow while they run: `ensemble` decides who is on the list of members, an added member waits for its turn by
-//! itself (`join.sh`), and operations (`work`) give topics their copies before `min.insync.replicas` is raised.
+//! Both can be scaled up while they run. `ensemble` determines the member list, and an added member waits for its turn to join
+//! (`join.sh`). The operations in `work` add replicas to topics before `min.insync.replicas` is raised.
 
 mod config;
 mod ensemble;
@@ -30,27 +30,25 @@ use serde_json::{Value, json};
 
 pub use crate::work::EnsembleOperation;
 
-/// The container and the image of a broker.
+/// The name of a broker's container and image.
 const KAFKA: &str = "kafka";
-/// The container and the image of a member of the ensemble.
+/// The name of a `ZooKeeper` member's container and image.
 const ZOOKEEPER: &str = "zookeeper";
-/// The volume of a broker.
 const KAFKA_DATA: &str = "kafka-data";
-/// The volume of a member.
 const ZOOKEEPER_DATA: &str = "zookeeper-data";
-/// A broker's configuration.
+/// A broker's configuration file.
 const SERVER_PROPERTIES: &str = "server.properties";
-/// What a broker logs: to its output alone.
+/// A broker's logging configuration file, which sends logs only to standard output.
 const LOG4J: &str = "log4j.properties";
-/// The ensemble's configuration.
+/// The ensemble's configuration file.
 const ZOO_CFG: &str = "zoo.cfg";
-/// Where a broker's files lie.
+/// The directory for a broker's configuration files.
 const KAFKA_FILES: &str = "/etc/hyperledger/kafka";
-/// Where the image of `ZooKeeper` has its configuration.
+/// The configuration directory of the `ZooKeeper` image.
 const ZOOKEEPER_FILES: &str = "/conf";
-/// What starts a member that was added.
+/// The script that starts an added member.
 const JOIN: &str = "join.sh";
-/// Where it lies.
+/// The directory for [`JOIN`].
 const JOIN_FILES: &str = "/etc/hyperledger/zookeeper";
 /// The pattern of a Java heap size.
 const HEAP_SIZE: &str = "^[1-9][0-9]*[kKmMgG]$";
@@ -84,7 +82,7 @@ fn listeners(of: &str) -> Vec<chain_plugin_sdk::descriptor::Port> {
     }
 }
 
-/// The plugin.
+/// The plugin that runs Kafka brokers and a `ZooKeeper` ensemble.
 #[derive(Debug)]
 pub struct KafkaZooKeeper {
     network: Network,
@@ -160,8 +158,8 @@ impl Plugin for KafkaZooKeeper {
 }
 
 impl KafkaZooKeeper {
-    /// Warnings about numbers of servers that cannot tolerate a failure, with the command that adds more: `apply` for a chain
-    /// that exists already.
+    /// Warns if there are too few brokers or members to tolerate a failure. The hint shows how to add more, with `apply` if the chain
+    /// already exists.
     fn remarks(
         &self,
         at: &CallContext<'_>,
@@ -196,7 +194,7 @@ impl KafkaZooKeeper {
         }
         let departed = ensemble::departed(&self.network, at.host);
         if !departed.is_empty() {
-            let hosts: Vec<&str> = departed.iter().map(|it| it.host.as_str()).collect();
+            let hosts: Vec<&str> = departed.iter().map(|member| member.host.as_str()).collect();
             let why = format!(
                 "the ZooKeeper member list still includes {} after removal, so the quorum size is unchanged",
                 hosts.join(", ")
@@ -227,8 +225,8 @@ impl KafkaZooKeeper {
         here: &Subject,
     ) -> Result<Rendered, Diagnostics> {
         let (host, number) = self.network.address(here, ports::KAFKA)?;
-        // Brokers that were added later change nothing here: existing topics have as many copies as the first brokers could
-        // hold. They get more, with a setting of their own, once the new brokers have the data.
+        // Count only the initial brokers, because they determined the replication factor of existing topics. Each topic gets more
+        // replicas through its own setting, once the new brokers have the data.
         let copies = ensemble::initial_count(&self.network, kind::KAFKA).clamp(1, topics::COPIES);
         let config = KafkaConfig {
             id: here.ordinal,
@@ -246,16 +244,16 @@ impl KafkaZooKeeper {
             "env": environment(&[
                 ("KAFKA_HEAP_OPTS", heap.as_str()),
                 ("KAFKA_LOG4J_OPTS", log4j.as_str()),
-                // The scripts create this folder in any case.
+                // Kafka's start scripts always create this directory.
                 ("LOG_DIR", "/tmp"),
-                // Replaces their default, which also logs garbage collection there.
+                // This replaces the scripts' default, which writes a garbage collection log to `LOG_DIR`.
                 ("EXTRA_ARGS", "-name kafkaServer"),
             ]),
             "ports": container_ports(&listeners(kind::KAFKA)),
             "startupProbe": probe(ports::KAFKA, 1, 300),
             "readinessProbe": probe(ports::KAFKA, 5, 3),
         });
-        // A broker hands its partitions over before it goes.
+        // Give a broker time to hand over its partitions before it stops.
         let builder = RenderedBuilder::new()
             .pod(&json!({"spec": {"terminationGracePeriodSeconds": 60}}))
             .file(SERVER_PROPERTIES, config.text())
@@ -278,7 +276,7 @@ impl KafkaZooKeeper {
             "name": ZOOKEEPER,
             "image": at.image(ZOOKEEPER),
             "env": environment(&[
-                // The entry point writes it to the volume when the volume has none.
+                // The entry point writes this ID to the volume, unless the volume already has one.
                 ("ZOO_MY_ID", number(here).to_string().as_str()),
                 ("ZOO_DATA_DIR", config::ZOOKEEPER_VOLUME),
                 ("JVMFLAGS", heap.as_str()),
@@ -327,8 +325,8 @@ fn file(
     )
 }
 
-/// Asks only whether the port is open. A member must be ready before there is a quorum: its Service leads to it only then, and
-/// without that it could not help to form one.
+/// Returns a probe that checks only whether the port is open. A member must become ready without a quorum, because its Service routes
+/// only to ready pods, and an unreachable member cannot help to form one.
 fn probe(port: &str, period: u32, failures: u32) -> Value {
     json!({
         "tcpSocket": {"port": port},
@@ -338,8 +336,8 @@ fn probe(port: &str, period: u32, failures: u32) -> Value {
     })
 }
 
-/// The probe of an added member, which is also ready while it waits for its turn: it waits until the others are restarted,
-/// and the host restarts none of them while a pod of the group is not ready.
+/// Returns the probe for an added member, which also succeeds while the member waits for its turn. The member waits for the others to
+/// restart, and the host restarts none of them while any pod in the group is not ready.
 fn turn_probe(period: u32, failures: u32) -> Value {
     let test = "[ -e /tmp/waits ] || exec 3<>/dev/tcp/127.0.0.1/2181";
     json!({

@@ -1,4 +1,4 @@
-//! An ensemble that is one, brokers that lose nothing, and numbers that are remarked upon.
+//! Tests that the members form one ensemble, that brokers lose no messages, and the warnings about server counts.
 
 use super::*;
 use chain_plugin_sdk::{Content, TestHost};
@@ -19,7 +19,7 @@ fn session_of(members: (u32, u32), brokers: (u32, u32)) -> KafkaZooKeeper {
     KafkaZooKeeper::open(topology(members, brokers)).unwrap()
 }
 
-/// A network with some members and brokers from the beginning, and with so many in all.
+/// Builds a topology. `members` and `brokers` each hold the initial count and the total count.
 fn topology(members: (u32, u32), brokers: (u32, u32)) -> Topology {
     let size = Size {
         brokers: members.1.max(brokers.1),
@@ -32,7 +32,9 @@ fn topology(members: (u32, u32), brokers: (u32, u32)) -> Topology {
         kind::KAFKA => brokers,
         _ => (u32::MAX, u32::MAX),
     };
-    topology.subjects.retain(|it| it.ordinal < count(it).1);
+    topology
+        .subjects
+        .retain(|subject| subject.ordinal < count(subject).1);
     for subject in &mut topology.subjects {
         if subject.ordinal >= count(subject).0 {
             subject.born_ms += 1;
@@ -57,7 +59,11 @@ fn rendered(brokers: u32, subject: &str, options: &Value) -> Rendered {
 }
 
 fn text(rendered: &Rendered, name: &str) -> String {
-    let file = rendered.files.iter().find(|it| it.name == name).unwrap();
+    let file = rendered
+        .files
+        .iter()
+        .find(|file| file.name == name)
+        .unwrap();
     let Content::Bytes(bytes) = &file.content else {
         panic!("no bytes")
     };
@@ -83,7 +89,7 @@ fn all_members_have_one_configuration_and_a_number_of_their_own() {
         "clientPort=2181",
         "quorumListenOnAllIPs=true",
     ] {
-        assert!(config.lines().any(|it| it == line), "{config}");
+        assert!(config.lines().any(|actual| actual == line), "{config}");
     }
     assert_eq!(
         fixture::variables(&last, ZOOKEEPER),
@@ -154,7 +160,10 @@ fn copies_are_no_more_than_brokers() {
             format!("default.replication.factor={copies}"),
             format!("min.insync.replicas={in_sync}"),
         ] {
-            assert!(config.lines().any(|it| it == line), "{brokers}: {config}");
+            assert!(
+                config.lines().any(|actual| actual == line),
+                "{brokers}: {config}"
+            );
         }
     }
 }

@@ -1,47 +1,48 @@
-//! Topics as `kafka-topics.sh --describe` shows them, and what is to be done so that each is safe on the brokers there are.
+//! Parses the output of `kafka-topics.sh --describe`, and plans the changes that make each topic safe on the current brokers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-/// Copies of a topic, where there are as many brokers.
+/// The replication factor of a topic, if there are enough brokers.
 pub const COPIES: usize = 3;
 
-/// The setting that says how many copies must have a message before it counts as written.
+/// The setting that defines how many replicas must have a message before it is acknowledged.
 pub const MIN_IN_SYNC: &str = "min.insync.replicas";
 
-/// A partition.
+/// A partition of a Kafka topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Partition {
-    /// Its number in its topic.
+    /// The partition number within the topic.
     pub number: u32,
-    /// The broker that takes messages for it.
+    /// The broker that accepts writes for the partition.
     pub leader: Option<u32>,
-    /// The brokers that are to have a copy, the preferred leader first.
+    /// The brokers that are assigned a replica, with the preferred leader first.
     pub replicas: Vec<u32>,
-    /// Those whose copy is complete.
+    /// The brokers whose replica is in sync.
     pub in_sync: Vec<u32>,
 }
 
-/// A topic.
+/// A Kafka topic, which backs one channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Topic {
-    /// Its name, which is that of its channel.
+    /// The topic name, which equals the channel name.
     pub name: String,
-    /// How many copies must have a message, as brokers take it for this topic.
+    /// The effective `min.insync.replicas` of the topic.
     pub min_in_sync: usize,
-    /// Its partitions.
+    /// The topic's partitions.
     pub partitions: Vec<Partition>,
 }
 
 impl Topic {
-    /// What [`min_in_sync`](Self::min_in_sync) should be with this many copies: all but one, so that one broker may be down.
+    /// Returns the desired [`min_in_sync`](Self::min_in_sync) for a replica count: all replicas but one, so that one broker may be
+    /// down.
     fn wanted_min_in_sync(copies: usize) -> usize {
         copies.min(COPIES).saturating_sub(1).max(1)
     }
 }
 
-/// Reads what brokers have as their own setting (a line `default: N`) and the description of all topics.
+/// Parses the description of all topics. A line `default: N` gives the brokers' default `min.insync.replicas`.
 pub fn read(text: &str) -> Vec<Topic> {
     let mut usual = 1;
     let mut all: Vec<Topic> = Vec::new();
@@ -60,14 +61,14 @@ pub fn read(text: &str) -> Vec<Topic> {
         };
         let brokers = |field: &str| -> Vec<u32> {
             let list = fields.get(field).copied().unwrap_or_default();
-            list.split(',').filter_map(|it| it.parse().ok()).collect()
+            list.split(',').filter_map(|id| id.parse().ok()).collect()
         };
-        let number = |field: &str| fields.get(field).and_then(|it| it.parse().ok());
+        let number = |field: &str| fields.get(field).and_then(|value| value.parse().ok());
         match (number("Partition"), all.last_mut()) {
             (None, _) => {
                 let configs = fields.get("Configs").copied().unwrap_or_default();
-                let own = configs.split(',').find_map(|it| {
-                    let (name, value) = it.split_once('=')?;
+                let own = configs.split(',').find_map(|setting| {
+                    let (name, value) = setting.split_once('=')?;
                     (name == MIN_IN_SYNC).then(|| value.parse().ok())?
                 });
                 all.push(Topic {
@@ -88,21 +89,21 @@ pub fn read(text: &str) -> Vec<Topic> {
     all
 }
 
-/// What has to be done so that topics are safe on the current brokers, in this order.
+/// The steps that make the topics safe on the current brokers, in the order of the fields.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Topics whose `min.insync.replicas` must be lowered before they get fewer copies, by the new value.
+    /// Topics whose `min.insync.replicas` must be lowered before they lose replicas, keyed by the new value.
     pub lower_min_in_sync: BTreeMap<usize, Vec<String>>,
-    /// The partitions that get other brokers: topic, number of the partition, and its new replicas.
+    /// The partitions to reassign: topic, partition number and new replicas.
     pub reassigned: Vec<(String, u32, Vec<u32>)>,
-    /// Why the current copies cannot be relied on yet: a partition without a leader, or a copy that is incomplete.
+    /// The reason why the current replicas are not reliable yet: a partition has no leader, or a replica is out of sync.
     pub not_in_sync: Option<String>,
-    /// Topics whose `min.insync.replicas` can be raised, now that they have their copies, by the new value.
+    /// Topics that have all their replicas, so their `min.insync.replicas` can be raised. Keyed by the new value.
     pub raise_min_in_sync: BTreeMap<usize, Vec<String>>,
 }
 
 impl Plan {
-    /// The moves as a file for `kafka-reassign-partitions.sh`.
+    /// Returns the reassignments as input for `kafka-reassign-partitions.sh`.
     pub fn file(&self) -> Value {
         let partitions = self.reassigned.iter().map(|(topic, partition, replicas)| {
             json!({"topic": topic, "partition": partition, "replicas": replicas})
@@ -111,13 +112,13 @@ impl Plan {
     }
 }
 
-/// Plans the changes after which all copies are on brokers of `all`, and each topic has as many as it should. New copies go
-/// to those brokers of `up`, the running ones, that have the fewest.
+/// Plans the changes that put all replicas on the brokers in `all`, and give each topic the desired replica count. New replicas go to
+/// the running brokers (`up`) that have the fewest.
 pub fn plan(topics: &[Topic], all: &BTreeSet<u32>, up: &BTreeSet<u32>) -> Plan {
     let mut plan = Plan::default();
     let mut load: BTreeMap<u32, usize> = up.iter().map(|id| (*id, 0)).collect();
-    let replicas = topics.iter().flat_map(|it| &it.partitions);
-    for broker in replicas.flat_map(|it| &it.replicas) {
+    let replicas = topics.iter().flat_map(|topic| &topic.partitions);
+    for broker in replicas.flat_map(|partition| &partition.replicas) {
         if let Some(count) = load.get_mut(broker) {
             *count = count.saturating_add(1);
         }
@@ -132,11 +133,12 @@ pub fn plan(topics: &[Topic], all: &BTreeSet<u32>, up: &BTreeSet<u32>) -> Plan {
                 let free = load.iter().filter(|(id, _)| !new.contains(id));
                 let Some(id) = free
                     .min_by_key(|(id, count)| (**count, **id))
-                    .map(|it| *it.0)
+                    .map(|entry| *entry.0)
                 else {
                     break;
                 };
-                load.entry(id).and_modify(|it| *it = it.saturating_add(1));
+                load.entry(id)
+                    .and_modify(|count| *count = count.saturating_add(1));
                 new.push(id);
             }
             copies = copies.min(new.len());
@@ -171,23 +173,28 @@ pub fn plan(topics: &[Topic], all: &BTreeSet<u32>, up: &BTreeSet<u32>) -> Plan {
     plan
 }
 
-/// Names the first topic of which a broker should have a complete copy and has none; `None` when it is in sync.
+/// Returns a message naming the first topic that a broker has not caught up on, or `None` if the broker is in sync.
 pub fn missing_on_broker(topics: &[Topic], broker: u32) -> Option<String> {
-    let lacking = |it: &Partition| {
-        it.replicas.contains(&broker) && (it.leader.is_none() || !it.in_sync.contains(&broker))
+    let lacking = |partition: &Partition| {
+        partition.replicas.contains(&broker)
+            && (partition.leader.is_none() || !partition.in_sync.contains(&broker))
     };
-    let topic = topics.iter().find(|it| it.partitions.iter().any(lacking))?;
+    let topic = topics
+        .iter()
+        .find(|topic| topic.partitions.iter().any(lacking))?;
     Some(format!("it has not caught up on topic {}", topic.name))
 }
 
-/// Says which topic takes no messages, and why; `None` when ordering works.
+/// Returns a message naming a topic that rejects writes and the reason, or `None` if all topics are writable.
 pub fn unwritable_topic(topics: &[Topic]) -> Option<String> {
     let short = |topic: &&Topic| {
         let mut all = topic.partitions.iter();
-        all.any(|it| it.leader.is_none() || it.in_sync.len() < topic.min_in_sync)
+        all.any(|partition| {
+            partition.leader.is_none() || partition.in_sync.len() < topic.min_in_sync
+        })
     };
     topics.iter().find(short).map(|topic| {
-        let fewest = topic.partitions.iter().map(|it| it.in_sync.len()).min();
+        let fewest = topic.partitions.iter().map(|partition| partition.in_sync.len()).min();
         format!(
             "topic {} is not writable: {} of its replicas are in sync, but min.insync.replicas is {}",
             topic.name,

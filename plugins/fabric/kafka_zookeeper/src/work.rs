@@ -1,7 +1,7 @@
-//! The operations on running brokers and their ensemble: hooks of create and apply, and two that users run by name.
+//! Operations on running brokers and their ensemble: the hooks of `create` and `apply`, and two operations that users run by name.
 //!
-//! An operation checks the state, does what is missing, and checks again, so the next run finishes one that was killed.
-//! Nothing here restarts a pod: the configuration of a server is rendered, and the host replaces pods one at a time.
+//! Each operation checks the state, does what is missing, and checks again, so the next run completes an interrupted one. No operation
+//! restarts a pod itself: the plugin renders each server's configuration, and the host replaces the pods one at a time.
 
 mod brokers;
 mod members;
@@ -24,24 +24,24 @@ use crate::ensemble::{AddedMember, stored_state};
 use crate::{KAFKA, ZOOKEEPER};
 use chain_plugin_sdk::descriptor::Changes;
 
-/// Gives topics their copies; users run it by name.
+/// The user operation that brings topics to the desired replica count.
 pub const REASSIGN: &str = "topics-reassign";
-/// Takes removed members off the others' lists; users run it by name.
+/// The user operation that drops removed members from the other members' lists.
 pub const FORGET: &str = "zookeeper-forget";
-/// Runs before a member is added.
+/// The hook that runs before a member is added.
 const JOIN: &str = "zookeeper-join";
-/// Runs before brokers and members are removed.
+/// The hook that runs before brokers and members are removed.
 const LEAVE: &str = "brokers-leave";
-/// Runs after brokers, members or channels were added.
+/// The hook that runs after brokers, members or channels were added.
 const SETTLE: &str = "brokers-settle";
-/// Waits until brokers take messages.
+/// The hook that waits until the brokers accept messages.
 const READY: &str = "brokers-ready";
-/// Runs between the restarts of two members.
+/// The health check between member restarts.
 const MEMBER_GATE: &str = "zookeeper-gate";
-/// Runs between the restarts of two brokers.
+/// The health check between broker restarts.
 const BROKER_GATE: &str = "kafka-gate";
 
-/// The operations of the plugin.
+/// Returns the operation entries for the plugin's descriptor.
 pub fn operations() -> Vec<Operation> {
     let operation =
         |name: &str, summary: &str, hook: &str, about: &str, covers: &[&str]| Operation {
@@ -143,8 +143,8 @@ impl Operate for EnsembleOperation {
     }
 }
 
-/// Operations that only check, or that have nothing to do for most chains: a user who may not run programs in pods gets a
-/// warning instead of an error.
+/// Operations that only check, or that have nothing to do on most chains. If the user may not execute commands in pods, they warn
+/// instead of failing.
 const OPTIONAL: [&str; 4] = [SETTLE, READY, MEMBER_GATE, BROKER_GATE];
 
 async fn run(
@@ -156,14 +156,15 @@ async fn run(
     let operation = request.operation.clone();
     match run_operation(&servers, &runner, joined, request).await {
         Err(faults) if OPTIONAL.contains(&operation.as_str()) => {
-            let (unreachable, others): (Diagnostics, Diagnostics) =
-                faults.into_iter().partition(|it| it.code == UNREACHABLE);
+            let (unreachable, others): (Diagnostics, Diagnostics) = faults
+                .into_iter()
+                .partition(|fault| fault.code == UNREACHABLE);
             if !others.is_empty() {
                 return Err(others);
             }
-            let notes = unreachable.into_iter().map(|it| Diagnostic {
+            let notes = unreachable.into_iter().map(|fault| Diagnostic {
                 severity: Severity::Warning,
-                ..it
+                ..fault
             });
             Ok(Report {
                 notes: notes.collect(),
@@ -182,7 +183,7 @@ async fn run_operation(
 ) -> Result<Report, Diagnostics> {
     match request.operation.as_str() {
         REASSIGN => brokers::replicate_topics(servers, runner).await,
-        // Each topic was created with as many copies as the first brokers can hold.
+        // Topics were already created with as many replicas as the initial brokers allow.
         SETTLE if !servers.have_grown => Ok(report(
             "no broker or ZooKeeper server was added",
             &json!({}),
@@ -211,7 +212,7 @@ async fn run_operation(
     }
 }
 
-/// The report of an operation: text for people, a table as JSON.
+/// Builds a report. `text` is for people, and `table` is JSON for programs.
 fn report(text: impl Into<String>, table: &Value) -> Report {
     Report {
         text: text.into(),
@@ -221,7 +222,7 @@ fn report(text: impl Into<String>, table: &Value) -> Report {
     }
 }
 
-/// A report with a warning that tells the user what to run next.
+/// Builds a report with a warning that tells the user what to run next.
 fn report_with(text: &str, hint: &str) -> Report {
     Report {
         notes: vec![warning("brokers", "", text).hint(hint)],

@@ -1,27 +1,29 @@
-//! A model of `ZooKeeper` 3.4 in which empty members outvote a full one, and whatever the pods of an ensemble that grows may
-//! do in it, in any order.
+//! A model of `ZooKeeper` 3.4 in which empty members can outvote the member that has the data. The tests explore every order of pod
+//! events while an ensemble grows.
 //!
-//! As its sources have it: who is on a member's own list has a vote for it; the one with the highest epoch, then the newest
-//! data, then the highest number is elected; all others take over what it has; and a leader counts what anybody
-//! acknowledges who follows it, listed or not.
+//! The rules follow `ZooKeeper`'s source code:
+//! - A member counts only the votes of the members on its own list.
+//! - The member with the highest epoch wins, then the newest data, then the highest ID.
+//! - All followers adopt the leader's data.
+//! - A leader counts acknowledgments from every follower, even one that is not on its list.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::join;
 use super::*;
 
-/// A member as it is rendered.
+/// The rendered configuration of a member.
 #[derive(Debug, Clone)]
 pub struct Told {
-    /// Its `zoo.cfg`.
+    /// The contents of `zoo.cfg`.
     pub config: String,
-    /// Those on its list, as bits.
+    /// The member list, as a bit set.
     list: u8,
-    /// Whether it waits for its turn.
+    /// Whether the member waits for its turn to join.
     waits: bool,
 }
 
-/// What members of an ensemble are told. Those after the first `founders` came later.
+/// Renders the configuration of each of `all` members. Members after the first `founders` were added later.
 pub fn told(founders: u32, all: u32) -> Vec<Told> {
     let session = session_of((founders, all), (1, 1));
     let member = |n: u32| {
@@ -29,8 +31,10 @@ pub fn told(founders: u32, all: u32) -> Vec<Told> {
         let call = TestHost::call(&subject, role::KAFKA, &json!({}), &IMAGES);
         let rendered = session.render(&TestHost::new().at(&call)).unwrap();
         let config = text(&rendered, ZOO_CFG);
-        let lines = config.lines().filter_map(|it| it.strip_prefix("server."));
-        let numbers = lines.map(|it| it.split('=').next().unwrap().parse::<u8>().unwrap());
+        let lines = config
+            .lines()
+            .filter_map(|line| line.strip_prefix("server."));
+        let numbers = lines.map(|entry| entry.split('=').next().unwrap().parse::<u8>().unwrap());
         Told {
             list: numbers.fold(0, |list, number| list | 1 << (number - 1)),
             waits: fixture::container(&rendered, ZOOKEEPER)
@@ -48,27 +52,27 @@ const DURING: u8 = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct Member {
-    /// Whether it runs, and as it is to be at the end.
+    /// Whether the member is running. `renewed` is whether it has the new configuration.
     runs: bool,
     renewed: bool,
     epoch: u8,
-    /// Which writes it has.
+    /// The writes that the member has, as a bit set.
     data: u8,
-    /// Whom it follows; itself when it leads.
+    /// The leader that the member follows, or the member itself if it leads.
     leader: u8,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct State {
     members: Vec<Member>,
-    /// Writes that were told to be done.
+    /// The writes that were acknowledged, as a bit set.
     written: u8,
 }
 
 struct Model {
     old: Vec<Told>,
     new: Vec<Told>,
-    /// What the script decides, by the member and what the others answer.
+    /// Cached decisions of the join script, by member and by the other members' answers.
     turns: HashMap<(usize, Vec<&'static str>), bool>,
 }
 
@@ -88,16 +92,16 @@ impl Model {
 
     fn followers(state: &State, leader: usize) -> u8 {
         let all = state.members.iter().enumerate();
-        all.filter(|(_, it)| it.runs && usize::from(it.leader) == leader)
+        all.filter(|(_, member)| member.runs && usize::from(member.leader) == leader)
             .fold(0, |all, (n, _)| all | 1 << n)
     }
 
     fn serves(&self, state: &State, n: usize) -> bool {
-        let it = state.members[n];
-        it.runs && it.leader != NOBODY
+        let member = state.members[n];
+        member.runs && member.leader != NOBODY
     }
 
-    /// Leaders whom too few follow give up.
+    /// Makes leaders without a majority step down.
     fn settle(&self, state: &mut State) {
         for leader in 0..state.members.len() {
             let all = Self::followers(state, leader);
@@ -112,7 +116,7 @@ impl Model {
         }
     }
 
-    /// A member starts, as it was or as it is to be.
+    /// Starts a member with its old or its new configuration.
     fn start(&self, state: &State, n: usize, renewed: bool) -> State {
         let mut next = state.clone();
         next.members[n] = Member {
@@ -128,7 +132,7 @@ impl Model {
         next
     }
 
-    /// It falls, and comes back. Who has no data waits for its turn again.
+    /// Crashes and restarts a member. A member without data waits for its turn again.
     fn restart(&self, state: &State, n: usize, renewed: bool) -> State {
         if renewed && self.new[n].waits && state.members[n].data == 0 {
             let mut next = state.clone();
@@ -152,7 +156,7 @@ impl Model {
         if !self.new[n].waits {
             return true;
         }
-        let answers: Vec<&'static str> = (0..n).map(|it| self.answer(state, it)).collect();
+        let answers: Vec<&'static str> = (0..n).map(|other| self.answer(state, other)).collect();
         let config = &self.new[n].config;
         let key = (n, answers.clone());
         *self.turns.entry(key).or_insert_with(|| {
@@ -161,7 +165,7 @@ impl Model {
         })
     }
 
-    /// Whatever may happen next; what went wrong when data is lost.
+    /// Returns all possible next states, or an error if data was lost.
     fn next(&mut self, state: &State) -> Result<Vec<State>, String> {
         let count = state.members.len();
         let mut all = Vec::new();
@@ -173,7 +177,7 @@ impl Model {
                 }
                 continue;
             }
-            // It is restarted, with its new list or because it fell.
+            // The member restarts, either to get its new list or after a crash.
             all.push(self.restart(state, n, true));
             if !member.renewed {
                 all.push(self.restart(state, n, false));
@@ -189,8 +193,8 @@ impl Model {
                     if state.written & DURING == 0 && enough && self.is_majority(state, n, who) {
                         let mut next = state.clone();
                         next.written |= DURING;
-                        for (it, member) in next.members.iter_mut().enumerate() {
-                            member.data |= if who & 1 << it == 0 { 0 } else { DURING };
+                        for (index, member) in next.members.iter_mut().enumerate() {
+                            member.data |= if who & 1 << index == 0 { 0 } else { DURING };
                         }
                         all.push(next);
                     }
@@ -207,7 +211,7 @@ impl Model {
         Ok(all)
     }
 
-    /// It follows whom a majority of its own list follows.
+    /// Adds the states in which member `n` follows a leader that a majority of its own list follows.
     fn follow(&self, state: &State, n: usize, all: &mut Vec<State>) {
         for leader in 0..state.members.len() {
             let votes = Self::followers(state, leader) & self.list(state, n);
@@ -226,7 +230,7 @@ impl Model {
         }
     }
 
-    /// Any of those who look for a leader may hear of each other first.
+    /// Adds the outcome of every possible election. Any subset of the leaderless members may reach each other first.
     fn elect(&self, state: &State, all: &mut Vec<State>) {
         let looks = |n: usize| state.members[n].runs && state.members[n].leader == NOBODY;
         let count = state.members.len();
@@ -256,10 +260,10 @@ impl Model {
     }
 }
 
-/// Only the order of epochs counts.
+/// Normalizes the epochs, because only their order matters.
 fn plain(mut state: State) -> State {
     let epochs: BTreeMap<u8, u8> = {
-        let mut all: Vec<u8> = state.members.iter().map(|it| it.epoch).collect();
+        let mut all: Vec<u8> = state.members.iter().map(|member| member.epoch).collect();
         all.sort_unstable();
         all.dedup();
         all.into_iter().zip(0..).collect()
@@ -270,8 +274,7 @@ fn plain(mut state: State) -> State {
     state
 }
 
-/// Goes through all that can happen while an ensemble of `old` becomes one of `new`: how many states there are, or how data
-/// is lost.
+/// Explores all states while the ensemble changes from `old` to `new`. Returns the number of states, or describes how data is lost.
 fn explore(old: Vec<Told>, new: Vec<Told>) -> Result<usize, String> {
     let before = old.len();
     let member = |n: usize| Member {
@@ -300,10 +303,10 @@ fn explore(old: Vec<Told>, new: Vec<Told>) -> Result<usize, String> {
             }
         }
     }
-    let whole = |it: &State| {
-        let leader = it.members[0].leader;
-        let mut all = it.members.iter();
-        leader != NOBODY && all.all(|it| it.renewed && it.leader == leader)
+    let whole = |state: &State| {
+        let leader = state.members[0].leader;
+        let mut all = state.members.iter();
+        leader != NOBODY && all.all(|member| member.renewed && member.leader == leader)
     };
     assert!(seen.iter().any(whole), "they never come together");
     Ok(seen.len())
@@ -317,14 +320,14 @@ fn an_ensemble_that_grows_loses_nothing_whatever_restarts_when() {
     }
 }
 
-/// The model can fail: members that begin at once, as founders do, outvote the one that has the data; and a single one makes
-/// a leader of three take for written what the two others lack.
+/// Shows that the model can detect data loss. New members that start immediately, like founders, outvote the member that has the data.
+/// Even one new member lets the leader of three acknowledge a write that the other two lack.
 #[test]
 fn members_that_do_not_wait_for_their_turn_lose_data() {
     for (before, after) in [(1, 3), (3, 4)] {
         let lost = explore(told(before, before), told(after, after)).unwrap_err();
         assert!(lost.contains("leads without all data"), "{lost}");
     }
-    // One more than one is no majority without it.
+    // Growing from one to two is safe: the new member cannot form a majority alone.
     assert!(explore(told(1, 1), told(2, 2)).is_ok());
 }

@@ -1,4 +1,4 @@
-//! Brokers and members come and go, and messages are taken all the while.
+//! Tests that topics stay writable while brokers and members are added and removed.
 
 use super::pods::{Pods, Shown};
 use super::*;
@@ -24,19 +24,19 @@ fn topics_get_their_copies_before_more_is_asked_of_them() {
     pods.run("brokers-settle", CHAIN).unwrap();
     assert!(pods.refused.is_empty(), "{:?}", pods.refused);
     assert_eq!(copies(&pods, "mychannel"), (vec![0, 1, 2], Some(2)));
-    // New copies go where the fewest are.
+    // New replicas go to the brokers with the fewest replicas.
     assert_eq!(copies(&pods, "testchainid"), (vec![0, 3, 1], Some(2)));
-    // Once more: nothing is to do.
+    // A second run changes nothing.
     let before = pods.topics.clone();
     pods.run("topics-reassign", CHAIN).unwrap();
     assert_eq!(pods.topics, before);
-    // One broker may be away now.
+    // The topics now tolerate the loss of one broker.
     pods.brokers.remove(&0);
     pods.look();
     assert!(pods.refused.is_empty(), "{:?}", pods.refused);
 }
 
-/// The model can fail: what brokers that were there from the beginning are told stops topics with one copy.
+/// Shows that the model can detect an outage. With the configuration for four initial brokers, a single-replica topic rejects writes.
 #[test]
 fn a_topic_with_one_copy_takes_nothing_when_two_are_asked_for() {
     let mut pods = Pods::of(topology((1, 1), (4, 4)), &[CHANNEL]);
@@ -52,7 +52,7 @@ fn a_topic_with_one_copy_takes_nothing_when_two_are_asked_for() {
         hint,
         "to replicate the topics, run: kubectl chain run topics-reassign --chain demo"
     );
-    // A chain that stands still so is brought back by that.
+    // `topics-reassign` repairs a chain that halted this way.
     pods.run("topics-reassign", CHAIN).unwrap();
     assert_eq!(copies(&pods, "mychannel"), (vec![0, 1, 2], None));
     pods.run("brokers-ready", CHAIN).unwrap();
@@ -86,7 +86,7 @@ fn a_broker_goes_when_nothing_lies_on_it() {
     pods.run("brokers-leave", CHAIN).unwrap();
     assert_eq!(copies(&pods, "a"), (vec![1, 2, 0], None));
     assert_eq!(copies(&pods, "b"), (vec![0, 1, 2], None));
-    // With one broker a topic must ask for less before it has less.
+    // When scaling down to one broker, `min.insync.replicas` must be lowered before replicas are removed.
     pods.topology = topology((1, 1), (1, 1));
     pods.run("brokers-leave", CHAIN).unwrap();
     assert_eq!(copies(&pods, "a"), (vec![0], Some(1)));
@@ -131,12 +131,12 @@ fn restarted_ones_are_waited_for() {
         why.contains("the ensemble does not include zookeeper1 yet"),
         "{why}"
     );
-    // One with a longer list cannot follow the others before they have it.
+    // A member with a longer list cannot follow the others until they have the same list.
     pods.topology = topology((3, 5), (4, 4));
     assert!(pods.run("zookeeper-gate", member).is_ok());
 }
 
-/// Who could apply a chain before there was anything to look at still can.
+/// Users who could apply a chain before these checks existed still can.
 #[test]
 fn who_may_not_look_is_told_so_where_nothing_hangs_on_it() {
     let mut pods = Pods::of(topology((3, 3), (3, 4)), &[CHANNEL]);
@@ -228,7 +228,7 @@ fn members_go_while_those_that_stay_are_a_majority() {
         hint.contains("kubectl chain run zookeeper-forget --chain demo"),
         "{hint}"
     );
-    // The others still count it, so nothing of theirs changes while it may still run.
+    // The other members still list the removed member, so their configuration does not change while it may be running.
     let list = |pods: &Pods| {
         let state = serde_json::from_str(&pods.state[CHAIN]).unwrap();
         let host = TestHost::new().state(CHAIN, &state);
@@ -248,7 +248,7 @@ fn members_go_while_those_that_stay_are_a_majority() {
     assert!(!list(&pods).contains(gone), "{}", list(&pods));
 }
 
-/// Each of two has all data, and the one that goes cannot serve alone.
+/// With two members, each has all data, and the removed member cannot serve alone.
 #[test]
 fn the_last_but_one_member_goes_at_once() {
     let mut pods = Pods::of(topology((2, 2), (1, 1)), &[]);

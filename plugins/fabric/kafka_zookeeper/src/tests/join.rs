@@ -1,20 +1,20 @@
-//! The script that starts an added member, run as it is, with others who answer what the test says.
+//! Tests the start script of an added member against fake responses from the other members.
 
 use std::fs;
 use std::process::Command;
 
 use super::ensemble::told;
 
-/// Nobody listens.
+/// The response when nothing listens on the port.
 pub const NOTHING: &str = "";
-/// It runs and has no part in an ensemble.
+/// The response of a member that is running but not part of an ensemble.
 pub const SILENT: &str = "This ZooKeeper instance is not currently serving requests\n";
-/// It serves, with as many on its list as the one that asks has on its own.
+/// Stands for a serving member whose list is as long as the caller's.
 pub const SAME_LIST: &str = "same";
-/// It serves, with others on its list.
+/// The response of a serving member that has a different list.
 pub const OTHER_LIST: &str = "serverId=1\ninitLimit=10\nsyncLimit=5\n";
 
-/// What the script calls: a neighbour's answer is a file, and stays as it is, so only silence can come to an end.
+/// Fakes the commands that the script calls. Each member's response is a constant file, so only the wait for a silent member can end.
 const AROUND: &str = r#"
 timeout() {
 	local answer=
@@ -24,14 +24,16 @@ timeout() {
 sleep() { [ "$silent" -gt 0 ] && [ "$silent" -lt 9 ] || exit 7; }
 "#;
 
-/// Runs the script of member `number` with what those before it answer to `conf`; whether it starts the server, and what it
-/// says.
+/// Runs the script as member `number`. `answers` holds the earlier members' responses to `conf`. Returns whether the script starts the
+/// server, and its output.
 fn run(config: &str, number: u32, answers: &[&str], has_data: bool) -> (bool, String) {
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| folder.path().join(name);
-    let limit = config.lines().find(|it| it.starts_with("initLimit="));
+    let limit = config.lines().find(|line| line.starts_with("initLimit="));
     let same = format!("serverId=1\n{}\nsyncLimit=5\n", limit.unwrap());
-    let hosts = config.lines().filter_map(|it| it.strip_prefix("server."));
+    let hosts = config
+        .lines()
+        .filter_map(|line| line.strip_prefix("server."));
     for (host, answer) in hosts.zip(answers) {
         let host = host.split(['=', ':']).nth(1).unwrap();
         let answer = if *answer == SAME_LIST { &same } else { *answer };
@@ -39,7 +41,7 @@ fn run(config: &str, number: u32, answers: &[&str], has_data: bool) -> (bool, St
     }
     fs::write(at("zoo.cfg"), config).unwrap();
     fs::create_dir(at("version-2")).unwrap();
-    // What a member writes that never had a part.
+    // A member that has never joined an ensemble writes epoch 0.
     fs::write(at("version-2/currentEpoch"), "0").unwrap();
     if has_data {
         fs::write(at("version-2/snapshot.5"), "").unwrap();
@@ -62,7 +64,7 @@ fn run(config: &str, number: u32, answers: &[&str], has_data: bool) -> (bool, St
     (starts, said)
 }
 
-/// Whether a member without data starts.
+/// Returns whether a member without data starts.
 pub fn starts(config: &str, number: u32, answers: &[&str]) -> bool {
     run(config, number, answers, false).0
 }
@@ -70,7 +72,7 @@ pub fn starts(config: &str, number: u32, answers: &[&str]) -> bool {
 #[test]
 fn a_member_waits_until_those_before_it_know_it_and_serve() {
     let config = &told(1, 3)[0].config;
-    // The second is needed for a majority, so it starts when the first has the new list, and cannot serve.
+    // The second member is needed for a majority. It starts once the first has the new list, even though the first cannot serve yet.
     for (answer, expected) in [
         (NOTHING, false),
         (OTHER_LIST, false),

@@ -1,6 +1,6 @@
-//! Brokers and members as operations find them: programs in containers, over a model of what these would show.
+//! A model of brokers and `ZooKeeper` members that answers the commands that operations run in their containers.
 //!
-//! A topic with fewer complete copies than it asks for takes no messages, and the model notes when that happens.
+//! A topic with fewer in-sync replicas than `min.insync.replicas` rejects writes, and the model records when that happens.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -12,57 +12,58 @@ use plugin_pods::fixture::request as request_for;
 
 use super::*;
 
-/// What one look of the model's clock takes, in milliseconds.
+/// How far the model's clock advances per turn, in milliseconds.
 const TURN: u64 = 10;
 
-/// A partition of the only kind there is: one to a topic.
+/// A topic, which always has exactly one partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Topic {
     pub replicas: Vec<u32>,
     pub in_sync: BTreeSet<u32>,
-    /// Brokers that it gets, and how many looks that still takes.
+    /// The target brokers of a running reassignment, and the number of turns that it still takes.
     pub gets: Option<(Vec<u32>, u32)>,
-    /// What was set for it alone.
+    /// The topic's own `min.insync.replicas`, if set.
     pub min: Option<usize>,
 }
 
-/// How a member shows itself.
+/// The state that a member reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shown {
     Absent,
     Silent,
-    /// With how many ticks as `initLimit`; none of one that is alone.
+    /// The member is serving and reports this `initLimit`. A standalone member reports none.
     Serves(Option<usize>),
 }
 
-/// The model.
+/// The state of all brokers, members and topics.
 #[derive(Debug, Clone)]
 pub struct Pods {
     pub topology: Topology,
     pub state: BTreeMap<String, String>,
     pub members: BTreeMap<String, Shown>,
-    /// Hosts that still answer, though they are in no topology.
+    /// Hosts that still respond although they are not in the topology.
     pub strangers: BTreeSet<String>,
-    /// The list in the members' files.
+    /// The member list in the members' configuration files.
     pub list: Vec<u32>,
     pub brokers: BTreeSet<u32>,
     pub topics: BTreeMap<String, Topic>,
-    /// What the brokers' own file says.
+    /// The `min.insync.replicas` in the brokers' configuration file.
     pub min: usize,
-    /// Topics that took no messages at some time.
+    /// The topics that rejected writes at some point.
     pub refused: BTreeSet<String>,
-    /// Whether a broker that gets a copy never has all of it.
+    /// Whether new replicas never catch up.
     pub is_slow: bool,
     pub amended: Vec<String>,
     pub now: u64,
-    /// How many steps the process lives.
+    /// The number of steps after which the process is killed.
     pub lives: usize,
-    /// Whether the user may run programs in pods.
+    /// Whether the user may execute commands in pods.
     pub may_exec: bool,
 }
 
 impl Pods {
-    /// All serve, each topic has the copies that `topics` says, and brokers are told what is rendered for them.
+    /// Creates a model in which all members serve, each topic has the given replicas, and the brokers have their rendered
+    /// configuration.
     pub fn of(topology: Topology, topics: &[(&str, &[u32])]) -> Self {
         let session = KafkaZooKeeper::open(topology.clone()).unwrap();
         let call = TestHost::call("kafka/kafka0", role::KAFKA, &json!({}), &IMAGES);
@@ -70,9 +71,12 @@ impl Pods {
         let told = text(&rendered, SERVER_PROPERTIES);
         let mut told = told
             .lines()
-            .filter_map(|it| it.strip_prefix("min.insync.replicas="));
+            .filter_map(|line| line.strip_prefix("min.insync.replicas="));
         let of = |kind: &str| {
-            let all = topology.subjects.iter().filter(|it| it.kind == kind);
+            let all = topology
+                .subjects
+                .iter()
+                .filter(|subject| subject.kind == kind);
             all.cloned().collect::<Vec<Subject>>()
         };
         let topic = |brokers: &[u32]| Topic {
@@ -86,10 +90,13 @@ impl Pods {
             list: members.iter().map(number).collect(),
             members: members
                 .into_iter()
-                .map(|it| (it.id, Shown::Serves(Some(10))))
+                .map(|member| (member.id, Shown::Serves(Some(10))))
                 .collect(),
             strangers: BTreeSet::new(),
-            brokers: of(kind::KAFKA).iter().map(|it| it.ordinal).collect(),
+            brokers: of(kind::KAFKA)
+                .iter()
+                .map(|broker| broker.ordinal)
+                .collect(),
             topics: topics
                 .iter()
                 .map(|(name, brokers)| ((*name).to_owned(), topic(brokers)))
@@ -105,7 +112,7 @@ impl Pods {
         }
     }
 
-    /// Notes who takes no messages now.
+    /// Records the topics that currently reject writes.
     pub fn look(&mut self) {
         for (name, topic) in &self.topics {
             let min = topic.min.unwrap_or(self.min);
@@ -116,7 +123,7 @@ impl Pods {
         }
     }
 
-    /// Copies come on.
+    /// Advances the running reassignments by one turn.
     fn pass(&mut self) {
         for topic in self.topics.values_mut().filter(|_| !self.is_slow) {
             match topic.gets.take() {
@@ -140,11 +147,15 @@ impl Pods {
         for (name, topic) in &self.topics {
             let own = topic
                 .min
-                .map(|it| format!("min.insync.replicas={it},retention.ms=-1"));
+                .map(|count| format!("min.insync.replicas={count},retention.ms=-1"));
             let mut replicas = topic.replicas.clone();
-            // While they are moved, the old ones and the new ones are named.
-            let more = topic.gets.iter().flat_map(|it| &it.0).copied();
-            replicas.extend(more.filter(|it| !topic.replicas.contains(it)));
+            // During a reassignment, Kafka lists both the old and the new replicas.
+            let more = topic
+                .gets
+                .iter()
+                .flat_map(|reassignment| &reassignment.0)
+                .copied();
+            replicas.extend(more.filter(|broker| !topic.replicas.contains(broker)));
             let in_sync: Vec<u32> = topic.in_sync.intersection(&self.brokers).copied().collect();
             let leader = in_sync
                 .first()
@@ -163,13 +174,13 @@ impl Pods {
     }
 
     fn reassign(&mut self, file: &[u8]) -> String {
-        if self.topics.values().any(|it| it.gets.is_some()) {
+        if self.topics.values().any(|topic| topic.gets.is_some()) {
             return "There is an existing assignment running.\n".to_owned();
         }
         let file: Value = serde_json::from_slice(file).unwrap();
         for part in file["partitions"].as_array().unwrap() {
             let brokers: Vec<u32> = serde_json::from_value(part["replicas"].clone()).unwrap();
-            if brokers.iter().any(|it| !self.brokers.contains(it)) {
+            if brokers.iter().any(|broker| !self.brokers.contains(broker)) {
                 return "Partitions reassignment failed due to The proposed assignment contains non-existent brokerIDs\n".to_owned();
             }
             let topic = self
@@ -204,7 +215,7 @@ impl Pods {
                 return Ok((0, list.collect()));
             }
             if script.contains("echo \"$host\"") {
-                let mut hosts = args.iter().filter(|it| self.strangers.contains(*it));
+                let mut hosts = args.iter().filter(|host| self.strangers.contains(*host));
                 return Ok((0, hosts.next().cloned().unwrap_or_default()));
             }
             assert!(script.contains("srvr conf"), "{script}");
@@ -267,11 +278,14 @@ impl Pods {
         })
     }
 
-    /// Runs an operation to its end; nothing when the process is killed before.
+    /// Runs an operation to completion. Returns `None` if the process is killed first.
     pub fn life(&mut self, operation: &str, subject: &str) -> Option<Result<Report, Diagnostics>> {
-        let host = self.state.iter().fold(TestHost::new(), |host, (id, it)| {
-            host.state(id, &serde_json::from_str(it).unwrap())
-        });
+        let host = self
+            .state
+            .iter()
+            .fold(TestHost::new(), |host, (id, stored)| {
+                host.state(id, &serde_json::from_str(stored).unwrap())
+            });
         let request = Request {
             now_ms: self.now,
             seed: vec![0; 32],
@@ -301,7 +315,7 @@ impl Pods {
         }
     }
 
-    /// The same, by a process that lives.
+    /// Like [`Self::life`], but the process is never killed.
     pub fn run(&mut self, operation: &str, subject: &str) -> Result<Report, Diagnostics> {
         self.lives = usize::MAX;
         self.life(operation, subject).unwrap()

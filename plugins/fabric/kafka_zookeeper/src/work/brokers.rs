@@ -1,4 +1,4 @@
-//! The brokers: copies of topics, and whether messages are taken.
+//! Operations on brokers: replicating topics, and checking that they are writable.
 
 use std::collections::BTreeSet;
 
@@ -13,14 +13,14 @@ use super::retry::{COPY_LIMIT_MS, STALL_LIMIT_MS, start_retry};
 use super::servers::{Server, Servers};
 use crate::topics::{self, Plan, Topic, plan};
 
-/// How long a broker may take to get what it missed, in milliseconds.
+/// How long a broker may take to catch up, in milliseconds.
 const CATCH_UP_LIMIT_MS: u64 = 900_000;
 
 fn numbers(up: &[&Server]) -> BTreeSet<u32> {
-    up.iter().map(|it| it.number).collect()
+    up.iter().map(|broker| broker.number).collect()
 }
 
-/// Gives each topic as many copies as the brokers can hold, and then sets `min.insync.replicas` to all but one of them.
+/// Gives each topic as many replicas as the brokers allow, and then sets `min.insync.replicas` to one less than that.
 pub async fn replicate_topics(
     servers: &Servers,
     runner: &StepRunner,
@@ -54,8 +54,8 @@ pub async fn replicate_topics(
     }
 }
 
-/// Does those parts of a plan that can be done now. Returns what has to be waited for before the rest, or `None` when all
-/// is done.
+/// Applies the parts of a plan that are possible now. Returns what the remaining parts are waiting for, or `None` if the plan is
+/// complete.
 async fn apply_plan(
     servers: &Servers,
     runner: &StepRunner,
@@ -87,7 +87,7 @@ fn topics_report(topics: &[Topic]) -> Report {
         let brokers: BTreeSet<u32> = topic
             .partitions
             .iter()
-            .flat_map(|it| it.replicas.iter().copied())
+            .flat_map(|partition| partition.replicas.iter().copied())
             .collect();
         let brokers: Vec<String> = brokers.iter().map(ToString::to_string).collect();
         (topic.name.clone(), brokers.join(", "))
@@ -105,7 +105,7 @@ fn topics_report(topics: &[Topic]) -> Report {
     report(text, &json!(lines))
 }
 
-/// Moves topics away from brokers that are about to be removed, while these still run.
+/// Moves replicas off the brokers that are about to be removed, while those brokers are still running.
 pub async fn prepare_removal(servers: &Servers, runner: &StepRunner) -> Result<(), Diagnostics> {
     let up = servers.running_brokers(runner).await?;
     if up.is_empty() {
@@ -121,8 +121,9 @@ pub async fn prepare_removal(servers: &Servers, runner: &StepRunner) -> Result<(
     loop {
         let why = match servers.topics(runner, &up).await {
             Ok(topics) => {
-                let mut partitions = topics.iter().flat_map(|it| &it.partitions);
-                let stays = partitions.all(|it| it.replicas.iter().all(|id| all.contains(id)));
+                let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+                let stays = partitions
+                    .all(|partition| partition.replicas.iter().all(|id| all.contains(id)));
                 if !stays {
                     return replicate_topics(servers, runner).await.map(drop);
                 }
@@ -141,14 +142,14 @@ pub async fn prepare_removal(servers: &Servers, runner: &StepRunner) -> Result<(
     }
 }
 
-/// Waits until a broker that was restarted has all messages of its topics.
+/// Waits until a restarted broker has caught up on all its topics.
 pub async fn gate(
     servers: &Servers,
     runner: &StepRunner,
     subject: &str,
 ) -> Result<Report, Diagnostics> {
     let up = servers.running_brokers(runner).await?;
-    let Some(own) = up.iter().find(|it| it.subject == subject) else {
+    let Some(own) = up.iter().find(|broker| broker.subject == subject) else {
         return Ok(report("the broker has no pod", &json!({})));
     };
     let mut retry = start_retry(runner);
@@ -172,7 +173,7 @@ pub async fn gate(
     }
 }
 
-/// Waits until every topic takes messages, and every broker that runs has what it should.
+/// Waits until every topic is writable, and every running broker has caught up.
 pub async fn wait_until_writable(
     servers: &Servers,
     runner: &StepRunner,
@@ -214,7 +215,11 @@ pub async fn wait_until_writable(
 fn writable_report(servers: &Servers, plan: &Plan) -> Report {
     let mut report = report("the brokers accept messages for all channels", &json!({}));
     if !plan.reassigned.is_empty() {
-        let topics: BTreeSet<&str> = plan.reassigned.iter().map(|it| it.0.as_str()).collect();
+        let topics: BTreeSet<&str> = plan
+            .reassigned
+            .iter()
+            .map(|entry| entry.0.as_str())
+            .collect();
         let topics: Vec<&str> = topics.into_iter().collect();
         let message = format!(
             "topics have fewer replicas than the brokers allow: {}",

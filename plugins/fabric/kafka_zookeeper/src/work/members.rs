@@ -1,4 +1,4 @@
-//! The ensemble: who joins it, who leaves, and whether all serve.
+//! Operations on the `ZooKeeper` ensemble: adding and removing members, and checking that all members serve.
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Act, Diagnostics, Report};
@@ -17,11 +17,11 @@ use crate::ensemble::{AddedMember, DepartedMembers};
 const SHORT_LIMIT_MS: u64 = 20_000;
 
 fn names(all: &[&Server]) -> String {
-    let names: Vec<&str> = all.iter().map(|it| it.name.as_str()).collect();
+    let names: Vec<&str> = all.iter().map(|server| server.name.as_str()).collect();
     names.join(", ")
 }
 
-/// The members that have a pod and do not serve, and the number of those that serve.
+/// Returns the members that have a pod but do not serve, and the number of members that do serve.
 async fn members_not_serving<'a>(
     servers: &'a Servers,
     runner: &StepRunner,
@@ -36,7 +36,7 @@ async fn members_not_serving<'a>(
     Ok((silent.map(|(member, _)| *member).collect(), serve.count()))
 }
 
-/// Waits until all members that have a pod serve. A new one gets all data before it serves.
+/// Waits until every member that has a pod is serving. A new member synchronizes all data before it serves.
 pub async fn wait_until_all_serve(
     servers: &Servers,
     runner: &StepRunner,
@@ -56,8 +56,8 @@ pub async fn wait_until_all_serve(
     }
 }
 
-/// Waits until a restarted member serves again. It returns early when the others still have an older list: the member cannot
-/// serve before they restart with its list, since too few members on its own list follow the leader.
+/// Waits until a restarted member serves again. Returns early if the other members still have an older list. The member cannot serve
+/// until they restart with the new list, because too few members on its own list follow the leader.
 pub async fn gate(
     servers: &Servers,
     runner: &StepRunner,
@@ -94,7 +94,8 @@ pub async fn gate(
     }
 }
 
-/// Records that a member is added to a running ensemble, unless its pod exists already: then it has its data and its vote.
+/// Records that a member is being added to a running ensemble. Does nothing if its pod exists, because it then already has its data and
+/// its vote.
 pub async fn join(
     servers: &Servers,
     runner: &StepRunner,
@@ -103,7 +104,7 @@ pub async fn join(
 ) -> Result<Report, Diagnostics> {
     let name = subject.rsplit('/').next().unwrap_or(subject);
     let state = servers.member_state(runner, subject).await;
-    if state.map_err(|it| servers.unreachable(&it))? != MemberState::Absent {
+    if state.map_err(|failure| servers.unreachable(&failure))? != MemberState::Absent {
         return Ok(report(format!("{name} already exists"), &json!({})));
     }
     let joined = AddedMember {
@@ -114,8 +115,8 @@ pub async fn join(
     Ok(report(text, &json!({})))
 }
 
-/// Checks that the remaining members can do without those that are about to be removed. The removed ones stay on the list of
-/// the others, which need as many votes as before, until [`forget`].
+/// Checks that the remaining members keep quorum without the members that are about to be removed. Removed members stay on the list
+/// until [`forget`] runs, so the quorum size does not change yet.
 pub async fn prepare_removal(
     servers: &Servers,
     runner: &StepRunner,
@@ -128,13 +129,22 @@ pub async fn prepare_removal(
         );
         return Err(refuse_with("zookeeper", "", message, hint));
     };
-    let stays = |member: &Member| servers.members.iter().any(|it| it.number == member.id);
-    let departed: Vec<Member> = listed.iter().filter(|it| !stays(it)).cloned().collect();
+    let stays = |member: &Member| {
+        servers
+            .members
+            .iter()
+            .any(|server| server.number == member.id)
+    };
+    let departed: Vec<Member> = listed
+        .iter()
+        .filter(|member| !stays(member))
+        .cloned()
+        .collect();
     let (before, after) = (listed.len(), servers.members.len());
     if departed.is_empty() {
         return Ok(report("no ZooKeeper server is being removed", &json!({})));
     }
-    // Of two each has all data, and none serves alone: the first can go on by itself at once.
+    // With two members, each has all data and neither serves alone, so the first can switch to standalone immediately.
     if before == 2 {
         return Ok(report("one ZooKeeper server remains", &json!({})));
     }
@@ -184,7 +194,7 @@ pub async fn prepare_removal(
     Ok(report_with(&text, &hint))
 }
 
-/// Takes removed members off the list of the others, which restart one after the other.
+/// Drops removed members from the list of the other members, which then restart one at a time.
 pub async fn forget(servers: &Servers, runner: &StepRunner) -> Result<Report, Diagnostics> {
     if servers.departed.is_empty() {
         return Ok(report(
@@ -209,9 +219,13 @@ pub async fn forget(servers: &Servers, runner: &StepRunner) -> Result<Report, Di
         }
     }
     remember(runner, CHAIN, json!(DepartedMembers::default()).to_string()).await?;
-    // An empty change of the spec makes the host render again, with the state that was just stored.
+    // An empty amendment makes the host render again, using the state that was just stored.
     act(runner, CHAIN, Act::Amend("{}".to_owned())).await?;
-    let hosts: Vec<&str> = servers.departed.iter().map(|it| it.host.as_str()).collect();
+    let hosts: Vec<&str> = servers
+        .departed
+        .iter()
+        .map(|member| member.host.as_str())
+        .collect();
     let text = format!(
         "removed {} from the ZooKeeper member list",
         hosts.join(", ")
@@ -227,5 +241,5 @@ async fn act(runner: &StepRunner, on: &str, act: Act) -> Result<(), Diagnostics>
     let step = step(on, "", 0, act);
     let answer = runner.act(step).await.answer;
     let failed = |message| refuse_with("zookeeper", "", message, "run the same command again");
-    answer.map(drop).map_err(|it| failed(it.message))
+    answer.map(drop).map_err(|failure| failed(failure.message))
 }

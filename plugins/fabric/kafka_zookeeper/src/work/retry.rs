@@ -2,14 +2,14 @@
 
 use chain_plugin_sdk::async_operation::{Retry, StepRunner};
 
-/// How long the same reason may hold before a wait ends as failed, in milliseconds. Elections, and timeouts of brokers that
-/// stopped, take up to 30 seconds.
+/// How long a wait may make no progress before it fails, in milliseconds. Elections and the timeouts of stopped brokers take up to 30
+/// seconds.
 pub const STALL_LIMIT_MS: u64 = 120_000;
-/// How long to wait for brokers that copy partitions, in milliseconds. They keep copying after that.
+/// How long to wait for brokers to copy partitions, in milliseconds. The copying continues after the wait ends.
 pub const COPY_LIMIT_MS: u64 = 3_600_000;
-/// Time between two lines of progress, in milliseconds.
+/// The interval between progress messages, in milliseconds.
 const PROGRESS_INTERVAL_MS: u64 = 10_000;
-/// The first and the longest pause between two checks, in milliseconds.
+/// The initial and the maximum polling interval, in milliseconds.
 const PAUSES_MS: (u32, u32) = (500, 5_000);
 
 /// Starts a loop with growing pauses and periodic progress messages.

@@ -1,4 +1,4 @@
-//! The brokers and the ensemble as operations reach them: by programs in their containers.
+//! Queries and changes brokers and `ZooKeeper` members by running commands in their containers.
 
 use std::collections::BTreeSet;
 
@@ -12,38 +12,39 @@ use crate::config::Member;
 use crate::topics::{self, Topic};
 use crate::{KAFKA, ZOOKEEPER, ensemble};
 
-/// Longest wait for an answer of a server itself, in milliseconds.
+/// The timeout for a direct request to a server, in milliseconds.
 const SERVER_TIMEOUT_MS: u32 = 10_000;
-/// Longest wait for one of Kafka's tools, each of which starts a Java machine, in milliseconds.
+/// The timeout for a Kafka tool, in milliseconds. Each tool starts a JVM.
 const TOOL_TIMEOUT_MS: u32 = 60_000;
 
-/// Asks a member for `srvr` and `conf`. One that does not serve says so; one that waits in `join.sh` does not listen.
+/// Sends `srvr` and `conf` to a member. A member that is not serving reports that; a member that is waiting in `join.sh` does not
+/// listen.
 const STATUS_SCRIPT: &str = "for word in srvr conf; do
 	exec 3<>/dev/tcp/127.0.0.1/2181 || exit
 	printf $word >&3
 	cat <&3
 done";
-/// Prints the list of members with which a member was started.
+/// Prints the member list that a member was started with.
 const MEMBER_LIST_SCRIPT: &str = "grep ^server /conf/zoo.cfg";
-/// Prints those of its arguments, host names, at which a `ZooKeeper` listens.
+/// Takes host names as arguments, and prints each host on which `ZooKeeper` is listening.
 const PORT_CHECK_SCRIPT: &str = r#"for host; do
 	timeout 3 bash -c 'exec 3<>"/dev/tcp/$0/2181"' "$host" 2>/dev/null && echo "$host"
 done
 true"#;
-/// Does nothing: whether it runs shows whether there is a container.
+/// Does nothing. It succeeds only if the container exists.
 const NO_OP_SCRIPT: &str = "true";
-/// Comes before each of Kafka's tools: they log to stderr, and take less memory than the broker beside which they run.
+/// The preamble for Kafka's tools. It makes them log to stderr and use less memory than the broker in the same container.
 const TOOL_ENVIRONMENT: &str = "unset KAFKA_LOG4J_OPTS
 export KAFKA_HEAP_OPTS=-Xmx128M PATH=$PATH:/opt/kafka/bin
 ";
-/// Prints the brokers' own `min.insync.replicas` and the description of all topics, as [`topics::read`] takes them.
+/// Prints the brokers' default `min.insync.replicas` and the description of all topics, in the format that [`topics::read`] expects.
 const DESCRIBE_TOPICS_SCRIPT: &str =
     "sed -n 's/^min.insync.replicas=/default: /p' /etc/hyperledger/kafka/server.properties
 exec kafka-topics.sh --zookeeper \"$1\" --describe";
-/// Moves partitions as the file says that comes on standard input.
+/// Reassigns partitions according to the JSON on standard input.
 const REASSIGN_SCRIPT: &str = "cat >/tmp/reassignment.json
 exec kafka-reassign-partitions.sh --zookeeper \"$1\" --reassignment-json-file /tmp/reassignment.json --execute";
-/// Sets how many copies of some topics must have a message.
+/// Sets `min.insync.replicas` on the given topics.
 const SET_MIN_IN_SYNC_SCRIPT: &str = r#"connect=$1 copies=$2
 shift 2
 for topic; do
@@ -51,55 +52,55 @@ for topic; do
 		--alter --add-config "min.insync.replicas=$copies" || exit
 done"#;
 
-/// The code of the error for a user who may not run programs in pods.
+/// The error code for a user who may not execute commands in pods.
 pub const UNREACHABLE: &str = "unreachable";
 
-/// A broker or a member.
+/// A Kafka broker or a `ZooKeeper` member.
 #[derive(Debug, Clone)]
 pub struct Server {
-    /// Id of its subject.
+    /// The subject ID.
     pub subject: String,
-    /// Its name.
+    /// The name used in messages.
     pub name: String,
-    /// The broker's id, or the member's number.
+    /// The `broker.id` of a broker, or the `myid` of a member.
     pub number: u32,
 }
 
-/// All of them.
+/// All brokers and `ZooKeeper` members of a chain.
 #[derive(Debug)]
 pub struct Servers {
     /// The chain's name.
     pub chain: String,
-    /// The members.
+    /// The `ZooKeeper` members.
     pub members: Vec<Server>,
-    /// The brokers.
+    /// The Kafka brokers.
     pub brokers: Vec<Server>,
-    /// Members that were removed and are still on the others' lists.
+    /// Removed members that are still on the other members' lists.
     pub departed: Vec<Member>,
-    /// Whether some of them came later than others.
+    /// Whether any broker or member was added after the initial ones.
     pub have_grown: bool,
-    /// How a member that has the newest list shows that.
+    /// The `initLimit` line that a member reports if it has the newest member list.
     init_limit: String,
-    /// Where tools find the ensemble.
+    /// The `ZooKeeper` connection string for Kafka's tools.
     connect: String,
 }
 
-/// The state of a member, as it answers itself.
+/// The state that a member reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberState {
-    /// There is no such pod.
+    /// The member has no pod.
     Absent,
-    /// It has no part in the ensemble yet.
+    /// The member is not part of the ensemble yet.
     Silent,
-    /// It serves.
+    /// The member is serving requests.
     Serves {
-        /// Whether it has the newest list of members.
+        /// Whether the member has the newest member list.
         knows_all: bool,
     },
 }
 
 impl Servers {
-    /// Reads the topology.
+    /// Collects the brokers and members from the topology.
     pub fn of(all: Topology, host: &dyn Host) -> Result<Self, Diagnostics> {
         let network = Network::new(all)?;
         let server = |subject: &chain_plugin_sdk::Subject, number: u32| Server {
@@ -111,15 +112,19 @@ impl Servers {
         let brokers = network.of_kind(kind::KAFKA);
         let connect: Vec<String> = network
             .of_kind(kind::ZOOKEEPER)
-            .map(|it| {
-                let (host, port) = network.address(it, port::ZOOKEEPER)?;
+            .map(|member| {
+                let (host, port) = network.address(member, port::ZOOKEEPER)?;
                 Ok(format!("{host}:{port}"))
             })
             .collect::<Result<_, Diagnostics>>()?;
         Ok(Self {
             chain: network.topology.chain.clone(),
-            members: members.map(|it| server(it, ensemble::number(it))).collect(),
-            brokers: brokers.map(|it| server(it, it.ordinal)).collect(),
+            members: members
+                .map(|member| server(member, ensemble::number(member)))
+                .collect(),
+            brokers: brokers
+                .map(|broker| server(broker, broker.ordinal))
+                .collect(),
             departed: ensemble::departed(&network, host),
             have_grown: ensemble::have_grown(&network, host),
             init_limit: format!(
@@ -130,7 +135,7 @@ impl Servers {
         })
     }
 
-    /// Runs a script in the container of a server, with arguments.
+    /// Runs a script with arguments in a server's container.
     async fn run(
         &self,
         runner: &StepRunner,
@@ -157,14 +162,14 @@ impl Servers {
         let more: serde_json::Value = serde_json::from_str(&response.more).unwrap_or_default();
         let stderr = more.get("stderr").and_then(serde_json::Value::as_str);
         let mut lines = stderr.unwrap_or_default().lines().chain(said.lines());
-        let why = lines.rfind(|it| !it.trim().is_empty());
+        let why = lines.rfind(|line| !line.trim().is_empty());
         Err(Failure {
             kind: "failed".to_owned(),
             message: why.unwrap_or("no reason was reported").to_owned(),
         })
     }
 
-    /// Asks one member for its state.
+    /// Queries the state of one member.
     pub async fn member_state(
         &self,
         runner: &StepRunner,
@@ -183,7 +188,7 @@ impl Servers {
             .await
         {
             Ok(said) if said.contains("Mode: ") => Ok(MemberState::Serves {
-                knows_all: said.lines().any(|it| it == self.init_limit),
+                knows_all: said.lines().any(|line| line == self.init_limit),
             }),
             Ok(_) => Ok(MemberState::Silent),
             Err(failure) => match failure.kind.as_str() {
@@ -194,14 +199,14 @@ impl Servers {
         }
     }
 
-    /// Asks all members for their state, at the same time.
+    /// Queries the state of all members concurrently.
     pub async fn member_states(
         &self,
         runner: &StepRunner,
     ) -> Result<Vec<(&Server, MemberState)>, Diagnostics> {
         let checks = self.members.iter().map(|member| async move {
             let state = self.member_state(runner, &member.subject).await;
-            Ok((member, state.map_err(|it| self.unreachable(&it))?))
+            Ok((member, state.map_err(|failure| self.unreachable(&failure))?))
         });
         join_all(checks.collect::<Vec<_>>())
             .await
@@ -209,7 +214,7 @@ impl Servers {
             .collect()
     }
 
-    /// The error of an operation that may not run programs in pods.
+    /// Returns the error for a user who may not execute commands in pods.
     pub fn unreachable(&self, failure: &Failure) -> Diagnostics {
         let message = format!(
             "cannot query the brokers and ZooKeeper servers of chain {}: {}",
@@ -223,7 +228,7 @@ impl Servers {
         )
     }
 
-    /// The members with which the ensemble was started, from the first one that answers; `None` if none does.
+    /// Returns the member list from the first member that responds, or `None` if no member responds.
     pub async fn listed_members(&self, runner: &StepRunner) -> Option<Vec<Member>> {
         for member in &self.members {
             let at = (member.subject.as_str(), ZOOKEEPER);
@@ -244,13 +249,13 @@ impl Servers {
         None
     }
 
-    /// The hosts of those members that still listen, one a line.
+    /// Returns the hosts of the given members that are still listening, one per line.
     pub async fn listening_hosts(
         &self,
         runner: &StepRunner,
         who: &[Member],
     ) -> Result<String, Failure> {
-        let hosts: Vec<String> = who.iter().map(|it| it.host.clone()).collect();
+        let hosts: Vec<String> = who.iter().map(|member| member.host.clone()).collect();
         let mut last = None;
         for member in &self.members {
             let at = (member.subject.as_str(), ZOOKEEPER);
@@ -269,7 +274,7 @@ impl Servers {
         }))
     }
 
-    /// The brokers that have a pod.
+    /// Returns the brokers that have a pod.
     pub async fn running_brokers(&self, runner: &StepRunner) -> Result<Vec<&Server>, Diagnostics> {
         let checks = self.brokers.iter().map(|broker| async move {
             let at = (broker.subject.as_str(), KAFKA);
@@ -291,7 +296,7 @@ impl Servers {
         Ok(up)
     }
 
-    /// Runs one of Kafka's tools beside the first broker where that works.
+    /// Runs a Kafka tool in each broker's container in turn, until one attempt succeeds.
     async fn tool(
         &self,
         runner: &StepRunner,
@@ -317,7 +322,7 @@ impl Servers {
         Err(why)
     }
 
-    /// All topics.
+    /// Describes all topics.
     pub async fn topics(&self, runner: &StepRunner, up: &[&Server]) -> Result<Vec<Topic>, String> {
         let said = self
             .tool(runner, up, DESCRIBE_TOPICS_SCRIPT, &[], &[])
@@ -325,7 +330,7 @@ impl Servers {
         Ok(topics::read(&said))
     }
 
-    /// Begins to move partitions; nothing is begun while others are moved.
+    /// Starts a partition reassignment. Does nothing if another reassignment is in progress.
     pub async fn reassign(
         &self,
         runner: &StepRunner,
@@ -334,15 +339,15 @@ impl Servers {
     ) -> Result<(), String> {
         let said = self.tool(runner, up, REASSIGN_SCRIPT, &[], file).await?;
         let begun = ["Successfully started", "existing assignment running"];
-        if begun.iter().any(|it| said.contains(it)) {
+        if begun.iter().any(|phrase| said.contains(phrase)) {
             return Ok(());
         }
-        // The tool ends well whatever happens.
-        let why = said.lines().find(|it| it.contains("failed"));
+        // The tool exits with 0 even on failure, so look for the error in its output.
+        let why = said.lines().find(|line| line.contains("failed"));
         Err(why.or(said.lines().next()).unwrap_or_default().to_owned())
     }
 
-    /// Sets how many copies of some topics must have a message.
+    /// Sets `min.insync.replicas` on the given topics.
     pub async fn set_min_in_sync(
         &self,
         runner: &StepRunner,
@@ -357,13 +362,13 @@ impl Servers {
             .map(drop)
     }
 
-    /// The ids of all brokers.
+    /// Returns the IDs of all brokers.
     pub fn ids(&self) -> BTreeSet<u32> {
-        self.brokers.iter().map(|it| it.number).collect()
+        self.brokers.iter().map(|broker| broker.number).collect()
     }
 }
 
-/// `server.1=demo-zookeeper0.home:2888:3888`.
+/// Parses a line such as `server.1=demo-zookeeper0.home:2888:3888`.
 fn read_member(line: &str) -> Option<Member> {
     let (id, address) = line.strip_prefix("server.")?.split_once('=')?;
     Some(Member {
