@@ -46,7 +46,7 @@ struct Arguments {
     all: bool,
 }
 
-/// The operations for the descriptor.
+/// Returns the operation entries for the plugin's descriptor.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation {
@@ -128,7 +128,7 @@ struct ExternalCertificate<'a> {
 }
 
 impl<'a> ExternalCertificate<'a> {
-    /// Returns those of one organization or of all. Fails if there are none.
+    /// Lists the externally signed certificates of one organization or of all. Fails if there are none.
     fn list(
         network: &'a Network,
         host: &dyn Host,

@@ -1,12 +1,12 @@
-//! The folders `msp` and `tls` for the output folder, in the layout of `cryptogen`: programs of Fabric read them as they
-//! are. No pod mounts them.
+//! Builds the `msp` and `tls` folders in the output directory. They use cryptogen's layout, so Fabric's tools can read them directly.
+//! No pod mounts them.
 
 use chain_plugin_sdk::{CallContext, Content, File, Ref, RenderedBuilder, Subject};
 use fabric_identity::msp::config_yaml;
 use fabric_identity::pem::split_certificates;
 use fabric_service::{extra, item, kind};
 
-/// A file that is a kept item.
+/// Returns a file whose content is a stored item.
 fn kept(name: &str, from: Ref, secret: bool) -> File {
     File {
         name: name.to_owned(),
@@ -16,7 +16,7 @@ fn kept(name: &str, from: Ref, secret: bool) -> File {
     }
 }
 
-/// What the folders `msp` of an organisation and of its members have in common: its authorities, and who is what.
+/// Adds the files that the `msp` folders of an organization and its members share: the CA certificates and the role configuration.
 fn shared(
     builder: RenderedBuilder,
     at: &CallContext<'_>,
@@ -54,7 +54,7 @@ fn shared(
     builder.add(kept("msp/admincerts/admin.pem", admin, false))
 }
 
-/// The folder by which others verify an organisation: `MSPDir` of `configtxgen`.
+/// Adds the folder that others use to verify an organization, which is the `MSPDir` for `configtxgen`.
 pub fn of_organization(
     builder: RenderedBuilder,
     at: &CallContext<'_>,
@@ -64,7 +64,7 @@ pub fn of_organization(
     shared(builder, at, org, about)
 }
 
-/// The folders of a node or user: `CORE_PEER_MSPCONFIGPATH` of `peer`, and the files of its connections.
+/// Adds the folders of a node or user: the `msp` folder for `CORE_PEER_MSPCONFIGPATH`, and the TLS files.
 pub fn of_member(
     builder: RenderedBuilder,
     at: &CallContext<'_>,

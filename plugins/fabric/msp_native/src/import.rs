@@ -50,7 +50,7 @@ impl fmt::Debug for KeyFolder {
 pub struct Imported {
     /// The path of the certificate.
     pub file: String,
-    /// The certificate.
+    /// The parsed certificate.
     pub certificate: Certificate,
     /// The private key.
     pub key: PrivateKey,

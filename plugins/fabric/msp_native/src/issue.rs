@@ -1,4 +1,4 @@
-//! Issues the certificates and keys of authorities, nodes and users, and renews certificates.
+//! Issues the certificates and keys of CAs, nodes and users, and renews certificates.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use fabric_service::{item, kind};
 use crate::ca_chain::CaChain;
 use crate::organization;
 
-/// An authority: its certificate and its key.
+/// A CA with its certificate chain and private key.
 #[derive(Debug, Clone)]
 pub struct Authority {
     chain: CaChain,
@@ -64,12 +64,12 @@ pub fn unix_seconds(ms: u64) -> i64 {
     i64::try_from(ms / 1000).unwrap_or(i64::MAX)
 }
 
-/// Cache of authorities, by organisation and item: parsing a key is costly.
+/// A cache of CAs, keyed by organization and item, because parsing a key is expensive.
 #[derive(Debug, Default)]
 pub struct Authorities(RefCell<BTreeMap<(String, &'static str), Authority>>);
 
 impl Authorities {
-    /// The authority of an organisation: that of identities, or that of TLS.
+    /// Returns an organization's signing CA or TLS CA, depending on `usage`.
     pub fn of(
         &self,
         at: &CallContext<'_>,
@@ -98,23 +98,23 @@ impl Authorities {
     }
 }
 
-/// The two authorities of an organisation, and the items that they keep.
+/// The certificate and key items of an organization's two CAs.
 const SIGNING: (&str, &str) = (item::CA_CERT, item::CA_KEY);
 const TLS: (&str, &str) = (item::TLS_CA_CERT, item::TLS_CA_KEY);
 
-/// For how many days certificates are valid.
+/// The validity periods of new certificates.
 #[derive(Debug, Clone, Copy)]
 pub struct ValidityDays {
-    /// Days of an authority.
+    /// The validity of a CA certificate, in days.
     pub authority: i64,
-    /// Days of what it issues.
+    /// The validity of a node or user certificate, in days.
     pub identity: i64,
-    /// Seconds from the moment of issue. They take the place of `identity`.
+    /// The validity of a node or user certificate in seconds from issuance. Overrides `identity`.
     pub identity_seconds: Option<i64>,
 }
 
 impl ValidityDays {
-    /// The validity of a node's or user's certificate that is issued at a time.
+    /// Returns the validity of a node or user certificate that is issued at `at_ms`.
     fn of_identity(self, at_ms: u64) -> Result<Validity, Diagnostics> {
         let Some(seconds) = self.identity_seconds else {
             return validity_from(at_ms, self.identity);
@@ -127,10 +127,11 @@ impl ValidityDays {
     }
 }
 
-/// The first second of a certificate that is made at a time: a few minutes earlier, as `cryptogen` does, since clocks differ.
+/// Returns the start of validity for a certificate issued at `at_ms`. Like `cryptogen`, backdates it by a few minutes to allow for
+/// clock skew.
 fn not_before(at_ms: u64) -> i64 {
     let seconds = unix_seconds(at_ms);
-    Validity::cryptogen(seconds).map_or(seconds, |it| it.not_before)
+    Validity::cryptogen(seconds).map_or(seconds, |validity| validity.not_before)
 }
 
 /// Returns a validity that starts at `at_ms`.
@@ -171,7 +172,7 @@ pub fn key(at: &CallContext<'_>) -> Result<PrivateKey, Diagnostics> {
     PrivateKey::generate(&mut |length| at.host.entropy(length)).map_err(fault_at("entropy", ""))
 }
 
-/// Makes the two authorities of a new organisation: for identities, and for TLS.
+/// Creates the signing CA and the TLS CA of a new organization.
 pub fn new_authorities(
     at: &CallContext<'_>,
     subject: &Subject,
@@ -198,7 +199,7 @@ pub fn new_authorities(
     Ok(keep)
 }
 
-/// The names in the certificates of a node or user, and its role.
+/// The names and the role in the certificates of a node or user.
 pub struct CertificateNames {
     common_name: String,
     /// The OU of the role.
@@ -234,7 +235,7 @@ pub fn certificate_names(
     })
 }
 
-/// The names of a server of chaincode: peers dial its Service, those of its own namespace by the bare name.
+/// Returns the certificate names of a chaincode server. Peers connect to its Service, using the bare name within the same namespace.
 fn server_names(subject: &Subject) -> CertificateNames {
     let mut sans = Vec::new();
     for endpoint in &subject.endpoints {
@@ -254,12 +255,12 @@ fn server_names(subject: &Subject) -> CertificateNames {
     }
 }
 
-/// What a certificate of an identity is for.
+/// The purpose of an identity's certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CertificateUse {
-    /// Signing messages.
+    /// The certificate is used to sign messages.
     Signing,
-    /// TLS connections.
+    /// The certificate is used for TLS connections.
     Tls,
 }
 
@@ -267,7 +268,7 @@ impl CertificateUse {
     /// Both uses.
     pub const ALL: [Self; 2] = [Self::Signing, Self::Tls];
 
-    /// Names of the kept items: certificate and key.
+    /// Returns the names of the stored certificate and key items.
     pub fn items(self) -> (&'static str, &'static str) {
         match self {
             Self::Signing => (item::CERT, item::KEY),
@@ -275,7 +276,7 @@ impl CertificateUse {
         }
     }
 
-    /// The authority that signs it.
+    /// Returns the names of the issuing CA's certificate and key items.
     pub fn authority(self) -> (&'static str, &'static str) {
         match self {
             Self::Signing => SIGNING,

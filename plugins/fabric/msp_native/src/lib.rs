@@ -1,8 +1,8 @@
-//! The MSP `msp_native`: an organisation's authorities and all its identities, generated or imported.
+//! The `msp_native` plugin, which generates or imports an organization's CAs and all its identities.
 //!
-//! Each organisation has a CA and a TLS CA of its own; orderers, peers and users get certificates by cryptogen's
-//! profiles. Keys are kept as secrets of their subject; an authority's key is read only to issue or renew a certificate. A
-//! renewed certificate is for the same key.
+//! Each organization has its own CA and TLS CA. Orderers, peers and users get certificates that follow cryptogen's profiles. Keys are
+//! stored as secrets of their subject. A CA's key is read only to issue or renew a certificate, and a renewal keeps the certificate's
+//! key.
 
 mod ca_chain;
 mod external_ca;
@@ -33,7 +33,7 @@ use crate::import::KeyFolder;
 use crate::issue::{Authorities, CertificateUse, ValidityDays};
 use crate::member::Member;
 
-/// The plugin.
+/// The plugin that manages the certificates and keys of all organizations.
 #[derive(Debug)]
 pub struct Msp {
     network: Network,
@@ -64,7 +64,7 @@ struct Options {
     import: Option<String>,
 }
 
-/// Ten years without leap days, as cryptogen gives.
+/// The default validity, which matches cryptogen: ten years without leap days.
 const DAYS: i64 = 3650;
 
 impl Options {
@@ -91,7 +91,7 @@ fn seconds(text: &str) -> Option<i64> {
     Some(i64::from(number) * factor)
 }
 
-/// Kinds that need a TLS certificate and no signing identity. Of servers of chaincode those that speak TLS.
+/// The kinds that need a TLS certificate but no signing identity. A chaincode server needs one only if it uses TLS.
 const TLS_ONLY: [&str; 2] = [kind::CA, kind::SERVER];
 
 impl Plugin for Msp {

@@ -74,7 +74,8 @@ impl Member<'_> {
         Ok(pem)
     }
 
-    /// Warns if the import folder has another key than an existing member. Refuses another role than its certificate has.
+    /// Warns if the import folder has a different key for an existing member. Fails if the member's role differs from its
+    /// certificate's.
     fn check_existing(&mut self, usage: CertificateUse, pem: &str) -> Result<(), Diagnostics> {
         let name = &self.subject.name;
         if let Ok(Some(Imported { file, key, .. })) = self.find(usage)
@@ -235,7 +236,7 @@ fn parse(pem: &str) -> Result<Certificate, Diagnostics> {
     Certificate::parse_pem(pem).map_err(fault_at("certificate", ""))
 }
 
-/// A warning when a node is reached by names that its TLS certificate does not cover: each such connection fails.
+/// Warns if a node's TLS certificate does not cover all of its names, because connections to those names fail.
 fn missing_names_warning(
     subject: &Subject,
     org: &Subject,

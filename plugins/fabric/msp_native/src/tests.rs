@@ -1,4 +1,4 @@
-//! What is born, what stays, and what is made again.
+//! Tests which certificates and keys are created, kept and renewed.
 
 use chain_plugin_sdk::{Call, Item, Plugin, Provisioned, TestHost};
 use fabric_identity::certificate::Certificate;
@@ -18,7 +18,7 @@ fn call(subject: &str) -> Call {
     TestHost::call(subject, role::MSP, &json!({}), &[])
 }
 
-/// A host that knows the authorities of `org1`, and they.
+/// Returns a host that has the CAs of `org1`, and the CAs' items.
 fn authorities() -> (TestHost, Vec<Item>) {
     authorities_of("org/org1")
 }
@@ -31,7 +31,7 @@ fn authorities_of(org: &str) -> (TestHost, Vec<Item>) {
 }
 
 fn text<'a>(items: &'a [Item], name: &str) -> &'a str {
-    let item = items.iter().find(|it| it.name == name).unwrap();
+    let item = items.iter().find(|entry| entry.name == name).unwrap();
     std::str::from_utf8(&item.bytes).unwrap()
 }
 
@@ -40,7 +40,7 @@ fn facts<T: serde::de::DeserializeOwned>(given: &Provisioned) -> T {
 }
 
 #[test]
-fn an_organisation_has_two_authorities_of_its_own() {
+fn an_organization_has_two_authorities_of_its_own() {
     let host = TestHost::new();
     let call = call("org/org1");
     let given = plugin().provision(&host.at(&call)).unwrap();
@@ -54,15 +54,15 @@ fn an_organisation_has_two_authorities_of_its_own() {
     let secrets: Vec<&str> = given
         .keep
         .iter()
-        .filter(|it| it.secret)
-        .map(|it| it.name.as_str())
+        .filter(|entry| entry.secret)
+        .map(|entry| entry.name.as_str())
         .collect();
     assert_eq!(secrets, [item::CA_KEY, item::TLS_CA_KEY]);
     assert!(!given.facts.contains("PRIVATE KEY"));
 }
 
 #[test]
-fn a_peer_is_certified_by_its_organisation_for_all_its_names() {
+fn a_peer_is_certified_by_its_organization_for_all_its_names() {
     let (host, authorities) = authorities();
     let call = call("peer/peer0.org1");
     let given = plugin().provision(&host.at(&call)).unwrap();
@@ -116,7 +116,7 @@ fn a_renewed_certificate_is_over_the_same_key() {
     call.renew = vec![item::TLS_CERT.to_owned()];
     call.now_ms = BORN + 400 * 24 * 3_600_000;
     let again = plugin().provision(&host.at(&call)).unwrap();
-    let names: Vec<&str> = again.keep.iter().map(|it| it.name.as_str()).collect();
+    let names: Vec<&str> = again.keep.iter().map(|entry| entry.name.as_str()).collect();
     assert_eq!(
         names,
         [item::TLS_CERT],
@@ -139,7 +139,11 @@ fn only_an_orderer_keeps_a_name_that_left_the_spec() {
     ] {
         let at_address = |address: &str| {
             let mut all = fixture::topology(Release::V2_5, Size::default(), &ROLES);
-            let subject = all.subjects.iter_mut().find(|it| it.id == id).unwrap();
+            let subject = all
+                .subjects
+                .iter_mut()
+                .find(|subject| subject.id == id)
+                .unwrap();
             subject.extra = json!({"host": "node", "sans": [address]}).to_string();
             Msp::open(all).unwrap()
         };
@@ -155,7 +159,7 @@ fn only_an_orderer_keeps_a_name_that_left_the_spec() {
             call.now_ms = BORN + days * 24 * 3_600_000;
             let host = authorities_of(&org).0.kept(id, role::MSP, &kept);
             let made = at_address("192.0.2.2").provision(&host.at(&call)).unwrap();
-            kept.retain(|it| it.name != item::TLS_CERT);
+            kept.retain(|entry| entry.name != item::TLS_CERT);
             kept.extend(made.keep);
             let renewed = Certificate::parse_pem(text(&kept, item::TLS_CERT)).unwrap();
             assert!(renewed.covers("192.0.2.2"), "{id}");
@@ -164,7 +168,7 @@ fn only_an_orderer_keeps_a_name_that_left_the_spec() {
     }
 }
 
-/// A host that came into the spec later: every run says so, and a renewal brings it into the certificate.
+/// A host that is added to the spec later causes a warning on every run, until a renewal adds it to the certificate.
 #[test]
 fn names_that_came_later_are_told_and_come_with_a_renewal() {
     let (host, _) = authorities();
@@ -172,7 +176,11 @@ fn names_that_came_later_are_told_and_come_with_a_renewal() {
     let first = plugin().provision(&host.at(&call)).unwrap();
     assert_eq!(first.notes, []);
     let mut all = fixture::topology(Release::V2_5, Size::default(), &ROLES);
-    for subject in all.subjects.iter_mut().filter(|it| it.id == call.subject) {
+    for subject in all
+        .subjects
+        .iter_mut()
+        .filter(|subject| subject.id == call.subject)
+    {
         let node = fabric_service::extra::Node {
             host: "peer1.org1".to_owned(),
             sans: vec!["peer1.example.com".to_owned(), "192.0.2.7".to_owned()],
@@ -210,7 +218,10 @@ fn names_that_came_later_are_told_and_come_with_a_renewal() {
         assert!(new.covers(name), "{name}");
     }
     let kinds = |of: &Certificate| -> Vec<Vec<u8>> {
-        of.extensions().iter().map(|it| it.kind.clone()).collect()
+        of.extensions()
+            .iter()
+            .map(|extension| extension.kind.clone())
+            .collect()
     };
     assert_eq!(
         kinds(&new),
@@ -234,14 +245,18 @@ fn a_server_of_chaincode_is_certified_when_it_speaks_tls() {
     let plain = plugin().provision(&host.at(&call)).unwrap();
     assert!(plain.keep.is_empty());
     let mut all = fixture::topology(Release::V2_5, Size::default(), &ROLES);
-    for subject in all.subjects.iter_mut().filter(|it| it.id == call.subject) {
+    for subject in all
+        .subjects
+        .iter_mut()
+        .filter(|subject| subject.id == call.subject)
+    {
         let mut server: fabric_service::extra::Server =
             serde_json::from_str(&subject.extra).unwrap();
         server.tls = true;
         subject.extra = serde_json::to_string(&server).unwrap();
     }
     let given = Msp::open(all).unwrap().provision(&host.at(&call)).unwrap();
-    let names: Vec<&str> = given.keep.iter().map(|it| it.name.as_str()).collect();
+    let names: Vec<&str> = given.keep.iter().map(|entry| entry.name.as_str()).collect();
     assert_eq!(names, [item::TLS_KEY, item::TLS_CERT]);
     let tls = Certificate::parse_pem(text(&given.keep, item::TLS_CERT)).unwrap();
     let root = Certificate::parse_pem(text(&authorities, item::TLS_CA_CERT)).unwrap();
