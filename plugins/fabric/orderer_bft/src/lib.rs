@@ -1,7 +1,7 @@
-//! Orderers with the consensus `SmartBFT`, which tolerates that less than a third of them is faulty or malicious.
+//! Orderers that use `SmartBFT` consensus, which works while fewer than a third of them are faulty or malicious.
 //!
-//! Each is a consenter of a channel by its identity and its TLS certificate, and every block has the signatures of a quorum
-//! of them.
+//! A channel identifies each consenter by its signing identity and its TLS certificate. Every block is signed by a quorum of
+//! consenters.
 
 mod settings;
 
@@ -15,16 +15,16 @@ use fabric_service::descriptor::disk;
 use fabric_service::{Network, Release, facts, facts::Ordering, kind};
 use settings::Options;
 
-/// The releases that support it.
+/// The releases that support BFT.
 const SERIES: [Release; 1] = [Release::V3_1];
-/// The volume of its write-ahead log. There are no snapshots: the newest block holds the state of the consensus.
+/// The volume for the write-ahead log. BFT needs no snapshots, because the newest block holds the consensus state.
 const LOG: Log = Log {
     volume: "bft",
     path: "/var/hyperledger/smartbft",
     snapshots: false,
 };
 
-/// A warning for less than four orderers, of which none may fail.
+/// Warns if there are fewer than four orderers, which cannot tolerate any failure.
 fn orderer_count_warning(orderers: usize) -> Option<Diagnostic> {
     if orderers == 0 || orderers >= 4 {
         return None;
@@ -36,7 +36,7 @@ fn orderer_count_warning(orderers: usize) -> Option<Diagnostic> {
     Some(warning("orderers", "", why).hint("use 4 orderers, or 7 to tolerate two failures"))
 }
 
-/// The plugin.
+/// The plugin that runs BFT orderers.
 #[derive(Debug)]
 pub struct Bft {
     network: Network,

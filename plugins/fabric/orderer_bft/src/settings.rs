@@ -1,4 +1,4 @@
-//! The options of `SmartBFT`, named as in a channel's consensus metadata, and the checks that the library makes.
+//! The `SmartBFT` options, named as in a channel's consensus metadata, and their validation.
 
 use std::collections::BTreeMap;
 
@@ -9,26 +9,26 @@ use fabric_service::fault::refuse_with;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// Requests in a batch, in the metadata. This is no option, since an orderer uses the channel's batch size instead.
+/// The batch size in the metadata, in requests. It is not configurable, because orderers use the channel's batch size instead.
 const BATCH_COUNT: u64 = 100;
-/// Bytes in a batch; see [`BATCH_COUNT`].
+/// The batch size in the metadata, in bytes; see [`BATCH_COUNT`].
 const BATCH_BYTES: u64 = 10 * 1024 * 1024;
 
-/// Whether the leader changes regularly, also without a failure.
+/// Whether the leader changes periodically, even without a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Rotation {
-    /// The library decides, which today means no.
+    /// Uses the library's default, which is currently no rotation.
     #[default]
     Unspecified,
-    /// It stays.
+    /// The leader changes only after a failure.
     Off,
-    /// It changes.
+    /// The leader changes periodically.
     On,
 }
 
 impl Rotation {
-    /// Its number in the metadata.
+    /// Returns the numeric value used in the metadata.
     const fn number(self) -> u8 {
         match self {
             Self::Unspecified => 0,
@@ -38,7 +38,7 @@ impl Rotation {
     }
 }
 
-/// The options.
+/// The `SmartBFT` settings for new channels.
 #[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
@@ -100,7 +100,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Checks what the `SmartBFT` library checks: an orderer refuses every channel with other values.
+    /// Applies the same validation as the `SmartBFT` library. An orderer rejects any channel that fails it.
     pub fn check(&self) -> Result<(), Diagnostics> {
         let forward = &self.request_forward_timeout;
         let complain = &self.request_complain_timeout;
@@ -152,8 +152,8 @@ impl Options {
         Ok(())
     }
 
-    /// The options by their names in the metadata of a channel. Without a size of the pool the stack takes one that fits the
-    /// channel's blocks.
+    /// Returns the options keyed by their names in a channel's metadata. If the pool size is not set, the stack chooses a size that
+    /// fits the channel's blocks.
     pub fn settings(&self) -> BTreeMap<String, Value> {
         let pool = self.request_pool_size;
         let pool = pool.map(|size| ("requestPoolSize", json!(size)));

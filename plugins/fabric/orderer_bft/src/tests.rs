@@ -1,4 +1,4 @@
-//! The environment as it was run with 3.1.5, metadata as the real tool writes it, and what the library refuses.
+//! Tests the environment that was verified with Fabric 3.1.5, the metadata against configtxgen's, and option validation.
 
 use super::*;
 use chain_plugin_sdk::TestHost;
@@ -21,7 +21,7 @@ fn provisioned(orderers: u32, options: &Value) -> Result<Provisioned, Diagnostic
     session(orderers).provision(&TestHost::new().at(&call))
 }
 
-/// The options in the genesis block that configtxgen 3.1.5 made for four consenters, decoded by its own inspection.
+/// Returns the options in a genesis block that configtxgen 3.1.5 built for four consenters and then decoded.
 fn made_by_configtxgen() -> Value {
     let text = include_str!("../../../../tests/fixtures/fabric/31-bft-app-genesis.json");
     let block: Value = serde_json::from_str(text).unwrap();
@@ -40,11 +40,13 @@ fn camel(name: &str) -> String {
     all
 }
 
-/// Protobuf's JSON has numbers of 64 bits as text and enumerations by name.
+/// Normalizes protobuf JSON, which encodes 64-bit numbers as strings and enum values by name.
 fn plain(value: &Value) -> Value {
     match value.as_str() {
         Some("ROTATION_UNSPECIFIED") => json!(0),
-        Some(text) => text.parse::<u64>().map_or(value.clone(), |it| json!(it)),
+        Some(text) => text
+            .parse::<u64>()
+            .map_or(value.clone(), |number| json!(number)),
         None => value.clone(),
     }
 }
@@ -57,7 +59,7 @@ fn the_defaults_are_those_of_configtxgen() {
     let made = made.as_object().unwrap();
     assert!(made.len() >= 14, "{made:?}");
     for (name, value) in made {
-        // The stack takes one that fits the blocks: configtxgen's holds fewer requests than a block of its sample.
+        // The stack chooses the pool size itself: configtxgen's pool is smaller than a block in its own sample.
         if name == "request_pool_size" {
             assert_eq!(facts.settings.get("requestPoolSize"), None);
             continue;
@@ -167,10 +169,10 @@ fn fewer_than_four_are_remarked_upon() {
     assert_eq!([said(1), said(3), said(4), said(7)], [1, 1, 0, 0]);
 }
 
-/// `consensus-migrate` changes the plugin of a chain, whose file may name images of all releases.
+/// `consensus-migrate` switches a chain to this plugin, and the chain's file may set images for any release.
 #[test]
 fn orderers_that_come_from_raft_keep_their_images() {
     let images = Bft::descriptor().images;
-    let names: Vec<&str> = images.iter().map(|it| it.name.as_str()).collect();
+    let names: Vec<&str> = images.iter().map(|image| image.name.as_str()).collect();
     assert_eq!(names, ["orderer", "orderer-1.4", "orderer-3.1"]);
 }
