@@ -1,7 +1,7 @@
 //! Orderers that use Kafka to order transactions, which only release 1.4 supports.
 //!
-//! The addresses of the brokers are in the channel configuration. The orderer's own configuration says how it creates topics
-//! and how long it retries.
+//! The brokers' addresses are in the channel configuration. The orderer's own configuration controls how it creates topics and how long
+//! it retries.
 
 use std::collections::BTreeMap;
 
@@ -16,14 +16,14 @@ use fabric_service::facts::{Brokers, Ordering};
 use fabric_service::{CHAIN, Network, Release, facts, role};
 use serde::Deserialize;
 
-/// The releases that support it.
+/// The releases that support Kafka orderers.
 const SERIES: [Release; 1] = [Release::V1_4];
-/// Copies of each topic, where there are as many brokers.
+/// The replication factor of each topic, if there are enough brokers.
 const COPIES: usize = 3;
 
-/// The path that probes request. For `/healthz` such an orderer sends a message to Kafka for each of its channels, which stays
-/// there forever; and it crashes on that request while a channel has no connection yet: at its start before the brokers answer,
-/// and whenever a channel is created.
+/// The path that probes request instead of `/healthz`. On `/healthz`, a Kafka orderer writes a permanent message to the topic of each
+/// channel. It also crashes on that request while a channel is not connected yet, which happens at startup and whenever a channel is
+/// created.
 const PROBE_PATH: &str = "/logspec";
 
 #[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
@@ -53,7 +53,7 @@ impl Options {
             ("retryTotal", total, &self.retry_total),
         )?;
         let mut all = vec![
-            // Topics cannot be created with more copies than there are brokers.
+            // A topic cannot be created with more replicas than there are brokers.
             (
                 "ORDERER_KAFKA_TOPIC_REPLICATIONFACTOR",
                 brokers.clamp(1, COPIES).to_string(),
@@ -75,7 +75,7 @@ impl Options {
     }
 }
 
-/// The plugin.
+/// The plugin that runs Kafka orderers.
 #[derive(Debug)]
 pub struct Kafka {
     network: Network,

@@ -1,4 +1,4 @@
-//! What an orderer is told of Kafka, and that no topic wants more copies than there are brokers.
+//! Tests an orderer's Kafka settings, and that the replication factor never exceeds the number of brokers.
 
 use super::*;
 use chain_plugin_sdk::TestHost;
@@ -28,10 +28,12 @@ fn rendered(brokers: usize, options: &Value) -> Result<Rendered, Diagnostics> {
 fn told(brokers: usize, options: &Value) -> Vec<String> {
     let rendered = rendered(brokers, options).unwrap();
     let all = fixture::variables(&rendered, "orderer");
-    all.into_iter().filter(|it| it.contains("KAFKA")).collect()
+    all.into_iter()
+        .filter(|variable| variable.contains("KAFKA"))
+        .collect()
 }
 
-/// The HTTP server for operations asks Kafka for each `/healthz`, and the orderer dies when it has no producer yet.
+/// The operations server contacts Kafka on every `/healthz` request, and the orderer crashes if it has no producer yet.
 #[test]
 fn probes_never_ask_for_the_health_of_kafka() {
     let rendered = rendered(4, &json!({})).unwrap();
@@ -66,7 +68,7 @@ fn the_user_has_a_word() {
         "ORDERER_KAFKA_VERBOSE=true",
         "ORDERER_KAFKA_RETRY_SHORTINTERVAL=1s",
     ] {
-        assert!(said.iter().any(|it| it == expected), "{said:?}");
+        assert!(said.iter().any(|variable| variable == expected), "{said:?}");
     }
     let fault = rendered(4, &json!({"retryTotal": "1s"})).unwrap_err();
     assert_eq!(fault[0].path, "/retryInterval");
