@@ -1,7 +1,7 @@
-//! Orderers with the consensus Raft (etcd's), which works while more than half of them run.
+//! Orderers that use etcd's Raft consensus, which works while a majority of them is running.
 //!
-//! Each is a consenter of a channel by its TLS certificate. The write-ahead log of Raft has a volume of its own: an orderer
-//! allocates two files of 64 MB for each channel at once.
+//! A channel identifies each consenter by its TLS certificate. The write-ahead log has its own volume, because an orderer preallocates
+//! two 64 MB files for each channel.
 
 use std::collections::BTreeMap;
 
@@ -18,9 +18,9 @@ use fabric_service::{Network, Release, facts, facts::Ordering, kind};
 use serde::Deserialize;
 use serde_json::json;
 
-/// The releases that support it.
+/// The releases that support Raft.
 const SERIES: [Release; 3] = Release::ALL;
-/// The volume of its log.
+/// The volume for the write-ahead log and snapshots.
 const LOG: Log = Log {
     volume: "raft",
     path: "/var/hyperledger/etcdraft",
@@ -57,7 +57,7 @@ struct Options {
 }
 
 impl Options {
-    /// Checks what an orderer checks in a channel's consensus metadata: it refuses every channel with other values.
+    /// Applies the same validation as an orderer, which rejects any channel whose consensus metadata fails it.
     fn check(&self) -> Result<(), Diagnostics> {
         options::positive_duration("tickInterval", &self.tick_interval)?;
         for (name, value) in [
@@ -98,7 +98,7 @@ impl Options {
     }
 }
 
-/// A warning for one orderer, and for an even number, which tolerates no more failures than one less.
+/// Warns about a single orderer, and about an even number, which tolerates no more failures than one orderer fewer.
 fn orderer_count_warning(orderers: usize) -> Option<Diagnostic> {
     let (why, hint) = match orderers {
         0 => return None,
@@ -119,11 +119,10 @@ fn orderer_count_warning(orderers: usize) -> Option<Diagnostic> {
     Some(warning("orderers", "", why).hint(hint))
 }
 
-/// Number of channels for which the default size of the log's volume, 2Gi, is enough: each takes two files of 64 MB at once,
-/// and snapshots later.
+/// The number of channels that fit on the default 2Gi log volume. Each channel preallocates two 64 MB files, and adds snapshots later.
 const CHANNELS_IN_DEFAULT_VOLUME: usize = 10;
 
-/// A warning when the channels may fill the log's volume: an orderer stops without a warning when its disk is full.
+/// Warns if the channels may fill the log volume. An orderer stops without warning when its disk is full.
 fn log_volume_warning(channels: usize) -> Option<Diagnostic> {
     (channels > CHANNELS_IN_DEFAULT_VOLUME).then(|| {
         let why = format!(
@@ -137,7 +136,7 @@ fn log_volume_warning(channels: usize) -> Option<Diagnostic> {
     })
 }
 
-/// The plugin.
+/// The plugin that runs Raft orderers.
 #[derive(Debug)]
 pub struct Raft {
     network: Network,
@@ -165,7 +164,7 @@ impl Plugin for Raft {
         let options: Options = at.options()?;
         options.check()?;
         let channels = self.network.of_kind(kind::CHANNEL);
-        let channels = channels.filter(|it| !it.foreign).count();
+        let channels = channels.filter(|channel| !channel.foreign).count();
         let orderers = orderer_count_warning(pod::count(&self.network));
         Ok(Provisioned {
             notes: orderers

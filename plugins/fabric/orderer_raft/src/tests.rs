@@ -1,4 +1,4 @@
-//! The environment of each release as it was run, settings as a channel has them, and what an orderer would refuse.
+//! Tests the environment that was verified with each release, the channel settings, and option validation.
 
 use super::*;
 use chain_plugin_sdk::{Call, TestHost};
@@ -72,7 +72,10 @@ fn the_environment_of_2_5_is_complete() {
 fn in_3_1_there_is_no_word_of_how_to_begin_and_connections_are_not_logged() {
     let older = fixture::variables(&rendered(Release::V2_5, &json!({})), "orderer");
     let newer = fixture::variables(&rendered(Release::V3_1, &json!({})), "orderer");
-    let gone: Vec<&String> = older.iter().filter(|it| !newer.contains(it)).collect();
+    let gone: Vec<&String> = older
+        .iter()
+        .filter(|variable| !newer.contains(variable))
+        .collect();
     assert_eq!(
         gone,
         [
@@ -101,15 +104,18 @@ fn in_1_4_it_begins_with_the_system_channel_and_names_the_certificate_for_its_pe
         "ORDERER_GENERAL_CLUSTER_CLIENTPRIVATEKEY=/etc/hyperledger/id/tls/server.key",
         "ORDERER_GENERAL_TLS_ENABLED=true",
     ] {
-        assert!(env.iter().any(|it| it == expected), "{expected}");
+        assert!(
+            env.iter().any(|variable| variable == expected),
+            "{expected}"
+        );
     }
     assert!(
         !env.iter()
-            .any(|it| it.contains("ADMIN") || it.contains("BOOTSTRAP"))
+            .any(|variable| variable.contains("ADMIN") || variable.contains("BOOTSTRAP"))
     );
     let bound = fixture::bindings(&rendered, "orderer");
     let block = "/etc/hyperledger/genesis/genesis.block <- stack chain genesis.block";
-    assert!(bound.iter().any(|it| it == block), "{bound:#?}");
+    assert!(bound.iter().any(|binding| binding == block), "{bound:#?}");
     let image = &fixture::container(&rendered, "orderer")["image"];
     assert_eq!(image, IMAGES[0].1);
 }
@@ -141,8 +147,8 @@ fn without_roles_in_certificates_the_administrators_are_listed() {
     let rendered = session(Release::V1_4, 3).render(&host.at(&call)).unwrap();
     let bound = fixture::bindings(&rendered, "orderer");
     let admin = "/etc/hyperledger/id/msp/admincerts/admin0.pem <- msp user/Admin@orderer cert";
-    assert!(bound.iter().any(|it| it == admin), "{bound:#?}");
-    assert!(!bound.iter().any(|it| it.contains("config.yaml")));
+    assert!(bound.iter().any(|binding| binding == admin), "{bound:#?}");
+    assert!(!bound.iter().any(|binding| binding.contains("config.yaml")));
 }
 
 #[test]
@@ -179,7 +185,7 @@ fn it_is_asked_for_its_health_and_leaves_slowly() {
         "the participation API is on loopback: {ports:?}"
     );
     let declared = Raft::descriptor().ports;
-    let admin = declared.iter().find(|it| it.name == "admin").unwrap();
+    let admin = declared.iter().find(|port| port.name == "admin").unwrap();
     assert_eq!((admin.number, admin.reach.as_str()), (9443, "pod"));
 }
 
