@@ -1,4 +1,4 @@
-//! A single orderer without a consensus, for tests, which only release 1.4 supports.
+//! A single orderer without consensus, for testing. Only Fabric 1.4 supports it.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ use fabric_service::fault::refuse_with;
 use fabric_service::{Network, Release, facts, facts::Ordering};
 use serde_json::json;
 
-/// The releases that support it.
+/// The releases that support solo orderers.
 const SERIES: [Release; 1] = [Release::V1_4];
 
-/// The plugin.
+/// The plugin that runs a solo orderer.
 #[derive(Debug)]
 pub struct Solo {
     network: Network,

@@ -1,4 +1,4 @@
-//! One orderer of 1.4, with TLS all the same.
+//! Tests the Fabric 1.4 solo orderer, which still uses TLS.
 
 use super::*;
 use chain_plugin_sdk::TestHost;
@@ -54,7 +54,12 @@ fn the_environment_is_that_of_1_4() {
         bound[1],
         "/etc/hyperledger/genesis/genesis.block <- stack chain genesis.block"
     );
-    assert!(Solo::descriptor().ports.iter().all(|it| it.name != "admin"));
+    assert!(
+        Solo::descriptor()
+            .ports
+            .iter()
+            .all(|port| port.name != "admin")
+    );
 }
 
 #[test]
