@@ -26,16 +26,16 @@ fn set_stack_size() {
     println!("cargo::rustc-link-arg-bins={flag}{}", 8 << 20);
 }
 
-/// Sets `CHAIN_COMMIT` for the crate: what the environment says, else what git says of this checkout, else nothing.
+/// Sets `CHAIN_COMMIT` to the Git commit of this checkout, unless the environment already sets the variable.
 ///
-/// Debug builds have none: each commit would compile the host again.
+/// Debug builds skip this step, because every commit would otherwise recompile the host.
 fn set_commit() {
     println!("cargo::rerun-if-env-changed=CHAIN_COMMIT");
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     if !is_release || std::env::var_os("CHAIN_COMMIT").is_some() {
         return;
     }
-    // A package without a repository of its own must not take the commit of a folder above it.
+    // A source package without `.git` must not use the commit of a repository in a parent folder.
     if !Path::new(".git").exists() {
         return;
     }

@@ -1,17 +1,17 @@
-//! Errors of starting and stopping processes.
+//! Errors from starting and stopping processes.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use thiserror::Error;
 
-/// What went wrong.
+/// A failure to prepare, start or stop a process.
 #[derive(Debug, Error)]
 pub enum Error {
-    /// The folder of programs lacks one.
+    /// A program is missing from the folder of Fabric binaries.
     #[error("no program {path}: the folder of Fabric's programs must have it")]
     Program {
-        /// Where it should be.
+        /// The expected path of the program.
         path: PathBuf,
     },
     /// No listed folder has the release that a test needs.
@@ -25,23 +25,23 @@ pub enum Error {
     /// A file or folder could not be read or written.
     #[error("cannot {what} {path}")]
     File {
-        /// What was tried.
+        /// The operation that failed, such as `read`.
         what: &'static str,
-        /// On what.
+        /// The path of the file or folder.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying I/O error.
         #[source]
         source: std::io::Error,
     },
-    /// A path that is not absolute, or leads out of the root.
+    /// A path is not absolute, or escapes the root directory.
     #[error("file {0:?} of a process: expected an absolute path without `..`")]
     Path(String),
-    /// A program of the system could not be run.
+    /// A system tool could not be run.
     #[error("cannot run {tool}")]
     Tool {
-        /// Its name.
+        /// The name of the tool.
         tool: &'static str,
-        /// What the system says.
+        /// The underlying I/O error.
         #[source]
         source: std::io::Error,
     },
@@ -51,7 +51,7 @@ pub enum Error {
     /// The output of `peer version` has no version.
     #[error("the peer does not say its release, but: {0:?}")]
     Release(String),
-    /// Two processes of one name.
+    /// Two processes have the same name.
     #[error("process {0} is there twice")]
     DuplicateName(String),
     /// There is no process with this name.
@@ -60,31 +60,31 @@ pub enum Error {
     /// No free addresses were found.
     #[error("no free loopback addresses for {0} processes")]
     Addresses(usize),
-    /// A process that ended by itself.
+    /// A process exited unexpectedly.
     #[error("{name} ended by itself ({status}); its log ends with:\n{log}")]
     Ended {
-        /// Which.
+        /// The name of the process.
         name: String,
-        /// How.
+        /// The exit status.
         status: String,
-        /// The last lines.
+        /// The last lines of the log.
         log: String,
     },
-    /// A process that did not get ready, or did not stop, in time.
+    /// A process did not become ready, or did not stop, in time.
     #[error("{name} is not {state} after {after:?}; its log ends with:\n{log}")]
     TimedOut {
-        /// Which.
+        /// The name of the process.
         name: String,
-        /// What was waited for.
+        /// The expected state.
         state: &'static str,
-        /// How long.
+        /// The timeout.
         after: Duration,
-        /// The last lines.
+        /// The last lines of the log.
         log: String,
     },
 }
 
-/// Gives an error of the file system its path.
+/// Returns a closure that wraps an I/O error with the operation and the path.
 pub(crate) fn file(
     what: &'static str,
     path: impl Into<PathBuf>,

@@ -9,8 +9,8 @@ use crate::process::Kind;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Whether `/healthz` answers 200, if there is one, and all of `ports` are listened to. `/healthz` alone
-/// is too early: it answers some time before orderers serve their administration.
+/// Returns whether all `ports` accept connections and `/healthz`, if the process has one, reports success.
+/// `/healthz` alone is not enough: it responds before an orderer serves its admin API.
 pub fn is_ready(kind: Kind, address: Ipv4Addr, ports: &[u16]) -> bool {
     let healthy = kind
         .operations()
@@ -18,14 +18,14 @@ pub fn is_ready(kind: Kind, address: Ipv4Addr, ports: &[u16]) -> bool {
     healthy && ports.iter().all(|port| connect(address, *port).is_ok())
 }
 
-/// Whether the answer of `/healthz` is good. A peer of 1.4 always reports docker as missing, which is ignored.
+/// Returns whether a `/healthz` response is healthy. Ignores the Docker check, which always fails on a Fabric 1.4 peer.
 fn is_healthy(answer: &str) -> bool {
     let failed = answer.matches("\"component\"").count();
     let only_docker = failed == 1 && answer.contains("\"docker\"");
     answer.starts_with("HTTP/1.1 200") || only_docker
 }
 
-/// The ports on which a process listens, by what its environment says of its own address.
+/// Returns the client port, plus every port that `env` pairs with the process's own address.
 pub fn ports(kind: Kind, address: Ipv4Addr, env: &BTreeMap<String, String>) -> Vec<u16> {
     let own = env.values().filter_map(|value| {
         let (host, port) = value.split_once(':')?;

@@ -1,5 +1,5 @@
-//! One request to a node, over HTTP/1.1 or HTTP/2 (gRPC), with or without TLS; blocks until the answer
-//! is there. The host does the same through forwarded ports.
+//! A blocking client that sends one request to a node, over HTTP/1.1 or HTTP/2 (gRPC), with or without TLS.
+//! The host sends the same requests through forwarded ports.
 
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
@@ -20,90 +20,84 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-/// How to speak TLS.
+/// The TLS settings of a request.
 #[derive(Clone, Debug)]
 pub struct Tls {
     /// The name that the node's certificate must have.
     pub server_name: String,
-    /// PEM of the authorities that it may come from.
+    /// The trusted root CAs, in PEM.
     pub roots: String,
-    /// PEM of certificate and key, for mutual TLS.
+    /// The client certificate and key for mutual TLS, in PEM.
     pub identity: Option<(String, String)>,
 }
 
-/// A request.
+/// An HTTP request to a node.
 #[derive(Clone, Debug)]
 pub struct Request {
-    /// To whom.
+    /// The address of the server.
     pub to: SocketAddr,
-    /// With TLS.
+    /// The TLS settings, or `None` for plaintext.
     pub tls: Option<Tls>,
-    /// HTTP/2 from the first byte.
+    /// Whether to use HTTP/2 with prior knowledge.
     pub h2: bool,
-    /// `GET`, `POST`, `DELETE`.
+    /// The HTTP method, such as `GET`.
     pub method: String,
-    /// Path and query.
+    /// The path and query string.
     pub path: String,
-    /// Headers.
+    /// The request headers.
     pub headers: Vec<(String, String)>,
-    /// The body.
+    /// The request body.
     pub body: Vec<u8>,
-    /// The answer must have ended by then.
+    /// The time limit for receiving the whole response.
     pub timeout: Duration,
 }
 
-/// An answer, whatever its status.
+/// An HTTP response with any status code.
 #[derive(Clone, Debug)]
 pub struct Response {
-    /// Status of HTTP.
+    /// The HTTP status code.
     pub status: u16,
-    /// Headers.
+    /// The response headers.
     pub headers: Vec<(String, String)>,
-    /// The body, or what came of it when the caller ended it.
+    /// The response body. It is partial if the caller stopped reading early.
     pub body: Vec<u8>,
-    /// What follows the body.
+    /// The HTTP trailers.
     pub trailers: Vec<(String, String)>,
 }
 
-/// Why there is no answer.
+/// The reason why a request got no response.
 #[derive(Debug, Error)]
 pub enum ExchangeError {
-    /// The connection.
+    /// The TCP connection failed.
     #[error("cannot reach {0}")]
     Connect(SocketAddr, #[source] std::io::Error),
-    /// The handshake.
+    /// The TLS handshake failed.
     #[error("TLS with {0} failed")]
     Handshake(SocketAddr, #[source] std::io::Error),
-    /// Certificates, name or key that are none.
+    /// A certificate, the server name or the key is invalid.
     #[error("TLS settings: {0}")]
     Tls(String),
-    /// A request that is none.
+    /// The request is invalid.
     #[error("cannot make the request")]
     Request(#[source] http::Error),
-    /// The exchange itself.
+    /// Sending the request or reading the response failed.
     #[error("the exchange with {0} broke")]
     Http(SocketAddr, #[source] hyper::Error),
-    /// No answer in time.
+    /// The request timed out.
     #[error("{0} did not answer within {1:?}")]
     Timeout(SocketAddr, Duration),
-    /// The runtime of the exchange cannot be made.
+    /// The Tokio runtime could not be created.
     #[error("cannot start the exchange")]
     Runtime(#[source] std::io::Error),
 }
 
-/// Sends a request and reads the whole answer.
-///
-/// # Errors
-/// See [`ExchangeError`].
+/// Sends a request and reads the whole response.
 pub fn send(request: &Request) -> Result<Response, ExchangeError> {
     stream(request, |_| ControlFlow::Continue(()))
 }
 
-/// Sends a request and reads the answer until it ends or `enough` breaks; `enough` gets all of the body
-/// so far, whenever some of it arrives.
-///
-/// # Errors
-/// See [`ExchangeError`].
+/// Sends a request and reads the response until it ends or `enough` returns `Break`.
+/// Whenever data arrives, `enough` is called with the whole body received so far.
 pub fn stream(
     request: &Request,
     enough: impl FnMut(&[u8]) -> ControlFlow<()>,

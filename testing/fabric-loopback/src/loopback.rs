@@ -1,4 +1,4 @@
-//! The network of processes.
+//! Starts, stops and restarts the processes of a network.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -16,7 +16,7 @@ use crate::process::{Kind, Process};
 use crate::programs::Programs;
 use crate::{health, root};
 
-/// How long a process may take to get ready or to stop; machines of tests are busy.
+/// How long a process may take to become ready or to stop. The limit is generous because test machines are busy.
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Time between two checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -35,13 +35,13 @@ exec chroot "$root" /usr/local/bin/program "$@""#;
 /// One process of the network.
 #[derive(Debug)]
 pub struct Node {
-    /// Its name.
+    /// The name of the process.
     pub name: String,
-    /// What it runs.
+    /// The program that the process runs.
     pub kind: Kind,
-    /// Where it listens, on the usual ports.
+    /// The loopback address at which the process listens on its default ports.
     pub address: Ipv4Addr,
-    /// Its root and its log are in here.
+    /// The folder that contains the root file system and the log.
     pub folder: PathBuf,
     program: PathBuf,
     env: BTreeMap<String, String>,
@@ -49,12 +49,12 @@ pub struct Node {
 }
 
 impl Node {
-    /// Its root file system: a test may look into its files, and change them between two starts.
+    /// Returns the path of the root file system. A test may read its files, and change them before a restart.
     pub fn root(&self) -> PathBuf {
         self.folder.join("root")
     }
 
-    /// What it wrote so far.
+    /// Returns the output of the process so far.
     pub fn log(&self) -> String {
         fs::read(self.folder.join("log"))
             .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
@@ -77,7 +77,7 @@ impl Node {
             .map_err(file("open", &path))?;
         let errors = log.try_clone().map_err(file("open", &path))?;
         let mut command = Command::new("unshare");
-        // A user who is not root becomes root in a user namespace.
+        // A non-root user needs a user namespace to become root.
         let is_root = fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0);
         command.args(if is_root { &["--mount"][..] } else { &["-rm"] });
         command.args(["--", "sh", "-ec", CHROOT_SCRIPT]);
@@ -100,7 +100,7 @@ impl Node {
         Ok(())
     }
 
-    /// The exit status, if it has ended.
+    /// Returns the exit status, or `None` if the process is still running.
     fn ended(&mut self) -> Option<String> {
         match &mut self.child {
             None => Some("it was stopped".to_owned()),
@@ -167,7 +167,7 @@ impl Node {
     }
 }
 
-/// Running processes; they end with it.
+/// A set of running processes, which are killed on drop.
 #[derive(Debug)]
 pub struct Loopback {
     folder: PathBuf,
@@ -175,12 +175,9 @@ pub struct Loopback {
 }
 
 impl Loopback {
-    /// Starts all processes at once and waits until each is ready.
+    /// Starts all processes in parallel and waits until each is ready.
     ///
-    /// Two processes may run the same program; their names must differ.
-    ///
-    /// # Errors
-    /// The first thing that does not work, with the end of the log when a process ended.
+    /// Two processes may run the same program, but their names must differ. If a process exits, the error includes the end of its log.
     pub fn start(programs: &Programs, processes: Vec<Process>) -> Result<Self, Error> {
         let network = addresses(&processes)?;
         let mut addresses_by_name: BTreeMap<&str, Ipv4Addr> = BTreeMap::new();
@@ -189,7 +186,7 @@ impl Loopback {
                 return Err(Error::DuplicateName(process.name.clone()));
             }
         }
-        // When a later step fails, dropping it ends all processes and removes the folder.
+        // If a later step fails, dropping `loopback` kills all processes and removes the folder.
         let mut loopback = Self {
             folder: folder()?,
             nodes: Vec::new(),
@@ -231,7 +228,7 @@ impl Loopback {
             .iter()
             .map(|(name, value)| (name.clone(), root::localized(value, address)))
             .collect();
-        // The default of the image.
+        // The container image sets this default.
         env.entry("FABRIC_CFG_PATH".to_owned())
             .or_insert_with(|| "/etc/hyperledger/fabric".to_owned());
         Ok(Node {
@@ -245,15 +242,12 @@ impl Loopback {
         })
     }
 
-    /// All processes, in the order in which they were given.
+    /// Returns all processes, in the order given to [`Self::start`].
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
     }
 
-    /// A process by its name.
-    ///
-    /// # Errors
-    /// When there is none.
+    /// Returns the process named `name`. Fails if there is no such process.
     pub fn node(&self, name: &str) -> Result<&Node, Error> {
         let found = self.nodes.iter().find(|node| node.name == name);
         found.ok_or_else(|| Error::UnknownName(name.to_owned()))
@@ -264,49 +258,35 @@ impl Loopback {
         found.ok_or_else(|| Error::UnknownName(name.to_owned()))
     }
 
-    /// Whether a process runs: one that died has not been stopped by anybody.
-    ///
-    /// # Errors
-    /// When there is none of this name.
+    /// Returns whether a process is running, so that tests can detect a crash. Fails if the name is unknown.
     pub fn is_running(&mut self, name: &str) -> Result<bool, Error> {
         Ok(self.node_mut(name)?.ended().is_none())
     }
 
-    /// Ends a process as a pod's deletion does, and waits for its end.
-    ///
-    /// # Errors
-    /// When it does not end.
+    /// Stops a process with `SIGTERM`, as deleting a pod does. Fails if the process does not exit in time.
     pub fn stop(&mut self, name: &str) -> Result<(), Error> {
         self.node_mut(name)?.stop("-TERM")
     }
 
-    /// Ends a process as the loss of its machine does.
-    ///
-    /// # Errors
-    /// When it does not end.
+    /// Kills a process with `SIGKILL`, to simulate the loss of its host. Fails if the process does not exit in time.
     pub fn kill(&mut self, name: &str) -> Result<(), Error> {
         self.node_mut(name)?.stop("-KILL")
     }
 
-    /// Starts a process that was stopped, on its files, and waits until it is ready.
-    ///
-    /// # Errors
-    /// When it ends, or is not ready in time.
+    /// Restarts a stopped process with its existing files. Fails if the process exits or is not ready in time.
     pub fn restart(&mut self, name: &str) -> Result<(), Error> {
         let node = self.node_mut(name)?;
         node.spawn()?;
         node.wait_ready()
     }
 
-    /// Writes a file of a process: seen at once where it is read anew, else at the next start.
-    ///
-    /// # Errors
-    /// A path that is not absolute, or what the file system says.
+    /// Writes a file at the absolute `path` in the root file system of a process.
+    /// Unless the process rereads the file, the change takes effect at the next start.
     pub fn write(&self, name: &str, path: &str, bytes: &[u8]) -> Result<(), Error> {
         root::write(&root::inside(&self.node(name)?.root(), path)?, bytes)
     }
 
-    /// The folder of all processes. It goes with them, but stays when a test fails.
+    /// Returns the folder that holds the files of all processes. It is removed on drop, unless the test fails.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
@@ -332,7 +312,7 @@ impl Drop for Loopback {
     }
 }
 
-/// A new folder for the files of a network.
+/// Creates a temporary folder for the files of a network.
 fn folder() -> Result<PathBuf, Error> {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let name = format!(
@@ -342,21 +322,21 @@ fn folder() -> Result<PathBuf, Error> {
     );
     let path = std::env::temp_dir().join(name);
     if path.exists() {
-        // Left by an earlier process with the same id.
+        // An earlier process with the same PID left this folder behind.
         fs::remove_dir_all(&path).map_err(file("remove", &path))?;
     }
     fs::create_dir_all(&path).map_err(file("make", &path))?;
     Ok(path)
 }
 
-/// An address for each process, in a subnet where all needed ports are free, since several tests run at once.
+/// Picks an address for each process, in a subnet where all required ports are free. Other tests may run in parallel.
 fn addresses(processes: &[Process]) -> Result<Vec<Ipv4Addr>, Error> {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let none = || Error::Addresses(processes.len());
     let last = u8::try_from(processes.len()).map_err(|_| none())?;
     for _ in 0..200 {
         let number = std::process::id().wrapping_mul(7) + NEXT.fetch_add(1, Ordering::Relaxed);
-        // 127.1.0.x to 127.200.255.x; 127.0.0.x belongs to others.
+        // Use 127.1.0.x to 127.200.255.x, and leave 127.0.0.x to other programs.
         let [.., high, low] = (number % (200 * 256) + 256).to_be_bytes();
         let all: Vec<Ipv4Addr> = (1..=last)
             .map(|host| Ipv4Addr::new(127, high, low, host))

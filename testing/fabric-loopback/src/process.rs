@@ -9,12 +9,12 @@ pub enum Kind {
     Orderer,
     /// A peer.
     Peer,
-    /// A chaincode server, which speaks with peers of its organisation.
+    /// A chaincode server, which serves the peers of its organization.
     Chaincode,
 }
 
 impl Kind {
-    /// Name of the program.
+    /// Returns the file name of the program.
     pub fn program(self) -> &'static str {
         match self {
             Self::Orderer => "orderer",
@@ -23,7 +23,7 @@ impl Kind {
         }
     }
 
-    /// The arguments in the command of the image.
+    /// Returns the arguments that the container image passes to the program.
     pub(crate) fn arguments(self) -> &'static [&'static str] {
         match self {
             Self::Peer => &["node", "start"],
@@ -31,7 +31,7 @@ impl Kind {
         }
     }
 
-    /// The port for clients.
+    /// Returns the port to which clients connect.
     pub fn port(self) -> u16 {
         match self {
             Self::Orderer => 7050,
@@ -40,7 +40,7 @@ impl Kind {
         }
     }
 
-    /// The port of `/healthz` and `/metrics`, without TLS; a chaincode server has none.
+    /// Returns the plaintext port of `/healthz` and `/metrics`, or `None` for a chaincode server.
     pub fn operations(self) -> Option<u16> {
         match self {
             Self::Orderer => Some(8443),
@@ -53,22 +53,22 @@ impl Kind {
 /// A process to start.
 #[derive(Clone, Debug)]
 pub struct Process {
-    /// Its name, such as `orderer0.orderer` or `peer0.org1`. Its folder has the same name.
+    /// The name of the process and of its folder, such as `orderer0.orderer` or `peer0.org1`.
     pub name: String,
-    /// What it runs.
+    /// The program to run.
     pub kind: Kind,
-    /// Host names that it can resolve, each with the name of the process: `basic` is another server in
-    /// each organisation.
+    /// Maps each host name that the process can resolve to a process name. The map is per process because `basic` refers to a different
+    /// server in each organization.
     pub hosts: BTreeMap<String, String>,
-    /// Its whole environment.
+    /// The complete set of environment variables.
     pub env: BTreeMap<String, String>,
-    /// Its files by absolute path. The image's configuration is there besides, in
-    /// `/etc/hyperledger/fabric`, and on a peer `core.yaml` without docker in `/etc/hyperledger/cfg`.
+    /// The files to create, by absolute path. The process also gets the image's configuration in `/etc/hyperledger/fabric`.
+    /// A peer also gets a `core.yaml` with Docker disabled in `/etc/hyperledger/cfg`.
     pub files: BTreeMap<String, Vec<u8>>,
 }
 
 impl Process {
-    /// A process without names, variables or files.
+    /// Creates a process description without host names, environment variables or files.
     pub fn new(name: &str, kind: Kind) -> Self {
         Self {
             name: name.to_owned(),

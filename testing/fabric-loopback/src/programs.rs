@@ -1,4 +1,4 @@
-//! The folder with Fabric's programs.
+//! Locates the Fabric binaries.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -7,12 +7,13 @@ use std::process::Command;
 use crate::Error;
 use crate::process::Kind;
 
-/// The environment variable that lists the folders, one for each release, separated as in `PATH`.
+/// The environment variable that lists one folder of Fabric binaries per release, separated as in `PATH`.
 pub const VARIABLE: &str = "CHAIN_TEST_FABRIC_BIN";
 
-/// A folder with programs of one release of Fabric, linked statically: `orderer`, `peer`,
-/// `chaincode` (a chaincode server), `ccaas_builder/bin/{detect,build,release}` and `sampleconfig/`. A
-/// program that no test starts may be missing; so may the builder, which 1.4 does not have.
+/// A folder with the statically linked binaries of one Fabric release.
+///
+/// It contains `orderer`, `peer`, `chaincode` (a chaincode server), `ccaas_builder/bin/{detect,build,release}` and `sampleconfig/`. A
+/// binary that no test starts may be missing. So may the builder, which Fabric 1.4 does not have.
 #[derive(Clone, Debug)]
 pub struct Programs {
     folder: PathBuf,
@@ -21,7 +22,6 @@ pub struct Programs {
 impl Programs {
     /// Returns the first folder in [`VARIABLE`] whose release starts with one of `releases`, such as `2.` or `3.1`.
     ///
-    /// # Errors
     /// Fails if no folder has such a release, or if a folder has no `peer` that prints its version.
     pub fn from_env(releases: &[&str]) -> Result<Self, Error> {
         Self::find(&std::env::var_os(VARIABLE).unwrap_or_default(), releases)
@@ -41,22 +41,19 @@ impl Programs {
         })
     }
 
-    /// A folder.
+    /// Uses the binaries in `folder`, without checking that they exist.
     pub fn at(folder: impl Into<PathBuf>) -> Self {
         Self {
             folder: folder.into(),
         }
     }
 
-    /// The folder.
+    /// Returns the folder that contains the binaries.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// The release that `peer version` prints, such as `2.5.16`.
-    ///
-    /// # Errors
-    /// When there is no peer, or it does not say.
+    /// Returns the release that `peer version` prints, such as `2.5.16`. Fails if `peer` is missing or prints no version.
     pub fn release(&self) -> Result<String, Error> {
         let output = Command::new(self.program(Kind::Peer)?)
             .arg("version")
@@ -69,12 +66,12 @@ impl Programs {
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         text.lines()
             .find_map(|line| line.trim().strip_prefix("Version: "))
-            // All releases except 1.4 print it with a `v` in front.
+            // All releases except 1.4 prefix the version with `v`.
             .map(|version| version.trim_start_matches('v').to_owned())
             .ok_or(Error::Release(text))
     }
 
-    /// A program, which must be there.
+    /// Returns the path of a binary. Fails if the file is missing.
     pub(crate) fn program(&self, kind: Kind) -> Result<PathBuf, Error> {
         let path = self.folder.join(kind.program());
         if path.is_file() {
@@ -84,12 +81,12 @@ impl Programs {
         }
     }
 
-    /// The sample configuration, which is also in the images.
+    /// Returns the folder of the sample configuration, which the container images also include.
     pub(crate) fn configuration(&self) -> PathBuf {
         self.folder.join("sampleconfig")
     }
 
-    /// The external builder for chaincode as a service.
+    /// Returns the folder of the external builder for chaincode as a service.
     pub(crate) fn builder(&self) -> PathBuf {
         self.folder.join("ccaas_builder")
     }

@@ -1,4 +1,4 @@
-//! Makes the root file system of a process: a folder with what its image and mounts would have.
+//! Builds the root file system of a process: a folder with the files that its image and volume mounts would provide.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -13,12 +13,12 @@ use crate::programs::Programs;
 pub const PROGRAM: &str = "usr/local/bin/program";
 /// The path of the configuration in the images.
 const CONFIGURATION: &str = "etc/hyperledger/fabric";
-/// The path of a peer's configuration without docker.
+/// The path of the peer configuration that has Docker disabled.
 const WITHOUT_DOCKER: &str = "etc/hyperledger/cfg";
-/// Removes the docker endpoint from a peer's configuration, which no environment variable can do.
+/// A `sed` script that removes the Docker endpoint from a peer's configuration. No environment variable can do that.
 const SED: &str = r"/^vm:/,/^[a-z]/s#^\( *endpoint:\).*#\1#";
 
-/// Makes the folder. `hosts` is the text of `/etc/hosts`.
+/// Creates the root file system in `root`. `hosts` is the content of `/etc/hosts`.
 pub fn make(root: &Path, programs: &Programs, process: &Process, hosts: &str) -> Result<(), Error> {
     for folder in [
         "dev",
@@ -51,7 +51,7 @@ pub fn make(root: &Path, programs: &Programs, process: &Process, hosts: &str) ->
     Ok(())
 }
 
-/// The place of an absolute path in the root.
+/// Maps an absolute container path to a path under `root`. Fails if the path is relative or contains `..`.
 pub fn inside(root: &Path, path: &str) -> Result<PathBuf, Error> {
     let mut parts = Path::new(path).components();
     let plain = |part: Component<'_>| matches!(part, Component::Normal(_));
@@ -61,13 +61,13 @@ pub fn inside(root: &Path, path: &str) -> Result<PathBuf, Error> {
     Ok(root.join(parts.as_path()))
 }
 
-/// A value of a container's environment, on this address instead of all or of the pod's own.
+/// Replaces `0.0.0.0` and `127.0.0.1` in the value of an environment variable with `address`.
 pub fn localized(value: &str, address: Ipv4Addr) -> String {
     let own = address.to_string();
     value.replace("0.0.0.0", &own).replace("127.0.0.1", &own)
 }
 
-/// Writes a file and the folders above it.
+/// Writes a file, creating its parent folders if needed.
 pub fn write(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).map_err(file("make", folder))?;
@@ -89,7 +89,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Writes the configuration without docker, as the init container of a peer does.
+/// Writes a `core.yaml` with Docker disabled, as a peer's init container does.
 fn without_docker(root: &Path) -> Result<(), Error> {
     let from = root.join(CONFIGURATION).join("core.yaml");
     let made = Command::new("sed")

@@ -1,8 +1,8 @@
-//! A model of a Fabric network as a state machine: a [`Responder`] for tests without Fabric's programs.
+//! Simulates a Fabric network as a state machine. It is the [`Responder`] for tests that run without Fabric binaries.
 //!
-//! It is as strict as real nodes: it decodes every message, verifies its signature against the certificates of the organisation,
-//! checks role, channel, id and time, authorizes every config update, and validates every transaction. Unlike in a real network,
-//! each transaction is a block of its own, and all nodes of the channel have it at once.
+//! The simulator is as strict as real nodes. It decodes every message, verifies the signature against the organization's certificates,
+//! and checks the role, channel, ID and time. It also authorizes every config update and validates every transaction. Unlike in a real
+//! network, each block holds one transaction and reaches all nodes of the channel immediately.
 
 pub mod chain;
 pub mod member;
@@ -57,30 +57,30 @@ use self::peer::Peer;
 use crate::driver::{Call, Responder};
 use crate::network::Network;
 
-/// Duration of a request in milliseconds, by the clock of the model.
+/// The simulated duration of a request, in milliseconds.
 const REQUEST: u64 = 5;
 
-/// A network of Fabric.
+/// A simulated Fabric network.
 #[derive(Debug, Clone)]
 pub struct Ledger {
     /// Counters of verified and refused messages.
     pub audit: Audit,
-    /// Orderers by id.
+    /// The orderers, by ID.
     pub orderers: BTreeMap<String, Orderer>,
-    /// Peers by id.
+    /// The peers, by ID.
     pub peers: BTreeMap<String, Peer>,
-    /// Channels, by their name and the hash of their first block.
+    /// The channels, keyed by name and genesis block hash.
     pub chains: BTreeMap<String, Chain>,
-    /// The release of all nodes.
+    /// The Fabric release that all nodes run.
     pub release: Release,
     /// Whether Gateways fail to reach other peers.
     pub gateways_are_isolated: bool,
     /// Whether users may not run the CLI in the container of a peer.
     pub forbids_cli: bool,
-    /// When nodes were started again, by id.
+    /// The time at which each node was restarted, by node ID.
     restarted: BTreeMap<String, u64>,
     clock_ms: u64,
-    /// Nodes whose programs do not run, with the time at which they stopped.
+    /// The stopped nodes, each with the time at which it stopped.
     down: BTreeMap<String, u64>,
     damage: recovery::Damage,
     names: names::Names,
@@ -103,10 +103,9 @@ fn fact<T: DeserializeOwned>(
 }
 
 impl Ledger {
-    /// The nodes of a network, as they are when their pods have just started.
+    /// Creates a ledger in which the nodes of `network` have just started.
     ///
-    /// # Errors
-    /// When the network has no keys of a node, or a block that is none.
+    /// Fails if a node's keys are missing or a block is invalid.
     pub fn new(network: &Network) -> Result<Self, Diagnostics> {
         let release = Release::of(&network.topology.release).ok_or_else(|| broken("release"))?;
         let mut ledger = Self::empty(release, network.now_ms);
@@ -114,7 +113,7 @@ impl Ledger {
         Ok(ledger)
     }
 
-    /// A network without nodes. `now_ms` is the time in milliseconds since 1970.
+    /// Creates a network without nodes. `now_ms` is the Unix time in milliseconds.
     pub fn empty(release: Release, now_ms: u64) -> Self {
         Self {
             audit: Audit::default(),
@@ -133,23 +132,26 @@ impl Ledger {
         }
     }
 
-    /// Moves the clock forward to this time, in milliseconds since 1970, unless it is later already. For tests that use a real
-    /// clock.
+    /// Advances the clock to `now_ms` (Unix time), for tests that use a real clock. The clock never moves backward.
     pub fn is_now(&mut self, now_ms: u64) {
         self.clock_ms = self.clock_ms.max(now_ms);
     }
 
-    /// Starts the nodes of a network that this model does not have yet: those of another party, or new ones.
+    /// Starts the nodes of `network` that the ledger does not have yet, such as new nodes or another party's nodes.
     ///
-    /// # Errors
-    /// As [`Self::new`].
+    /// Fails in the same cases as [`Self::new`].
     pub fn start(&mut self, network: &Network) -> Result<(), Diagnostics> {
         let read = |subject: &str, role: &str, name: &str| {
             let bytes = network.item(subject, role, name);
             bytes.ok_or_else(|| broken(format!("{subject} has no {name} of {role}")))
         };
         self.clock_ms = self.clock_ms.max(network.now_ms);
-        for subject in network.topology.subjects.iter().filter(|it| !it.foreign) {
+        for subject in network
+            .topology
+            .subjects
+            .iter()
+            .filter(|subject| !subject.foreign)
+        {
             let known =
                 self.orderers.contains_key(&subject.id) || self.peers.contains_key(&subject.id);
             if known || ![kind::ORDERER, kind::PEER].contains(&subject.kind.as_str()) {
@@ -180,10 +182,9 @@ impl Ledger {
         Ok(())
     }
 
-    /// Starts a node. One that ran before still has the data of its volume.
+    /// Starts a node. A node that ran before keeps the data on its volume.
     ///
-    /// # Errors
-    /// A genesis block that orderers of this release refuse.
+    /// Fails if orderers of this release would reject the genesis block.
     pub fn start_node(&mut self, id: &str, config: NodeConfig) -> Result<(), Diagnostics> {
         let NodeConfig {
             peer,
@@ -196,7 +197,7 @@ impl Ledger {
         if peer {
             let before = self.peers.remove(id);
             let (channels, installed, legacy) = before
-                .map(|it| (it.channels, it.installed, it.legacy))
+                .map(|previous| (previous.channels, previous.installed, previous.legacy))
                 .unwrap_or_default();
             let peer = Peer {
                 identity,
@@ -212,7 +213,7 @@ impl Ledger {
         }
         let before = self.orderers.remove(id);
         let (channels, system) = before
-            .map(|it| (it.channels, it.system))
+            .map(|previous| (previous.channels, previous.system))
             .unwrap_or_default();
         let mut orderer = Orderer {
             identity,
@@ -234,30 +235,35 @@ impl Ledger {
         Ok(())
     }
 
-    /// Stops a node; its volume stays. Its channels go on if enough consenters are left.
+    /// Stops a node and keeps its volume. Its channels stay available if enough consenters remain.
     pub fn stop(&mut self, id: &str) {
         self.down.entry(id.to_owned()).or_insert(self.clock_ms);
     }
 
-    /// Whether a node is stopped or crashes.
+    /// Returns whether a node is stopped or crashing.
     fn is_down(&self, id: &str) -> bool {
         self.down.contains_key(id) || self.crash(id).is_some()
     }
 
-    /// The channel with this name; none when there is no such channel, or more than one.
+    /// Returns the channel named `name`, or `None` unless exactly one channel has that name.
     pub fn chain(&self, name: &str) -> Option<&Chain> {
-        let is_shared = |(key, it): &(&String, &Chain)| it.name == name && !names::is_alone(key);
+        let is_shared =
+            |(key, chain): &(&String, &Chain)| chain.name == name && !names::is_alone(key);
         let mut all = self.chains.iter().filter(is_shared);
-        all.next().filter(|_| all.next().is_none()).map(|it| it.1)
+        all.next()
+            .filter(|_| all.next().is_none())
+            .map(|entry| entry.1)
     }
 
-    /// The state of the network, for comparing two test runs: the channels of each node, installed, approved and committed
-    /// chaincode, and the configuration of each channel, but not the number of blocks.
+    /// Returns the state of the network, for comparing two test runs. It covers each node's channels, the installed, approved and
+    /// committed chaincodes, and each channel's configuration, but not the number of blocks.
     pub fn summary(&self) -> Value {
         let text = |bytes: &[u8]| BASE64.encode(bytes);
-        // The first block of a channel that a system channel created differs in each run.
+        // If the system channel created a channel, its genesis block differs in each run.
         let named = |key: &String| match self.chains.get(key) {
-            Some(it) if !names::is_alone(key) && self.chain(&it.name).is_some() => it.name.clone(),
+            Some(chain) if !names::is_alone(key) && self.chain(&chain.name).is_some() => {
+                chain.name.clone()
+            }
             _ => key.clone(),
         };
         let joined = |all: &BTreeMap<String, String>| all.values().map(named).collect::<Vec<_>>();
@@ -274,12 +280,12 @@ impl Ledger {
             (named(key), about)
         });
         let orderers = self.orderers.iter();
-        let orderers = orderers.map(|(id, it)| (id.clone(), joined(&it.channels)));
-        let peers = self.peers.iter().map(|(id, it)| {
+        let orderers = orderers.map(|(id, orderer)| (id.clone(), joined(&orderer.channels)));
+        let peers = self.peers.iter().map(|(id, peer)| {
             let about = json!({
-                "channels": joined(&it.channels),
-                "installed": it.installed.keys().collect::<Vec<_>>(),
-                "legacy": it.legacy.keys().collect::<Vec<_>>(),
+                "channels": joined(&peer.channels),
+                "installed": peer.installed.keys().collect::<Vec<_>>(),
+                "legacy": peer.legacy.keys().collect::<Vec<_>>(),
             });
             (id.clone(), about)
         });
@@ -290,12 +296,12 @@ impl Ledger {
         })
     }
 
-    /// Number of blocks in all channels. An operation that changes nothing adds none.
+    /// Returns the total number of blocks in all channels. An operation that changes nothing adds no block.
     pub fn blocks(&self) -> u64 {
         self.chains.values().map(Chain::height).sum()
     }
 
-    /// Now, in milliseconds since 1970.
+    /// Returns the simulated Unix time in milliseconds.
     pub fn clock_ms(&self) -> u64 {
         self.clock_ms
     }
@@ -333,7 +339,7 @@ impl Ledger {
             let roots = String::from_utf8_lossy(&said.roots);
             let roots = Certificate::parse_pem_all(&roots)
                 .map_err(|fault| failure("tls", fault.to_string()))?;
-            check::chain(tls, &roots, &[]).map_err(|it| failure("tls", it.to_string()))?;
+            check::chain(tls, &roots, &[]).map_err(|error| failure("tls", error.to_string()))?;
             Ok(())
         })
     }
@@ -350,8 +356,8 @@ impl Ledger {
         }
         let rpc = match (self.orderers.get(node), self.peers.get(node), of) {
             (Some(_), _, port::ADMIN) => return self.participation(node, http),
-            (Some(it), _, port::ORDERER) => Some(&it.tls),
-            (_, Some(it), port::PEER) => Some(&it.tls),
+            (Some(orderer), _, port::ORDERER) => Some(&orderer.tls),
+            (_, Some(peer), port::PEER) => Some(&peer.tls),
             _ => None,
         };
         let Some(tls) = rpc else {
@@ -374,7 +380,7 @@ impl Ledger {
     }
 }
 
-/// The MSP of a node's own organisation.
+/// Returns the local MSP for the nodes of `org`.
 fn local(network: &Network, org: &str) -> Result<OrgMsp, Diagnostics> {
     let said: OrgIdentity = fact(network, org, role::MSP)?;
     let mut admins = said.administrators.clone();
@@ -413,7 +419,7 @@ impl Responder for Ledger {
             .iter()
             .map(|call| {
                 let answer = self.http(call.node, call.port, call.http);
-                if answer.as_ref().is_err_and(|it| it.kind == "timeout") {
+                if answer.as_ref().is_err_and(|error| error.kind == "timeout") {
                     longest = longest.max(call.timeout_ms);
                 }
                 answer

@@ -1,4 +1,4 @@
-//! Tests the stack `fabric` without Kubernetes.
+//! Tests the `fabric` stack without Kubernetes.
 //!
 //! [`network`] describes a chain, and [`pod`] reads its rendered pods. [`driver`] runs operations against real nodes, or against the
 //! models of Fabric nodes ([`ledger`]) and of Fabric CA servers ([`registry`]). [`sweep`] tries operations with faults.

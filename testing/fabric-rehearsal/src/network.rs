@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 pub use chain_rehearsal::Chain as Network;
 
-/// The plugin for the role of the orderers.
+/// The plugin that fills the orderer role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Orderers {
     /// `orderer_raft`.
@@ -21,24 +21,24 @@ pub enum Orderers {
     Kafka,
 }
 
-/// The settings of a user.
+/// The settings that a user would write in `chain.yaml`.
 #[derive(Debug, Clone)]
 pub struct Spec {
-    /// The release.
+    /// The Fabric release.
     pub release: Release,
-    /// The plugin of the orderers.
+    /// The orderer plugin.
     pub orderers: Orderers,
-    /// What stands under the keys of the stack's kinds: `{"channels": [{"name": "mychannel"}], "peers": 2}`.
+    /// The spec entries for the stack's kinds, such as `{"channels": [{"name": "mychannel"}], "peers": 2}`.
     pub kinds: Value,
-    /// Options by role; those of the stack under `stack`.
+    /// The options, by role. The stack's own options use the key `stack`.
     pub options: BTreeMap<String, Value>,
-    /// The time at which it is applied, in milliseconds since 1970.
+    /// The Unix time at which the spec is applied, in milliseconds.
     pub now_ms: u64,
-    /// The seed of all entropy.
+    /// The seed for all random values.
     pub seed: u8,
 }
 
-/// Two organisations in the channel `mychannel` with the chaincode `basic`. `peers` is the number in each organisation.
+/// Returns spec entries for two organizations with `peers` peers each, the channel `mychannel` and the chaincode `basic`.
 pub fn kinds(orderers: u32, peers: u32) -> Value {
     json!({
         "orderers": orderers, "orgs": 2, "peers": peers,
@@ -48,7 +48,7 @@ pub fn kinds(orderers: u32, peers: u32) -> Value {
 }
 
 impl Spec {
-    /// Without options, applied in June 2025.
+    /// Creates a spec without options, dated June 2025.
     pub fn new(release: Release, orderers: Orderers, kinds: &Value) -> Self {
         Self {
             release,

@@ -1,4 +1,4 @@
-//! What the containers of a pod find when they start: environment, files and volumes.
+//! Resolves the environment variables, files and volumes that a pod's containers see at startup.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +10,20 @@ use serde_json::Value;
 
 use crate::network::Network;
 
-/// A container.
+/// A rendered container, with its environment variables and mounts resolved.
 #[derive(Debug, Clone, Default)]
 pub struct Container {
-    /// As it stands in the pod's template.
+    /// The container's entry in the pod template.
     pub template: Value,
-    /// Its environment.
+    /// The environment variables.
     pub env: BTreeMap<String, String>,
-    /// Its files by absolute path.
+    /// The mounted files, by absolute path.
     pub files: BTreeMap<String, Vec<u8>>,
-    /// Volumes by absolute path.
+    /// The mounted volumes, by absolute path.
     pub volumes: BTreeMap<String, String>,
 }
 
-/// The containers of a subject's pod by name, including init containers.
+/// Returns the containers of a subject's pod by name, including init containers.
 pub fn containers(network: &Network, subject: &str) -> Result<BTreeMap<String, Container>, Error> {
     let subject = network.subject(subject)?;
     let objects = network.objects(&subject.namespace);
@@ -36,7 +36,7 @@ pub fn containers(network: &Network, subject: &str) -> Result<BTreeMap<String, C
     from_spec(spec.ok_or("the workload has no pod template")?, &objects)
 }
 
-/// The containers of a pod's `spec` by name. `objects` must contain each ConfigMap and Secret that the pod refers to.
+/// Returns the containers of a pod `spec` by name. `objects` must contain each ConfigMap and Secret that the pod refers to.
 pub fn from_spec(spec: &Value, objects: &[Value]) -> Result<BTreeMap<String, Container>, Error> {
     let mut volumes = BTreeMap::new();
     for volume in list(spec, &["volumes"]) {
@@ -95,7 +95,7 @@ pub fn from_spec(spec: &Value, objects: &[Value]) -> Result<BTreeMap<String, Con
     Ok(containers)
 }
 
-/// The kind and name of each object that a volume shows, and the field of the volume that refers to it.
+/// Returns the kind and name of each object that a volume mounts, with the volume field that refers to it.
 pub fn sources(volume: &Value) -> impl Iterator<Item = (&'static str, &str, &Value)> {
     let projected = list(volume, &["projected", "sources"]);
     projected.iter().chain([volume]).filter_map(|entry| {
@@ -114,7 +114,7 @@ fn find<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a Value, E
     found.ok_or_else(|| format!("{kind} {name} not found").into())
 }
 
-/// The value of a key in a ConfigMap or Secret.
+/// Returns the value of a key in a ConfigMap or Secret.
 fn content(object: &Value, key: &str) -> Result<Vec<u8>, Error> {
     let value = |field| get(object, &[field, key]).and_then(Value::as_str);
     match (text(object, &["kind"]), value("data"), value("binaryData")) {

@@ -1,4 +1,4 @@
-//! A model of Fabric CA servers: registration, enrolment, and the tokens that requests must have.
+//! Simulates Fabric CA servers: registration, enrollment and token authentication.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,45 +18,45 @@ use crate::driver::Responder;
 use crate::ledger::wire::plain;
 use crate::network::Network;
 
-/// An identity that is registered at a server.
+/// An identity that is registered with a CA server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RegisteredIdentity {
-    /// Its type: `client`, `peer`, ...
+    /// The identity type, such as `client` or `peer`.
     pub kind: String,
-    /// Its enrolment password.
+    /// The enrollment secret.
     pub secret: String,
     /// The registration request.
     pub request: Value,
-    /// Number of certificates that it got.
+    /// The number of certificates issued to the identity.
     pub enrolled: u32,
 }
 
-/// One server.
+/// A simulated CA server.
 #[derive(Debug)]
 pub struct Server {
     /// All registered identities, by name.
     pub known: BTreeMap<String, RegisteredIdentity>,
     /// Number of registrations.
     pub registered: u32,
-    /// Number of changed passwords.
+    /// The number of password changes.
     pub changed: u32,
-    /// How many of the next requests are answered with an error.
+    /// The number of upcoming requests that will fail.
     pub failing_requests: u32,
     tls: Certificate,
     ca: Certificate,
     key: PrivateKey,
     admin: String,
     issued: BTreeSet<String>,
-    /// Affiliations that it knows.
+    /// The affiliations that exist on the server.
     pub affiliations: BTreeSet<String>,
 }
 
-/// All servers of a network, by their subject.
+/// All CA servers of a network.
 #[derive(Debug)]
 pub struct Registry {
-    /// The servers.
+    /// The servers, by subject ID.
     pub servers: BTreeMap<String, Server>,
-    /// What was refused, and why.
+    /// The rejected requests, with the reasons.
     pub refusals: Vec<String>,
     now: i64,
 }
@@ -73,10 +73,7 @@ fn refused(code: i32, number: u32, message: &str) -> Response {
 }
 
 impl Registry {
-    /// The CA servers that a network has.
-    ///
-    /// # Errors
-    /// A key or certificate of the network that is missing or invalid.
+    /// Creates a simulated server for each CA in `network`. Fails if a key or certificate is missing or invalid.
     pub fn new(network: &Network) -> Result<Self, Diagnostics> {
         let text = |subject: &str, role: &str, name: &str| {
             let item = network.item(subject, role, name);
@@ -88,7 +85,8 @@ impl Registry {
         for server in network.of_kind(kind::CA) {
             let org = server.parent.as_deref().unwrap_or_default();
             let read = |subject: &str, name: &str| {
-                Certificate::parse_pem(&text(subject, role::MSP, name)?).map_err(|it| odd(&it))
+                Certificate::parse_pem(&text(subject, role::MSP, name)?)
+                    .map_err(|error| odd(&error))
             };
             let admin = text(&server.id, role::CA, item::CA_ADMIN)?;
             let first = RegisteredIdentity {
@@ -107,7 +105,7 @@ impl Registry {
                     tls: read(&server.id, item::TLS_CERT)?,
                     ca: read(org, item::CA_CERT)?,
                     key: PrivateKey::parse_pem(&text(org, role::MSP, item::CA_KEY)?)
-                        .map_err(|it| odd(&it))?,
+                        .map_err(|error| odd(&error))?,
                     admin,
                     issued: BTreeSet::new(),
                     affiliations: BTreeSet::new(),
@@ -146,11 +144,12 @@ impl Server {
         }
         let roots = Certificate::parse_pem_all(&String::from_utf8_lossy(&said.roots))
             .map_err(|fault| failure("tls", fault.to_string()))?;
-        check::chain(&self.tls, &roots, &[]).map_err(|it| failure("tls", it.to_string()))?;
+        check::chain(&self.tls, &roots, &[]).map_err(|error| failure("tls", error.to_string()))?;
         Ok(())
     }
 
-    /// The name in the caller's certificate, when the token of the request is signed with its key and this server issued it.
+    /// Authenticates the request token and returns the caller's common name.
+    /// The token must be signed with the key of a certificate that this server issued.
     fn caller(&self, http: &Http) -> Option<String> {
         let (encoded, signature) = header(http, "authorization")?.split_once('.')?;
         let certificate = Certificate::parse_pem(&decoded(encoded)?).ok()?;
@@ -173,11 +172,11 @@ impl Server {
     }
 
     fn enroll(&mut self, http: &Http, body: &Value, now: i64) -> Result<Response, String> {
-        let said = header(http, "authorization").and_then(|it| it.strip_prefix("Basic "));
+        let said = header(http, "authorization").and_then(|value| value.strip_prefix("Basic "));
         let said = said.and_then(decoded).unwrap_or_default();
         let (name, password) = said.split_once(':').unwrap_or_default();
         let known = self.known.get_mut(name);
-        let Some(known) = known.filter(|it| it.secret == password) else {
+        let Some(known) = known.filter(|identity| identity.secret == password) else {
             return Ok(refused(401, 20, "Authentication failure"));
         };
         let request = body.get("certificate_request").and_then(Value::as_str);
@@ -197,10 +196,10 @@ impl Server {
             ..IdentityProfile::default()
         };
         let validity = Validity::days(now - 300, 365).ok_or("no such time")?;
-        let issuer = Issuer::new(&self.ca, &self.key).map_err(|it| it.to_string())?;
+        let issuer = Issuer::new(&self.ca, &self.key).map_err(|error| error.to_string())?;
         let certificate = issuer
             .identity(&profile, &request.key, validity, &serial)
-            .map_err(|it| it.to_string())?
+            .map_err(|error| error.to_string())?
             .to_pem();
         self.issued.insert(certificate.clone());
         let encoded = BASE64.encode(certificate);
@@ -215,10 +214,10 @@ impl Server {
         let (Some(name), Some(kind)) = (said("id"), said("type")) else {
             return Err("a registration without a name and a type".to_owned());
         };
-        // Given none, the server takes the registrar's own; a dot is none.
+        // If the request omits the affiliation, the server uses the registrar's. A dot means no affiliation.
         let affiliation = said("affiliation").unwrap_or_default();
         if affiliation != "." && !self.affiliations.contains(affiliation) {
-            // The cause stands in the log of the server alone.
+            // A real server reports the cause only in its log.
             return Ok(refused(403, 71, "Authorization failure"));
         }
         if self.known.contains_key(name) {
@@ -267,10 +266,10 @@ impl Server {
                 Ok(answered(201, &json!({"name": name})))
             }
             ("GET", Some(("identities", name))) => {
-                Ok(self.known.get(name).map_or_else(absent, |it| {
+                Ok(self.known.get(name).map_or_else(absent, |identity| {
                     answered(
                         200,
-                        &json!({"id": name, "type": it.kind, "affiliation": ""}),
+                        &json!({"id": name, "type": identity.kind, "affiliation": ""}),
                     )
                 }))
             }

@@ -1,4 +1,5 @@
-//! Sweeps: an operation loses an answer or its process at each request, and must come to the same end all the same.
+//! Fault injection sweeps. At each request in turn, a sweep drops a message or kills the process. The operation must still reach the
+//! same final state.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -9,12 +10,13 @@ use crate::driver::{Fault, Faults, Log, run};
 use crate::ledger::Ledger;
 use crate::network::Network;
 
-/// The faults that may each have an end of their own, with the numbers of their requests, after a run without any on a ledger that
-/// was [watched](Ledger::watch). Left out is what comes to the same as another one:
+/// Returns the faults that could lead to different outcomes, each with the index of its request.
 ///
-/// - The answer to a request that changed nothing is lost: as if the request itself had been.
-/// - The process is killed where neither the network nor what it remembers is another than at the kill before: nothing else is left
-///   of a process.
+/// Call this after a fault-free run on a [watched](Ledger::watch) ledger. It omits faults that are equivalent to another fault:
+///
+/// - Losing the response to a request that changed nothing is equivalent to losing the request.
+/// - Two kills are equivalent if neither the network nor the operation's saved state changed between them, because nothing else
+///   survives a kill.
 pub fn distinct_faults(log: &Log, ledger: &mut Ledger) -> Vec<(usize, Fault)> {
     let changing = ledger.watched();
     let mut all = Vec::new();
@@ -23,7 +25,10 @@ pub fn distinct_faults(log: &Log, ledger: &mut Ledger) -> Vec<(usize, Fault)> {
             all.push((at, Fault::KilledBefore));
         }
         all.push((at, Fault::LostBefore));
-        if changing.as_ref().is_none_or(|it| it.contains(&at)) {
+        if changing
+            .as_ref()
+            .is_none_or(|indexes| indexes.contains(&at))
+        {
             all.extend([Fault::LostAfter, Fault::KilledAfter].map(|fault| (at, fault)));
         }
     }
@@ -33,7 +38,7 @@ pub fn distinct_faults(log: &Log, ledger: &mut Ledger) -> Vec<(usize, Fault)> {
 /// The number of cases that a sweep tries, except in `make test-all`.
 const SAMPLE_SIZE: usize = 12;
 
-/// Tries a sample of the cases, each from a copy of the same start, in as many threads as there are cores, and returns all failures.
+/// Runs a sample of the cases in parallel, each on a copy of the initial state, and returns all failures.
 pub fn sweep<S: Clone + Send, C: Sync>(
     start: &S,
     cases: &[C],
@@ -56,19 +61,19 @@ pub fn sweep<S: Clone + Send, C: Sync>(
                 })
             })
             .collect();
-        let ended = workers.into_iter().map(|it| {
-            it.join()
+        let ended = workers.into_iter().map(|worker| {
+            worker
+                .join()
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
         });
         ended.flatten().collect()
     })
 }
 
-/// Runs an operation, and then from the same start once with each of its [`distinct_faults`]: it must end well, and when it has run
-/// again all must be as without the fault. Returns what is not so.
+/// Runs an operation without faults, and then once from the same initial state for each of its [`distinct_faults`].
 ///
-/// # Errors
-/// Those of the run without faults.
+/// Each run must end successfully, and a rerun must leave the same state as the fault-free run. Returns a description of each
+/// violation. Fails if the fault-free run fails.
 pub fn stands(
     network: &mut Network,
     ledger: &mut Ledger,
@@ -100,7 +105,7 @@ pub fn stands(
             if let Err(why) = ended {
                 failed.push(format!("{told}: {why:?}"));
             }
-            // What comes of another run after the very same end is seen once, in the case without a fault.
+            // Skip the rerun if the state already matches. The fault-free case tests a rerun from that state.
             if !faults.0.is_empty() && end(network, ledger) == wanted {
                 break;
             }
@@ -137,10 +142,10 @@ mod tests {
                 *of.entry(format!("{fault:?}")).or_default() += 1;
             }
             let names = ["KilledBefore", "LostBefore", "LostAfter", "KilledAfter"];
-            names.map(|it| of.get(it).copied().unwrap_or_default())
+            names.map(|name| of.get(name).copied().unwrap_or_default())
         };
         let mut ledger = Ledger::empty(Release::V2_5, 0);
-        // Nobody knows which requests changed something.
+        // Without `watch`, any request might have changed the network.
         assert_eq!(count(&mut ledger), [2, 3, 3, 3]);
         ledger.watch();
         assert_eq!(count(&mut ledger), [2, 3, 0, 0]);

@@ -151,7 +151,7 @@ fn check_challenge(text: &str) -> bool {
     true
 }
 
-/// The target stands in angle brackets in the header, and links with other relations do not change it.
+/// The parser returns the target between angle brackets, and links with other relations do not affect the result.
 pub const LINK_HEADER: Parser = Parser {
     seeds: || {
         text_seeds(&[

@@ -1,22 +1,21 @@
-//! A model of Quorum's Raft membership with the JSON-RPC methods `raft_*`. A change is proposed first, and takes effect a little
-//! later.
+//! Simulates Quorum's Raft membership and the `raft_*` JSON-RPC methods. A change is proposed first and takes effect later.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-/// A member.
+/// A member of the Raft cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
-    /// Its public key.
+    /// The member's public key.
     pub node_id: String,
-    /// Whether it has no vote.
+    /// Whether the member is a learner, which cannot vote.
     pub learner: bool,
-    /// Where the others reach it.
+    /// The enode URL at which other members reach this member.
     pub url: String,
 }
 
-/// A change that was proposed.
+/// A proposed membership change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Change {
     Add(u16, Member),
@@ -24,12 +23,12 @@ enum Change {
     Promote(u16),
 }
 
-/// The cluster.
+/// A simulated Raft cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Cluster {
-    /// Members by number.
+    /// The members, by Raft ID.
     pub members: BTreeMap<u16, Member>,
-    /// The highest member number that was ever used.
+    /// The highest Raft ID ever assigned.
     pub highest: u16,
     /// Number of members that were added.
     pub additions: u32,
@@ -45,7 +44,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster with these first members, numbered from 1.
+    /// Creates a cluster from the public keys of its founders, with Raft IDs starting at 1.
     pub fn of(founders: impl Iterator<Item = String>) -> Self {
         let mut cluster = Self::default();
         for node_id in founders {
@@ -60,13 +59,16 @@ impl Cluster {
         cluster
     }
 
-    /// The number of a node.
+    /// Returns the Raft ID of the node with this public key.
     pub fn number(&self, node_id: &str) -> Option<u16> {
-        let found = self.members.iter().find(|(_, it)| it.node_id == node_id);
+        let found = self
+            .members
+            .iter()
+            .find(|(_, member)| member.node_id == node_id);
         found.map(|(number, _)| *number)
     }
 
-    /// The answer of the node whose public key is `asked`; none when the method is not one of `raft_*`.
+    /// Handles a call to the node whose public key is `asked`. Returns `None` unless the method is a `raft_*` method.
     pub fn answer(
         &mut self,
         asked: &str,
@@ -79,7 +81,7 @@ impl Cluster {
         let number = number.and_then(|number| u16::try_from(number).ok());
         let own = self.number(asked);
         Some(match (verb, own) {
-            // A node that is no member has an empty list.
+            // A node that is not a member returns an empty list.
             ("cluster", None) => Ok(json!([])),
             ("cluster", Some(_)) => Ok(self.list()),
             ("role", _) => Ok(json!(own.map_or("", |number| self.role(number)))),
@@ -90,7 +92,7 @@ impl Cluster {
                 Ok(Value::Null)
             }
             ("promoteToPeer", _) => {
-                match number.and_then(|it| Some((it, self.members.get(&it)?))) {
+                match number.and_then(|id| Some((id, self.members.get(&id)?))) {
                     Some((number, member)) if member.learner => {
                         self.proposed.push(Change::Promote(number));
                         Ok(json!(true))
@@ -132,7 +134,7 @@ impl Cluster {
         if self.number(node_id).is_some() {
             return Err("node with this enode has already been added to the cluster".to_owned());
         }
-        // Two additions that are proposed at the same time get the same number.
+        // Two additions that are proposed at the same time get the same Raft ID.
         let number = self.highest + 1;
         let member = Member {
             node_id: node_id.to_owned(),
@@ -143,7 +145,7 @@ impl Cluster {
         Ok(json!(number))
     }
 
-    /// Applies the proposed changes. Of two additions with the same number only the first takes effect.
+    /// Applies the proposed changes. If two additions have the same Raft ID, only the first takes effect.
     pub fn apply_proposals(&mut self) {
         for change in std::mem::take(&mut self.proposed) {
             match change {

@@ -11,22 +11,22 @@ use crate::network::Network;
 
 pub use chain_rehearsal::driver::{FAULTS, Fault};
 
-/// Largest distance between two faults of one run, in requests.
+/// The maximum distance between two faults in one run, in requests.
 const MAX_FAULT_DISTANCE: usize = 3;
 
 /// An operation with its subject and arguments, as a user runs it.
 #[derive(Debug, Clone)]
 pub struct OperationCall {
-    /// Its name.
+    /// The name of the operation.
     pub operation: &'static str,
-    /// The subject that it is about.
+    /// The subject on which the operation runs.
     pub subject: String,
-    /// Its arguments.
+    /// The arguments of the operation.
     pub args: Value,
 }
 
 impl OperationCall {
-    /// An operation about a subject.
+    /// Creates a call of `operation` on `subject`.
     pub fn new(operation: &'static str, subject: &str, args: Value) -> Self {
         Self {
             operation,
@@ -36,16 +36,16 @@ impl OperationCall {
     }
 }
 
-/// The end of an operation, and the number of requests.
+/// The result of an operation, and the number of requests that it sent.
 #[derive(Debug)]
 pub struct RunResult {
     /// The last turn: done or failed.
     pub turn: Turn,
-    /// Number of requests, in all processes together.
+    /// The number of requests, including the requests of killed processes.
     pub sent: usize,
 }
 
-/// Runs an operation to its end, and starts it again when its process is killed.
+/// Runs an operation to completion, and restarts it if a fault kills its process.
 pub fn run(
     network: &mut Network,
     call: &OperationCall,
@@ -68,12 +68,12 @@ pub fn run(
     }
 }
 
-/// Runs an operation once for each fault at each request, and with `pairs` also for each second fault shortly after it. An
-/// operation that failed by a fault is run again without faults. Then `snapshot` must give the same as after a run without faults.
-/// Except in `make test-all`, only a sample runs. Returns the number of possible runs.
+/// Runs an operation once for each fault at each request. With `pairs`, it also tries each second fault shortly after the first.
 ///
-/// # Errors
-/// The faults after which the result differs.
+/// An operation that a fault causes to fail is rerun without faults. `snapshot` must then return the same value as after a fault-free
+/// run. Only `make test-all` runs every case; other runs use a sample.
+///
+/// Returns the number of possible runs, or an error that lists the faults after which the result differs.
 pub fn sweep<S: PartialEq + std::fmt::Debug>(
     fresh: &Network,
     call: &OperationCall,

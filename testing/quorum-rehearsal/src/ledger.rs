@@ -1,5 +1,5 @@
-//! A model of block production and of the ways in which real nodes fail: forks, lost connections, long rounds after an outage, and
-//! restarted validators that have all blocks but do not take part yet.
+//! Simulates block production and the failures of real nodes: forks, lost connections, long rounds after an outage, and restarted
+//! validators that have all blocks but do not sign yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,17 +7,17 @@ use serde_json::{Value, json};
 
 use crate::pool::{Pool, quantity};
 
-/// After this many failed attempts at one block, the running validators are in rounds that others take long to reach.
+/// The number of failed attempts at one block after which the running validators back off into rounds that others take long to reach.
 const ATTEMPTS_UNTIL_BACKOFF: u32 = 30;
 
-/// The blocks of a chain, and how each node deviates from them. Nodes are given by their ids.
+/// The blocks of a chain, and how each node deviates from them. Nodes are identified by ID.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     /// The hash of block 0.
     pub genesis_hash: String,
     /// The number of the newest block.
     pub height: u64,
-    /// The time of that block, in milliseconds since 1970.
+    /// The Unix time of the newest block, in milliseconds.
     pub time_ms: u64,
     /// The address that proposed each block.
     pub proposers: BTreeMap<u64, String>,
@@ -37,19 +37,19 @@ pub struct Ledger {
     pub lagging: BTreeMap<String, u64>,
     /// Nodes that import no blocks, with their heights.
     pub stuck: BTreeMap<String, u64>,
-    /// Nodes that have other blocks, with the first such height.
+    /// The forked nodes, each with the first height at which its blocks differ.
     pub forked: BTreeMap<String, u64>,
     /// Nodes without peers.
     pub isolated: BTreeSet<String>,
     /// Validators that import blocks but sign none before this time.
     pub passive_until: BTreeMap<String, u64>,
-    /// Validators that wait in a long round. Only a restart of the process ends that in time.
+    /// Validators that are waiting in a long round. Only restarting the process ends the wait early.
     pub backed_off: BTreeSet<String>,
     failed_attempts: u32,
 }
 
 impl Ledger {
-    /// Tries to produce a block. `running` has the ids and addresses of the running voters, of which a block needs `needed`.
+    /// Tries to produce a block, which requires `needed` voters. `running` holds the IDs and addresses of the running voters.
     pub fn try_block(&mut self, now_ms: u64, running: &[(String, String)], needed: usize) -> bool {
         if self.on_demand && !self.pending && self.pool.select().is_empty() {
             return false;
@@ -76,7 +76,7 @@ impl Ledger {
         true
     }
 
-    /// The answer of the node `on`, which has `peers` running peers. `None` if the method is not about blocks or peers.
+    /// Handles a call to the node `on`, which has `peers` running peers. Returns `None` if the method does not concern blocks or peers.
     pub fn answer(&self, on: &str, peers: usize, method: &str, params: &Value) -> Option<Value> {
         let head = self.head(on);
         let digits = params
@@ -121,7 +121,7 @@ impl Ledger {
         })
     }
 
-    /// The entry of the node `id` in the answer to `admin_peers`.
+    /// Returns the `admin_peers` entry for the node `id`.
     pub fn peer(&self, id: &str, enode: &str) -> Value {
         let head = self.head(id);
         let status = if self.pool.is_besu {

@@ -1,4 +1,4 @@
-//! Tests the operations of the stack `quorum` without Kubernetes and without Quorum clients.
+//! Tests the operations of the `quorum` stack without Kubernetes or Quorum clients.
 //!
 //! [`network`] is a model of a network, whose nodes answer JSON-RPC and console commands. It is built from four state machines that
 //! do not use the plugins' code: [`ledger`], [`voters`], [`cluster`] and [`store`]. [`driver`] runs an operation against the model,

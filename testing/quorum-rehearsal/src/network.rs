@@ -1,4 +1,4 @@
-//! A model of a network: the answers of its nodes at the JSON-RPC port and in the console, and the state that operations stored.
+//! Simulates a Quorum network: the nodes' JSON-RPC and console responses, and the state that operations save.
 #![allow(
     clippy::expect_used,
     clippy::missing_panics_doc,
@@ -27,15 +27,15 @@ use crate::voters::Voters;
 /// The duration of a request.
 const REQUEST_MS: u64 = 10;
 
-/// A model of a Quorum network.
+/// A simulated Quorum network.
 #[derive(Debug, Clone)]
 pub struct Network {
     /// The chain, as the host has stored it.
     pub chain: Chain,
     clients: BTreeMap<String, ClientFacts>,
-    /// Addresses by which nodes vote.
+    /// The address with which each node votes.
     voting: BTreeMap<String, String>,
-    /// Nodes by the keys of their privacy managers.
+    /// The node IDs, by the public key of each node's privacy manager.
     keys: BTreeMap<String, String>,
     /// The validators or signers.
     pub voters: Voters,
@@ -43,11 +43,11 @@ pub struct Network {
     pub cluster: Cluster,
     /// Contracts and transactions.
     pub store: Store,
-    /// What operations remembered, by subject.
+    /// The state that operations saved, by subject.
     pub remembered: BTreeMap<String, Value>,
-    /// What operations had remembered when the chain was last rendered.
+    /// The saved state at the time when the chain was last rendered.
     pub rendered: BTreeMap<String, Value>,
-    /// Nodes that do not answer.
+    /// The nodes that do not respond.
     pub silent: BTreeSet<String>,
     /// Nodes of other parties that take part without a direct connection to this party.
     pub indirect: BTreeSet<String>,
@@ -67,18 +67,18 @@ pub struct Network {
     needed: Needed,
     /// The addresses of the running validators of a network that the chain joins.
     pub external: BTreeSet<String>,
-    /// The time.
+    /// The simulated Unix time in milliseconds.
     pub now_ms: u64,
 }
 
-/// The `nodes` of a spec, with the published node keys of these numbers.
+/// Returns the `nodes` entries of a spec, using the public test keys with these indexes.
 fn node_entries(keys: impl Iterator<Item = u32>) -> Value {
     let entry = |key| json!({"services": {CLIENT: {"options": {"nodeKey": fixture::key(key).key_file().trim()}}}});
     keys.map(entry).collect()
 }
 
 impl Network {
-    /// A GoQuorum chain of `nodes` nodes. It was created with the first `founders` of them.
+    /// Creates a GoQuorum chain of `nodes` nodes, of which the first `founders` existed at genesis.
     fn new(nodes: u32, founders: u32, consensus: &Value, privacy: &str) -> Self {
         let services = json!({CLIENT: {"plugin": "goquorum"}, "consensus": consensus, PRIVACY: {"plugin": privacy}});
         let definition = Definition {
@@ -90,7 +90,7 @@ impl Network {
         Self::of(definition, nodes, founders)
     }
 
-    /// A Besu chain of `nodes` QBFT validators.
+    /// Creates a Besu chain of `nodes` QBFT validators.
     pub fn besu(nodes: u32) -> Self {
         let services = json!({"consensus": {"plugin": "qbft", "options": {"blockPeriod": 1}}});
         let definition = Definition {
@@ -104,7 +104,7 @@ impl Network {
         network
     }
 
-    /// A QBFT chain of `nodes` observers that joins a network with these validators.
+    /// Creates a QBFT chain of `nodes` observers that joins a network with these validators.
     pub fn joining(nodes: u32, validators: &[&str]) -> Self {
         let addresses = validators.iter().filter_map(|text| text.parse().ok());
         let extra_data = Bft::genesis(Dialect::Qbft, addresses.collect()).encode();
@@ -171,19 +171,19 @@ impl Network {
         }
     }
 
-    /// A chain whose first nodes vote, in `istanbul`, `qbft` or `clique`.
+    /// Creates an `istanbul`, `qbft` or `clique` chain in which the first `voters` nodes vote.
     pub fn voting(kind: &str, nodes: u32, voters: u32) -> Self {
         let consensus = json!({"plugin": kind, "options": {"blockPeriod": 1}});
         Self::new(nodes, voters, &consensus, "none").with_voters(kind, voters)
     }
 
-    /// A QBFT chain with a privacy manager beside each validator.
+    /// Creates a QBFT chain with a privacy manager for each validator.
     pub fn private(nodes: u32) -> Self {
         let consensus = json!({"plugin": "qbft", "options": {"blockPeriod": 1}});
         Self::new(nodes, nodes, &consensus, "tessera").with_voters("qbft", nodes)
     }
 
-    /// A QBFT chain with a long time between empty blocks.
+    /// Creates a QBFT chain with a long interval between empty blocks.
     pub fn with_empty_block_period(nodes: u32, seconds: u64) -> Self {
         let consensus =
             json!({"plugin": "qbft", "options": {"blockPeriod": 1, "emptyBlockPeriod": seconds}});
@@ -192,7 +192,7 @@ impl Network {
         network
     }
 
-    /// A chain of Raft; the last `late` nodes are to join it.
+    /// Creates a Raft chain whose last `late` nodes have not joined the cluster yet.
     pub fn raft(nodes: u32, late: u32) -> Self {
         let mut network = Self::new(nodes, nodes - late, &json!({"plugin": "raft"}), "none");
         network.ledger.on_demand = true;
@@ -224,7 +224,7 @@ impl Network {
         }
     }
 
-    /// Whether the process of a node is running.
+    /// Returns whether the process of a node is running.
     pub fn is_up(&self, id: &str) -> bool {
         let started_with = self.rendered.get(id).and_then(|state| state.get("number"));
         let crashes = self
@@ -234,7 +234,7 @@ impl Network {
         self.clients.contains_key(id) && !self.silent.contains(id) && !crashes
     }
 
-    /// The same with a node of another party, which has the published key 8 and is reached at `host`.
+    /// Adds another party's node, which uses public test key 8 and is reachable at `host`.
     #[must_use]
     pub fn with_foreign_node(mut self, name: &str, host: &str) -> Self {
         add_nodes(&mut self.chain, (0..).take(self.clients.len()).chain([8]));
@@ -255,7 +255,7 @@ impl Network {
         self
     }
 
-    /// Adds a party with running BFT validators, which have the published keys of these numbers.
+    /// Adds a party with running BFT validators, which use the public test keys with these indexes.
     #[must_use]
     pub fn with_party(mut self, party: &str, keys: &[u32]) -> Self {
         let subjects = keys.iter().enumerate().map(|(index, key)| {
@@ -275,7 +275,8 @@ impl Network {
         self
     }
 
-    /// Lets time pass: at most once per second, a block is made if enough voters take part, and proposals take effect.
+    /// Advances the simulated time. At most once per second, a block is produced if enough voters are active, and proposals take
+    /// effect.
     pub fn sleep(&mut self, ms: u32) {
         self.dropped.clear();
         let second = self.now_ms / 1000;
@@ -300,7 +301,7 @@ impl Network {
         self.store.block();
     }
 
-    /// The current proposals: who votes, on which address, and whether to add it.
+    /// Returns the current proposals: the voter, the target address, and whether to add it.
     fn ballots(&self) -> impl Iterator<Item = (&String, &String, bool)> {
         self.voting.iter().flat_map(|(id, voter)| {
             let proposals = self.voters.pending.get(id).into_iter().flatten();
@@ -308,7 +309,7 @@ impl Network {
         })
     }
 
-    /// Writes a vote of its proposer into the newest block.
+    /// Records a vote by the proposer of the newest block in that block.
     fn record_vote(&mut self) {
         let proposer = self.ledger.proposers.get(&self.ledger.height);
         let ballot = self.ballots().find(|(voter, ..)| Some(*voter) == proposer);
@@ -434,7 +435,7 @@ impl Responder for Network {
         Some(self.log.clone())
     }
 
-    /// The console of a node, by the scripts that its pod has: it prints errors, and ends with 0 all the same.
+    /// Simulates the scripts in a node's pod. Like the real console, it prints errors but still exits with status 0.
     fn exec(&mut self, on: &str, exec: &Exec) -> Result<Response, Failure> {
         if self.silent.contains(on) {
             return Err(failure("not-found", "the pod is not there"));
@@ -495,7 +496,7 @@ impl Responder for Network {
     }
 }
 
-/// Applies a longer list of nodes, just after the last change.
+/// Adds nodes to the spec and applies it, with a timestamp just after the last change.
 fn add_nodes(chain: &mut Chain, keys: impl Iterator<Item = u32>) {
     chain.now_ms += 1;
     let patch = json!({"nodes": node_entries(keys)});

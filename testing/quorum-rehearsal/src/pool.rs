@@ -12,19 +12,19 @@ pub const ENDLESS_LOOP: &str = "0x5b600056";
 /// A signed transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Transaction {
-    /// Its hash.
+    /// The transaction hash.
     pub hash: String,
     /// The sender, in lower case.
     pub from: String,
-    /// Its nonce.
+    /// The sender's nonce.
     pub nonce: u64,
-    /// Its gas limit.
+    /// The gas limit.
     pub gas: u64,
-    /// Its gas price.
+    /// The gas price.
     pub price: u64,
-    /// Its data.
+    /// The input data.
     pub input: &'static str,
-    /// The block that contains it.
+    /// The block that contains the transaction, or `None` if it is pending.
     pub block: Option<u64>,
 }
 
@@ -78,7 +78,7 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// The transactions that are in no block.
+    /// Returns the pending transactions.
     pub fn waiting(&self) -> impl Iterator<Item = &Transaction> {
         self.transactions.iter().filter(|tx| tx.block.is_none())
     }
@@ -92,7 +92,7 @@ impl Pool {
         self.balances.get(account).copied().unwrap_or_default()
     }
 
-    /// The hashes of the transactions for the next block. A loop that outlasts the block period leaves the block empty.
+    /// Returns the hashes of the transactions for the next block. A loop that outlasts the block period leaves the block empty.
     pub fn select(&self) -> Vec<String> {
         let is_executable = |tx: &&Transaction| {
             tx.nonce == self.nonce(&tx.from)
@@ -118,7 +118,7 @@ impl Pool {
         }
     }
 
-    /// Whether a call is about a sender or a transaction of the pool.
+    /// Returns whether a call refers to a sender or a transaction in the pool.
     pub fn knows(&self, params: &Value) -> bool {
         let key = params
             .pointer("/0/from")
@@ -130,7 +130,7 @@ impl Pool {
             .any(|tx| tx.from == key || tx.hash == key)
     }
 
-    /// The answer of a node. `None` if the method is not about signed transactions.
+    /// Handles a call to a node. Returns `None` if the method does not concern signed transactions.
     pub fn answer(&mut self, method: &str, params: &Value) -> Option<Result<Value, String>> {
         let key = params
             .get(0)

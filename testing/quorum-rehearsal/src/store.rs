@@ -1,5 +1,5 @@
-//! A model of transactions and contracts with the JSON-RPC methods `eth_*`. A transaction is sent, then included in a block; a
-//! private contract is visible only to its participants.
+//! Simulates transactions, contracts and the `eth_*` JSON-RPC methods. A transaction waits in the pool until the next block.
+//! A private contract is visible only to its participants.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +12,9 @@ const SET: &str = "60fe47b1";
 /// A contract that holds one number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Contract {
-    /// The number.
+    /// The stored number.
     pub value: u64,
-    /// The nodes that see it.
+    /// The nodes that can read the contract.
     pub readers: BTreeSet<String>,
 }
 
@@ -33,24 +33,24 @@ struct Transaction {
 pub struct Store {
     /// Contracts by address.
     pub contracts: BTreeMap<String, Contract>,
-    /// Transactions in blocks, by account.
+    /// The number of mined transactions, by account.
     pub counts: BTreeMap<String, u64>,
     pool: Vec<Transaction>,
     receipts: BTreeMap<String, Value>,
-    /// Transactions in blocks.
+    /// The total number of transactions sent.
     sent: u64,
 }
 
-/// A node that is asked.
+/// The node that receives a JSON-RPC call.
 #[derive(Debug, Clone, Copy)]
 pub struct AskedNode<'a> {
-    /// Its id.
+    /// The node's ID.
     pub id: &'a str,
-    /// Its account.
+    /// The node's account.
     pub account: &'a str,
-    /// All nodes, by the keys of their privacy managers, in base64.
+    /// All node IDs, by the base64 public key of each node's privacy manager.
     pub keys: &'a BTreeMap<String, String>,
-    /// All nodes.
+    /// The IDs of all nodes.
     pub all: &'a BTreeSet<String>,
 }
 
@@ -62,7 +62,7 @@ fn last_word(data: &str) -> u64 {
 }
 
 impl Store {
-    /// The answer of a node; none when the method is not about transactions and contracts.
+    /// Handles a call to a node. Returns `None` if the method does not concern transactions or contracts.
     pub fn answer(
         &mut self,
         asked: AskedNode<'_>,
@@ -74,7 +74,11 @@ impl Store {
         Some(Ok(match method {
             "eth_accounts" => json!([asked.account]),
             "eth_getTransactionCount" => {
-                let waiting = self.pool.iter().filter(|it| it.from == text).count();
+                let waiting = self
+                    .pool
+                    .iter()
+                    .filter(|pending| pending.from == text)
+                    .count();
                 let waiting = u64::try_from(waiting).unwrap_or_default();
                 json!(format!("{:#x}", self.count(&text) + waiting))
             }
@@ -83,7 +87,7 @@ impl Store {
             "eth_call" => {
                 let to = first.get("to").and_then(Value::as_str).unwrap_or_default();
                 let seen = self.contracts.get(&to.to_lowercase());
-                match seen.filter(|it| it.readers.contains(asked.id)) {
+                match seen.filter(|contract| contract.readers.contains(asked.id)) {
                     Some(contract) => json!(format!("0x{:064x}", contract.value)),
                     None => json!("0x"),
                 }
@@ -105,8 +109,8 @@ impl Store {
         let waiting: Vec<u64> = self
             .pool
             .iter()
-            .filter(|it| it.from == from)
-            .map(|it| it.nonce)
+            .filter(|pending| pending.from == from)
+            .map(|pending| pending.nonce)
             .collect();
         let mut next = self.count(&from);
         while waiting.contains(&next) {
@@ -147,9 +151,9 @@ impl Store {
         Ok(json!(hash))
     }
 
-    /// Makes a block of all waiting transactions.
+    /// Mines a block with all pending transactions.
     pub fn block(&mut self) {
-        self.pool.sort_by_key(|it| it.nonce);
+        self.pool.sort_by_key(|pending| pending.nonce);
         for one in std::mem::take(&mut self.pool) {
             *self.counts.entry(one.from.clone()).or_default() = one.nonce + 1;
             let mut receipt = json!({"status": "0x1", "contractAddress": null});

@@ -1,5 +1,5 @@
-//! A model of votes on validators and signers, with the JSON-RPC methods `istanbul_*`, `qbft_*` and `clique_*`. A proposal of a node counts
-//! as its vote in every block until the node discards it.
+//! Simulates voting on validators and signers, with the `istanbul_*`, `qbft_*` and `clique_*` JSON-RPC methods.
+//! A node's proposal counts as its vote in every block until the node discards it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,15 +8,15 @@ use serde_json::{Value, json};
 /// The voters of a chain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Voters {
-    /// Addresses of those who have a vote.
+    /// The addresses of the current voters.
     pub members: BTreeSet<String>,
-    /// The current proposals of each node: by address, whether to add (`true`) or remove it.
+    /// Each node's current proposals. Maps an address to `true` for adding it or `false` for removing it.
     pub pending: BTreeMap<String, BTreeMap<String, bool>>,
-    /// How often each node has cast which vote.
+    /// How many times each vote was cast, by node, address and direction.
     pub cast: BTreeMap<(String, String, bool), u32>,
 }
 
-/// What a method does, whichever consensus it belongs to.
+/// The action of a JSON-RPC method, independent of the consensus type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verb {
     List,
@@ -38,7 +38,7 @@ fn verb(method: &str) -> Option<Verb> {
 }
 
 impl Voters {
-    /// The answer of the node `on`; none when the method is not about votes.
+    /// Handles a call to the node `on`. Returns `None` if the method does not concern votes.
     pub fn answer(&mut self, on: &str, method: &str, params: &Value) -> Option<Value> {
         let text = params.get(0).and_then(Value::as_str);
         let address = text.unwrap_or_default().to_lowercase();
@@ -60,7 +60,7 @@ impl Voters {
         })
     }
 
-    /// Makes a block: proposals of more than half of the voters take effect. `addresses` has the address of each node.
+    /// Mines a block, which applies every proposal that more than half of the voters support. `addresses` maps nodes to addresses.
     pub fn block(&mut self, addresses: &BTreeMap<String, String>) {
         let wanted = self.pending.values().flatten();
         let wanted: BTreeSet<(String, bool)> =
@@ -69,7 +69,7 @@ impl Voters {
             let supporters = self.pending.iter().filter(|(node, wants)| {
                 let votes = addresses
                     .get(*node)
-                    .is_some_and(|it| self.members.contains(it));
+                    .is_some_and(|address| self.members.contains(address));
                 votes && wants.get(&who) == Some(&vote)
             });
             if supporters.count() <= self.members.len() / 2 {

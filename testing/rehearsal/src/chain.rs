@@ -37,7 +37,7 @@ pub(crate) static RUNTIME: LazyLock<Runtime> =
     LazyLock::new(|| Runtime::new().expect("the runtime starts"));
 static CATALOG: LazyLock<Catalog> =
     LazyLock::new(|| Catalog::built_in().expect("the built-in plugins load"));
-/// The results of [`Applied::new`] by its inputs. Many tests start with the same chain.
+/// Caches the results of [`Applied::new`] by input, because many tests start with the same chain.
 static CACHE: LazyLock<Mutex<HashMap<String, Arc<Applied>>>> = LazyLock::new(Mutex::default);
 
 /// An error of the host or of a plugin.
@@ -71,7 +71,7 @@ pub struct Chain {
     pub runs: u64,
     /// Whether the user may read Secrets. If not, operations get no keys.
     pub may_read_secrets: bool,
-    /// The stored state, with all that operations remembered since the last change.
+    /// The stored chain state, including what operations saved since the last change.
     pub(crate) head: Arc<Head>,
     pub(crate) applied: Arc<Applied>,
 }
@@ -92,7 +92,7 @@ impl Chain {
         })
     }
 
-    /// The part of the spec that the stack defines, such as `orgs` and `channels`.
+    /// Returns the part of the spec that the stack defines, such as `orgs` and `channels`.
     pub fn kinds(&self) -> Value {
         let entries = self.applied.definition.spec.as_object().into_iter();
         let entries = entries
@@ -183,26 +183,26 @@ impl Chain {
         Ok(())
     }
 
-    /// The subject with this ID.
+    /// Returns the subject with this ID.
     pub fn subject(&self, id: &str) -> Result<&Subject, Error> {
         let mut subjects = self.topology.subjects.iter();
         let found = subjects.find(|subject| subject.id == id);
         found.ok_or_else(|| format!("subject {id} not found").into())
     }
 
-    /// The subjects of a kind.
+    /// Returns the subjects of a kind.
     pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Subject> {
         let subjects = self.topology.subjects.iter();
         subjects.filter(move |subject| subject.kind == kind)
     }
 
-    /// The facts of a role about a subject.
+    /// Returns the facts that a role published about a subject.
     pub fn facts(&self, subject: &str, role: &str) -> Option<&Value> {
         let facts = &self.applied.prepared.outcome.public.facts;
         facts.get(subject)?.get(role)
     }
 
-    /// A kept item or a configured file.
+    /// Returns a stored item or a rendered configuration file.
     pub fn item(&self, subject: &str, role: &str, name: &str) -> Option<Vec<u8>> {
         let address = ItemAddress::new(subject, role, role, name);
         let vaults = self.applied.vaults.iter().rev();
@@ -212,7 +212,7 @@ impl Chain {
         kept.or_else(|| configured.get(&address)).cloned()
     }
 
-    /// The state that the operations of a role remembered about a subject.
+    /// Returns the state that a role's operations saved for a subject.
     pub fn state(&self, subject: &str, role: &str) -> Option<&Value> {
         self.head.subjects.get(subject)?.state.get(role)
     }
@@ -224,7 +224,7 @@ impl Chain {
         record.state.insert(role.to_owned(), state);
     }
 
-    /// The Kubernetes objects in a namespace, including the key Secrets.
+    /// Returns the Kubernetes objects in a namespace, including the key Secrets.
     pub fn objects(&self, namespace: &str) -> Vec<Value> {
         let key_secret = |vault: &Vault| {
             let items = vault.items.iter();
@@ -256,7 +256,7 @@ pub(crate) struct Applied {
     pub(crate) granted: BTreeMap<String, BTreeSet<String>>,
     pub(crate) consents: Consents,
     head: Arc<Head>,
-    /// All vaults in the store, oldest first.
+    /// All key Secrets in the store, oldest first.
     vaults: Vec<Vault>,
 }
 
@@ -364,7 +364,7 @@ impl Applied {
     }
 }
 
-/// Built-in plugins get the permissions that they ask for, and the secrets that their owners share.
+/// Grants built-in plugins the permissions that they request, and access to the secrets that other plugins share.
 fn grants(resolved: &Resolved) -> (BTreeMap<String, BTreeSet<String>>, Consents) {
     let (mut granted, mut consents) = (BTreeMap::new(), Consents::new());
     for service in resolved.all() {

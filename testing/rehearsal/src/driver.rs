@@ -22,14 +22,14 @@ use crate::{Blob, Chain, Diagnostics, Exec, Failure, Http, Report, Response, don
 /// The duration of a turn, for a responder without a clock.
 const TURN_MS: u64 = 10;
 
-/// A request of one turn.
+/// One HTTP request in a turn of an operation.
 #[derive(Debug)]
 pub struct Call<'a> {
     /// The ID of the subject whose pod gets the request.
     pub node: &'a str,
     /// The name of the port.
     pub port: &'a str,
-    /// The request.
+    /// The HTTP request.
     pub http: &'a Http,
     /// The time limit for the answer.
     pub timeout_ms: u32,
@@ -52,7 +52,7 @@ pub trait Responder {
         Err(failure("unsupported", "these pods run no programs"))
     }
 
-    /// The end of a node's log, if it can be read.
+    /// Returns the end of a node's log, if it can be read.
     fn log(&mut self, node: &str) -> Option<String> {
         None
     }
@@ -68,7 +68,7 @@ pub trait Responder {
     /// Called when an operation amends the spec.
     fn amended(&mut self) {}
 
-    /// Whether all steps except sleeps count as requests, and can have a [`Fault`]. By default only HTTP requests do.
+    /// Returns whether all steps except sleeps count as requests and can have a [`Fault`]. By default only HTTP requests do.
     fn every_step_is_a_request(&self) -> bool {
         false
     }
@@ -76,7 +76,7 @@ pub trait Responder {
     /// Waits, or advances the simulated time.
     fn sleep(&mut self, ms: u32) {}
 
-    /// The current time in milliseconds since 1970, or `None` to use the driver's clock.
+    /// Returns the current Unix time in milliseconds, or `None` to use the driver's clock.
     fn now_ms(&mut self) -> Option<u64> {
         None
     }
@@ -87,11 +87,11 @@ pub trait Responder {
 pub enum Fault {
     /// The connection is lost before the request is sent.
     LostBefore,
-    /// The request is carried out, its answer is lost.
+    /// The request is executed, but its response is lost.
     LostAfter,
     /// The process is killed before the request is sent, and the operation runs again from the start.
     KilledBefore,
-    /// The process is killed after the request was carried out, and the operation runs again from the start.
+    /// The process is killed after the request is executed, and the operation runs again from the start.
     KilledAfter,
 }
 
@@ -103,17 +103,17 @@ pub const FAULTS: [Fault; 4] = [
     Fault::KilledAfter,
 ];
 
-/// Faults to inject, by the number of the request. The first is 0, and counting goes on when the process was killed.
+/// The faults to inject, by zero-based request index. The count continues after a process is killed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Faults(pub BTreeMap<usize, Fault>);
 
 impl Faults {
-    /// No faults.
+    /// Returns an empty set of faults.
     pub fn none() -> Self {
         Self::default()
     }
 
-    /// One fault.
+    /// Returns a set with a single fault at request index `at`.
     pub fn one(at: usize, fault: Fault) -> Self {
         Self([(at, fault)].into())
     }

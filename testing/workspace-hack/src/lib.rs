@@ -2,7 +2,7 @@
 //! This crate has all dependencies of the workspace, and is a dev-dependency of every other crate. So `cargo test -p CRATE`
 //! reuses what other test builds compiled. Plugins, `make build` and `cargo install` do not use it.
 //!
-//! `cargo hakari` would also enable our optional features, and so compile Cranelift for every CPU architecture.
+//! We do not use `cargo hakari`, because it would also enable our optional features and compile Cranelift for every CPU architecture.
 #![cfg(test)]
 
 use std::collections::{BTreeMap, BTreeSet};

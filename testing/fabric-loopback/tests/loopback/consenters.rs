@@ -46,7 +46,7 @@ fn consenters_of_raft_come_go_and_renew() {
         takes_part(&network, network.orderer(number), 3);
     }
 
-    // One more joins with the newest block of configuration, follows, and then takes part.
+    // A new orderer joins with the latest config block. It starts as a follower and then becomes a consenter.
     let newcomer = network.orderer(3).to_owned();
     let block = network.config(network.orderer(0)).block.encode_to_vec();
     let follower = network.wire.join(&newcomer, &block).unwrap();
@@ -63,8 +63,8 @@ fn consenters_of_raft_come_go_and_renew() {
         takes_part(&network, network.orderer(number), 4);
     }
 
-    // The first goes. The others cut it off before it gets the block that says so, and it needs ten
-    // minutes to suspect that: so nobody waits for it to become a follower, it is told to leave.
+    // Remove the first orderer. The others disconnect it before it receives the config block, and it needs ten minutes to suspect its
+    // eviction. So remove the channel from it explicitly instead of waiting for it to become a follower.
     let goer = network.orderer(0).to_owned();
     network.change(network.orderer(1), |group| {
         let endpoint = Endpoint {
@@ -86,7 +86,7 @@ fn consenters_of_raft_come_go_and_renew() {
     );
     assert_eq!(absent.unwrap().verdict(), Verdict::Absent);
 
-    // A certificate over the same key needs no change of the channel.
+    // Renewing a certificate with the same key needs no config update.
     let name = network.orderer(1).to_owned();
     let renewed = network.ordering.renewed_tls(&network.orderers[1]);
     let path = format!("{IDENTITY}/tls/server.crt");
@@ -98,7 +98,7 @@ fn consenters_of_raft_come_go_and_renew() {
     wire.loopback.restart(&name).unwrap();
     takes_part(&network, &name, 3);
 
-    // One over another key does: the channel first, then the node.
+    // A certificate with a new key needs a config update. Update the channel first, then the node.
     let name = network.orderer(2).to_owned();
     let fresh = network.ordering.node("orderer2", "orderer");
     network.change(network.orderer(1), |group| {

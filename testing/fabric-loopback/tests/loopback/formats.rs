@@ -1,4 +1,4 @@
-//! Checks the files and messages that our crates make with real orderers, peers and chaincode servers.
+//! Tests the files and messages that our crates generate against real orderers, peers and chaincode servers.
 //!
 //! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
 
@@ -55,7 +55,7 @@ fn call(args: &[&str]) -> Call {
     Call::new(CHANNEL, "basic", args)
 }
 
-/// Joins all orderers and peers to a channel that our crates made, and checks what they report about it.
+/// Joins all orderers and peers to a channel that our crates generated, and checks what the nodes report about it.
 fn joined(network: &Network, ordering: Ordering) -> Block {
     let wire = &network.wire;
     let block = block_of(&network.channel(ordering, network.orderers.len()));
@@ -82,7 +82,7 @@ fn joined(network: &Network, ordering: Ordering) -> Block {
             .query(&peer.name, &system::chain_info(CHANNEL), admin)
             .unwrap();
         assert_eq!(info.height, 1);
-        // The hash that we predict.
+        // The peer reports the hash that our crates compute.
         assert_eq!(info.current_block_hash, hash(&block));
         let theirs: Block = wire
             .query(&peer.name, &system::block(CHANNEL, 0), admin)
@@ -103,7 +103,7 @@ fn joined(network: &Network, ordering: Ordering) -> Block {
     block
 }
 
-/// Installs, approves and commits a chaincode, and checks the answers of the nodes at each step.
+/// Installs, approves and commits a chaincode, and checks the responses of the nodes at each step.
 fn deploy(network: &Network, package: &Package, wish: &Definition) {
     let wire = &network.wire;
     for round in 0.. {
@@ -220,7 +220,7 @@ fn deploy(network: &Network, package: &Package, wish: &Definition) {
     }
 }
 
-/// Puts a value and reads it back from both organisations' peers.
+/// Writes a value and reads it back from the peers of both organizations.
 fn works(network: &Network, value: &str) {
     let wire = &network.wire;
     let put = call(&["put", "key", value]);
@@ -238,7 +238,7 @@ fn works(network: &Network, value: &str) {
         let got = retry(
             || match wire.ask(&peer.name, &call(&["get", "key"]), admin) {
                 Ok(got) if got == value.as_bytes() => Ok(got),
-                // An older value, or the chaincode's own "no key".
+                // The peer returned an older value, or the chaincode's "no key" error.
                 other => Err((Verdict::TryAgain, other)),
             },
             |(verdict, _)| *verdict,
@@ -247,7 +247,7 @@ fn works(network: &Network, value: &str) {
     }
 }
 
-/// Each peer dials the server of its own organisation, although the package names one address.
+/// Checks that each peer connects to its own organization's server, although the package contains a single address.
 fn each_peer_has_its_own_server(network: &Network) {
     for (org, peer, admin) in &network.orgs {
         let place = network
@@ -258,7 +258,7 @@ fn each_peer_has_its_own_server(network: &Network) {
     }
 }
 
-/// Changes the configuration: a value of the orderers, which their administrator signs.
+/// Updates an orderer setting in the channel configuration, signed by the orderer administrator.
 fn reconfigure(network: &Network, first: &Block) {
     let wire = &network.wire;
     let reader = network.admin_of(0);
@@ -277,7 +277,7 @@ fn reconfigure(network: &Network, first: &Block) {
     let mut change = unsigned(&update);
     let nonce = || entropy(24);
 
-    // Signed by the wrong identity: refused, and our crates recognise the message.
+    // The orderer rejects an update from the wrong identity, and our crates recognize the error message.
     let envelope = submission_envelope(&change, reader, &nonce(), time()).unwrap();
     let refusal = wire.broadcast(network.orderer(0), &envelope).unwrap_err();
     assert_eq!(refusal.verdict(), Verdict::GiveUp, "{refusal}");
@@ -304,7 +304,7 @@ fn reconfigure(network: &Network, first: &Block) {
     }
 }
 
-/// Our crates recognise the messages with which nodes refuse.
+/// Checks that our crates recognize the error messages with which nodes reject requests.
 fn refusals(network: &Network) {
     let wire = &network.wire;
     let (peer, admin) = (network.peer(0), network.admin_of(0));
@@ -334,15 +334,15 @@ fn refusals(network: &Network) {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
-    // Somebody of another organisation may not install.
+    // The administrator of another organization may not list the installed chaincodes.
     let (found, text) = verdict(peer, &lifecycle::installed(), network.admin_of(1));
     assert_eq!(found, Verdict::GiveUp, "{text}");
     let absent = wire.channel(network.orderer(0), "nowhere").unwrap_err();
     assert_eq!(absent.verdict(), Verdict::Absent);
 }
 
-/// A second definition, of the same package: a policy over signatures, data that one organisation
-/// keeps for itself, and a first call that must come first.
+/// Commits a second definition of the same package, with a signature policy, a private data collection for one organization, and a
+/// required init call.
 fn upgraded(network: &Network, package: &Package) {
     let wire = &network.wire;
     let (peer, admin, orderer) = (network.peer(0), network.admin_of(0), network.orderer(0));
@@ -399,14 +399,14 @@ fn upgraded(network: &Network, package: &Package) {
     let bytes = newest.encode_to_vec();
     assert!(!bytes.windows(6).any(|window| window == b"secret"));
 
-    // The other organisation alone does not satisfy the policy: in a block, and invalid.
+    // The other organization alone does not satisfy the policy, so the transaction is ordered but marked invalid.
     let alone = call(&["put", "key", "no"]);
     let invalid = wire.transact(&[network.peer(1)], orderer, &alone, network.admin_of(1));
     let invalid = invalid.unwrap_err();
     assert_eq!(commit::name(invalid.code), "ENDORSEMENT_POLICY_FAILURE");
 }
 
-/// What the metrics say while all is well.
+/// Checks the metrics of a healthy network.
 fn healthy(network: &Network, ordering: Ordering, height: u64) {
     for orderer in &network.orderers {
         let metrics = network.wire.metrics(&orderer.name);

@@ -1,5 +1,5 @@
-//! Compares the linter of channel configurations with real nodes: they must refuse, or crash on, what it
-//! reports as refused, and accept everything else.
+//! Compares the channel configuration linter with real nodes. The nodes must reject, or crash on, every configuration that the linter
+//! reports as refused, and must accept all others.
 //!
 //! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
 
@@ -21,10 +21,10 @@ use fabric_proto::common::Block;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_transaction::proposal::system;
 
-/// Cases in which the linter and the nodes differ, each with the reason why that is accepted.
+/// The cases in which the linter and the nodes disagree, each with the reason why the difference is acceptable.
 const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     ("four slots", "nobody makes so many"),
-    // An orderer that joins a channel checks only what concerns itself.
+    // An orderer that joins a channel validates only its own settings.
     ("bft: no consenters", "it would only follow"),
     ("bft: no mapping", "it would only follow"),
     (
@@ -42,14 +42,14 @@ const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     ),
 ];
 
-/// What an orderer and a peer do with a configuration block.
+/// How an orderer and a peer react to a config block.
 #[derive(Debug, PartialEq, Eq)]
 enum NodeResult {
-    /// Both accepted it.
+    /// Both nodes accepted the block.
     Taken,
-    /// One of them refused it: which, and its message.
+    /// A node rejected the block. Holds the node's kind and error message.
     Refused(String),
-    /// One of them crashed: which.
+    /// A node crashed. Holds the node's kind.
     Died(&'static str),
 }
 
@@ -91,7 +91,7 @@ fn restart_without_data(network: &mut Network, name: &str) {
     loopback.restart(name).unwrap();
 }
 
-/// Whether a node has crashed. That may happen a moment after its answer.
+/// Returns whether a node has crashed. Waits briefly first, because the crash can come just after the response.
 fn has_died(network: &mut Network, name: &str) -> bool {
     sleep(Duration::from_millis(100));
     !network.wire.loopback.is_running(name).unwrap()

@@ -1,4 +1,4 @@
-//! Fabric 1.4: channels that the system channel creates, and chaincode packages.
+//! Tests channel creation through the system channel, and chaincode packages, on Fabric 1.4.
 //!
 //! Needs Fabric's programs of release 1.4, see [`fabric_loopback::VARIABLE`].
 
@@ -80,7 +80,7 @@ fn application_channel(plan: &Plan) -> Channel {
     }
 }
 
-/// Signs a change as an organisation's administrator and submits it.
+/// Signs a config update as an organization's administrator and submits it.
 fn submit(network: &Network, org: usize, update: &ConfigUpdate) -> Result<(), BroadcastError> {
     let signer = network.admin_of(org);
     let mut change = unsigned(update);
@@ -96,7 +96,7 @@ fn hash(block: &Block) -> [u8; 32] {
     block_header_hash(block.header.as_ref().unwrap())
 }
 
-/// Starts a network with a system channel of this consensus.
+/// Starts a network whose system channel uses `consensus`.
 fn start(
     programs: &Programs,
     orderers: usize,
@@ -133,7 +133,7 @@ fn whole_life(orderers: usize, consensus: fn(&Plan) -> Consensus) {
     let first = wire.block(network.orderer(0), SYSTEM, Seek::Oldest, &network.admin);
     assert_eq!(first.encode_to_vec(), genesis.encode_to_vec());
 
-    // A channel of both organisations, asked for by the first.
+    // The first organization creates a channel for both organizations.
     let description = application_channel(&network);
     submit(&network, 0, &channel_creation(&description).unwrap()).unwrap();
     let block = wire.block(
@@ -150,7 +150,7 @@ fn whole_life(orderers: usize, consensus: fn(&Plan) -> Consensus) {
         findings.iter().all(|one| one.severity < Severity::Broken),
         "{findings:#?}"
     );
-    // Once more: orderers tell it like any change that does not fit.
+    // Orderers reject a second creation request like any other invalid config update.
     let again = submit(&network, 0, &channel_creation(&description).unwrap()).unwrap_err();
     assert_eq!(again.verdict(), Verdict::GiveUp, "{again}");
 
@@ -167,7 +167,7 @@ fn whole_life(orderers: usize, consensus: fn(&Plan) -> Consensus) {
         assert_eq!(all.channels.len(), 1);
     }
 
-    // Anchors: the first by the versions that a fresh channel has, the second by a difference.
+    // Set the anchor peers. The first update assumes the versions of a new channel. The second is computed as a diff.
     submit(
         &network,
         0,
@@ -207,7 +207,7 @@ fn whole_life(orderers: usize, consensus: fn(&Plan) -> Consensus) {
     installs(&network);
 }
 
-/// Installing takes no docker.
+/// Checks that installing a chaincode does not need Docker.
 fn installs(network: &Network) {
     let source = b"package main\n\nfunc main() {}\n".to_vec();
     let code = package::archive(&[("src/kv/main.go".to_owned(), source)].into()).unwrap();
@@ -257,8 +257,8 @@ fn call(args: &[&str]) -> Call {
     Call::new(CHANNEL, "kv", args)
 }
 
-/// What 1.4 does with chaincodes, on peers that wait for them instead of building them with docker;
-/// such peers have no TLS, and so orderers have none.
+/// Tests the Fabric 1.4 chaincode lifecycle. The peers run in development mode, so they wait for a chaincode to connect instead of
+/// building it with Docker. That mode has no TLS, so the orderers run without TLS too.
 #[test]
 #[ignore = "needs the programs of Fabric 1.4: make test-real-programs"]
 fn chaincodes_of_1_4_live() {
@@ -279,7 +279,7 @@ fn chaincodes_of_1_4_live() {
             }
             for (org, peer, _) in &plan.orgs {
                 for version in ["1.0", "2.0"] {
-                    processes.push(pod::dialling(org, &peer.name, "kv", version));
+                    processes.push(pod::dialing(org, &peer.name, "kv", version));
                 }
             }
         },

@@ -1,5 +1,4 @@
-//! Compares the required signers and the result of config updates, as our crates predict them, with a
-//! real orderer.
+//! Checks that our crates predict the required signers and the result of a config update, by comparing with a real orderer.
 //!
 //! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
 
@@ -34,7 +33,7 @@ struct UpdateTest<'a> {
 }
 
 impl UpdateTest<'_> {
-    /// Each signs its own copy, as the members of a consortium do.
+    /// Submits an update. Each signer signs a separate copy, as the members of a consortium do, and the copies are merged.
     fn submit(&self, update: &ConfigUpdate, signed: &MemberSet) -> Result<(), BroadcastError> {
         let mut files = vec![unsigned(update)];
         for name in signed {
@@ -49,8 +48,8 @@ impl UpdateTest<'_> {
             .map(|signer| signer.mspid)
             .collect();
         assert_eq!(&found, signed);
-        // The submitter must be a writer, and in maintenance mode an orderer organisation. This signature
-        // does not count for the update itself.
+        // The submitter must be a writer and, in maintenance mode, must belong to an orderer organization. The envelope's signature
+        // does not count toward the update's policies.
         let envelope =
             submission_envelope(&change, &self.network.admin, &entropy(24), time()).unwrap();
         let orderer = self.network.orderer(0);
@@ -75,7 +74,7 @@ impl UpdateTest<'_> {
         all
     }
 
-    /// Submits the update with every set of signers that should not suffice, then with one that should.
+    /// Submits the update with every set of signers that should be insufficient, and then with a sufficient set.
     fn change(&self, name: &str, edit: impl FnOnce(&mut ConfigGroup)) {
         let orderer = self.network.orderer(0);
         let config = self.network.config(orderer);
@@ -114,7 +113,7 @@ impl UpdateTest<'_> {
         assert!(now == predicted, "{name}: {now:#?}\n{predicted:#?}");
         println!("{name}: {needed:?}");
 
-        // What was changed cannot be changed in the same way again.
+        // An update cannot be applied twice.
         let stale = review(&now, &update).unwrap_err();
         assert!(!matches!(stale, UpdateError::Block(_)), "{stale}");
         let refusal = self.submit(&update, &needed).unwrap_err();

@@ -1,4 +1,4 @@
-//! Starts a node of the model from the environment variables and files of its container alone, as its program does in a pod.
+//! Starts a simulated node from only the environment variables and files of its container, as the real program does in a pod.
 
 use chain_plugin_sdk::{Diagnostics, error};
 use fabric_identity::certificate::Certificate;
@@ -10,29 +10,29 @@ use super::Ledger;
 use super::member::OrgMsp;
 use crate::pod::Container;
 
-/// What the program of a node reads when it starts.
+/// The configuration that a node reads at startup.
 #[derive(Debug, Clone)]
 pub struct NodeConfig {
-    /// Whether it is a peer; else it is an orderer.
+    /// Whether the node is a peer rather than an orderer.
     pub peer: bool,
-    /// Its identity.
+    /// The node's signing identity.
     pub identity: Identity,
-    /// Its TLS certificate.
+    /// The node's TLS certificate.
     pub tls: Certificate,
-    /// The MSP of its own organisation.
+    /// The MSP of the node's organization.
     pub local: OrgMsp,
-    /// Block 0 of the system channel, for an orderer of 1.4.
+    /// The genesis block of the system channel, for a Fabric 1.4 orderer.
     pub genesis: Option<Vec<u8>>,
 }
 
-/// The TLS certificate, key and root of a program, as PEM.
+/// A node's TLS certificate, private key and root CA, in PEM.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsMaterial {
-    /// Its TLS certificate.
+    /// The TLS certificate.
     pub certificate: String,
-    /// The key of the certificate.
+    /// The private key of the certificate.
     pub key: String,
-    /// The root of the certificate.
+    /// The root CA of the certificate.
     pub root: String,
 }
 
@@ -73,17 +73,19 @@ fn variable<'a>(container: &'a Container, name: &str) -> Result<&'a str, Diagnos
 fn file(container: &Container, path: &str) -> Result<String, Diagnostics> {
     let found = container.files.get(path);
     let bytes = found.ok_or_else(|| refuse(format!("{path}: no such file")))?;
-    String::from_utf8(bytes.clone()).map_err(|it| refuse(format!("{path}: {it}")))
+    String::from_utf8(bytes.clone()).map_err(|error| refuse(format!("{path}: {error}")))
 }
 
-/// The files in a folder, without those in its subfolders.
+/// Reads the files in a folder, excluding subfolders.
 fn folder(container: &Container, path: &str) -> Result<Vec<String>, Diagnostics> {
-    let inside = |it: &&String| {
-        let rest = it.strip_prefix(path).and_then(|it| it.strip_prefix('/'));
-        rest.is_some_and(|it| !it.contains('/'))
+    let inside = |name: &&String| {
+        let rest = name
+            .strip_prefix(path)
+            .and_then(|suffix| suffix.strip_prefix('/'));
+        rest.is_some_and(|relative| !relative.contains('/'))
     };
     let all = container.files.keys().filter(inside);
-    all.map(|it| file(container, it)).collect()
+    all.map(|name| file(container, name)).collect()
 }
 
 fn certificates(container: &Container, path: &str) -> Result<Vec<Certificate>, Diagnostics> {
@@ -100,10 +102,7 @@ impl Names {
 }
 
 impl TlsMaterial {
-    /// Reads them for the program in a container.
-    ///
-    /// # Errors
-    /// A variable that is not set, a file that is not there.
+    /// Reads the TLS files of a container. Fails if an environment variable or a file is missing.
     pub fn of(container: &Container) -> Result<Self, Diagnostics> {
         let (names, _) = Names::of(container);
         let read = |name: &str| {
@@ -120,10 +119,9 @@ impl TlsMaterial {
 }
 
 impl NodeConfig {
-    /// Reads what the program in a container reads.
+    /// Reads a node's configuration from its container.
     ///
-    /// # Errors
-    /// What makes the program itself exit: a missing variable or file, or a certificate that is not from the organisation's CA.
+    /// Fails where the real program would exit: a variable or file is missing, or a certificate is not from the organization's CA.
     pub fn read(container: &Container) -> Result<Self, Diagnostics> {
         let (names, peer) = Names::of(container);
         let msp_id = variable(container, names.msp_id)?;
@@ -168,10 +166,9 @@ impl NodeConfig {
 }
 
 impl Ledger {
-    /// Starts the program in a container as a node. One that ran before still has the data of its volume.
+    /// Starts a node from its container. A node that ran before keeps the data on its volume.
     ///
-    /// # Errors
-    /// What makes the program itself exit: see [`NodeConfig::read`].
+    /// Fails where the real program would exit. See [`NodeConfig::read`].
     pub fn boot(&mut self, id: &str, container: &Container) -> Result<(), Diagnostics> {
         self.names.overrides.remove(id);
         if let Some(overrides) = container

@@ -1,7 +1,7 @@
-//! The chaincode of the model, whatever its name is: a key-value store, with a counter that shows whether a call ran twice.
+//! The simulated chaincode, which runs under every chaincode name: a key-value store, with a counter to detect duplicate calls.
 //!
-//! `put KEY VALUE`, `get KEY`, `add KEY NUMBER` (answers the sum); anything with `is_init` initialises. The key `api` selects how it treats the
-//! metadata function of the contract API: `none` rejects the call, and `writes` changes the state.
+//! It supports `put KEY VALUE`, `get KEY` and `add KEY NUMBER`, which returns the sum. Any call with `is_init` initializes it.
+//! The state key `api` controls the contract API's metadata function: `none` rejects the call, and `writes` makes it change the state.
 
 use fabric_proto::Message as _;
 use fabric_proto::peer::{ChaincodeData, ChaincodeInput};
@@ -11,10 +11,10 @@ use super::chain::{Chain, LSCC, Simulation};
 use super::peer::{Outcome, Peer, fault};
 use super::{lifecycle, servers};
 
-/// The key under which the version is stored for which a chaincode was initialised.
+/// The state key that stores the version for which a chaincode was initialized.
 const INITIALIZED: &str = "\0initialized";
 
-/// Whether a chaincode runs as in 1.4: there always, and in 2.5 until it gets a definition.
+/// Returns whether a chaincode uses the legacy lifecycle: always on Fabric 1.4, and on 2.5 until it gets a definition.
 fn is_instantiated(chain: &Chain, name: &str) -> Result<bool, (i32, String)> {
     let place = (LSCC.to_owned(), name.to_owned());
     let is_old = chain.release == Release::V2_5 && chain.state.contains_key(&place);
@@ -36,7 +36,8 @@ pub fn invoke(
                 "make sure the chaincode {name} has been successfully instantiated and try again: chaincode {name} not found"
             ));
         };
-        let data = ChaincodeData::decode(bytes.as_slice()).map_err(|it| (500, it.to_string()))?;
+        let data =
+            ChaincodeData::decode(bytes.as_slice()).map_err(|error| (500, error.to_string()))?;
         if !peer
             .legacy
             .contains_key(&(name.to_owned(), data.version.clone()))
@@ -45,7 +46,7 @@ pub fn invoke(
         }
         data.version
     } else {
-        // Not part of the read set: which package an organisation runs does not affect the transaction.
+        // Keep this lookup out of the read set: the package that an organization runs does not affect the transaction.
         let mut aside = Simulation::new(chain);
         let Some(definition) = lifecycle::committed(&mut aside, name)? else {
             return fault(format!(
@@ -55,7 +56,7 @@ pub fn invoke(
         };
         let org = &peer.local.msp_id;
         let package = lifecycle::package_of(&mut aside, org, &definition)?;
-        let Some(package) = package.filter(|it| peer.installed.contains_key(it)) else {
+        let Some(package) = package.filter(|id| peer.installed.contains_key(id)) else {
             return fault(format!(
                 "chaincode definition for '{name}' exists, but chaincode is not installed"
             ));
@@ -63,7 +64,7 @@ pub fn invoke(
         servers::connect(peer, &package)?;
         if definition.init_required {
             let done = simulation.get(name, INITIALIZED);
-            let done = done.is_some_and(|it| it == definition.version.as_bytes());
+            let done = done.is_some_and(|stored| stored == definition.version.as_bytes());
             if input.is_init && done {
                 return fault(format!(
                     "chaincode '{name}' is already initialized but called as init"
@@ -86,7 +87,7 @@ pub fn invoke(
     }
     let mut words = Vec::new();
     for word in &input.args {
-        words.push(String::from_utf8(word.clone()).map_err(|it| (500, it.to_string()))?);
+        words.push(String::from_utf8(word.clone()).map_err(|error| (500, error.to_string()))?);
     }
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     match words.as_slice() {

@@ -1,6 +1,6 @@
-//! A channel: its blocks, its configuration, and the state that its transactions made.
+//! A simulated channel: its blocks, configuration and world state.
 //!
-//! The model has one copy of each channel, which all nodes of the channel share.
+//! All nodes of a channel share a single copy of it.
 
 use std::collections::BTreeMap;
 
@@ -21,54 +21,54 @@ use super::message::{Audit, DecodedEnvelope, decode_envelope};
 use super::policy::is_satisfied;
 use super::seal::{config_envelope, hash, signed_metadata};
 
-/// The system chaincode with the definitions of chaincodes, from 2.0 on.
+/// The system chaincode that stores chaincode definitions in Fabric 2.0 and later.
 pub const LIFECYCLE: &str = "_lifecycle";
-/// The system chaincode with the chaincodes of 1.4.
+/// The system chaincode that manages chaincodes in Fabric 1.4.
 pub const LSCC: &str = "lscc";
 
-/// A key of the state: namespace (the chaincode) and key.
+/// A world state key: the namespace (the chaincode name) and the key within it.
 pub type StateKey = (String, String);
 
-/// The read-write set of a transaction, which endorsers sign. Its encoding is not Fabric's, as no client reads it.
+/// The read-write set of a transaction, which endorsers sign. The encoding differs from Fabric's, because no client reads it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadWriteSet {
-    /// Keys that were read, with the number of the block that wrote them last.
+    /// The keys read, each with the number of the block that last wrote it.
     pub reads: Vec<(StateKey, Option<u64>)>,
-    /// Keys that are written, with the new value.
+    /// The keys written, each with its new value.
     pub writes: Vec<(StateKey, Vec<u8>)>,
 }
 
-/// A transaction of a block.
+/// A transaction in a block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockTransaction {
-    /// Its id.
+    /// The transaction ID.
     pub id: String,
-    /// Its type, see [`HeaderType`].
+    /// The transaction type. See [`HeaderType`].
     pub kind: i32,
-    /// Its validation code.
+    /// The validation code.
     pub code: i32,
 }
 
-/// A channel.
+/// A simulated channel.
 #[derive(Debug, Clone)]
 pub struct Chain {
-    /// Its name.
+    /// The channel name.
     pub name: String,
-    /// The release of its nodes.
+    /// The Fabric release of the channel's nodes.
     pub release: Release,
-    /// Its blocks.
+    /// All blocks, oldest first.
     pub blocks: Vec<Block>,
     /// The transactions of each block.
     pub entries: Vec<Vec<BlockTransaction>>,
-    /// Its configuration.
+    /// The current configuration.
     pub config: Config,
-    /// The number of the block with that configuration.
+    /// The number of the latest config block.
     pub configured: u64,
-    /// The state: each value, with the number of the block that wrote it.
+    /// The world state: each value, with the number of the block that wrote it.
     pub state: BTreeMap<StateKey, (Vec<u8>, u64)>,
-    /// The MSPs of its organisations.
+    /// The MSPs of the channel's organizations.
     pub members: Vec<OrgMsp>,
-    /// Its consenters.
+    /// The consenter set.
     pub ordering: Ordering,
     /// The number of consenters in block 0, or when the consensus type last changed.
     pub founders: usize,
@@ -79,33 +79,37 @@ pub struct Chain {
 /// The consenters of a channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ordering {
-    /// TLS certificates of its consenters; none where the consensus does not name them.
+    /// The consenters' TLS certificates, or `None` if the consensus type does not list consenters.
     pub consenters: Option<Vec<Certificate>>,
-    /// How many of them must run.
+    /// The number of consenters that must be running.
     pub quorum: usize,
-    /// Whether the consensus is BFT. Then orderers recognise a request that is sent twice.
+    /// Whether the consensus type is BFT, whose orderers detect duplicate requests.
     pub bft: bool,
 }
 
 impl Ordering {
     fn of(name: &str, root: &ConfigGroup) -> Result<Self, String> {
-        let model = channel_model(name, root).map_err(|it| it.to_string())?;
+        let model = channel_model(name, root).map_err(|error| error.to_string())?;
         let orderer = model.orderer.ok_or("no orderers")?;
         let (texts, bft): (Vec<String>, bool) = match orderer.consensus {
             Consensus::Etcdraft { consenters, .. } => {
-                let all = consenters.into_iter().map(|it| it.server_tls_cert);
+                let all = consenters
+                    .into_iter()
+                    .map(|consenter| consenter.server_tls_cert);
                 (all.collect(), false)
             }
             Consensus::Bft { consenters, .. } => {
-                let all = consenters.into_iter().map(|it| it.server_tls_cert);
+                let all = consenters
+                    .into_iter()
+                    .map(|consenter| consenter.server_tls_cert);
                 (all.collect(), true)
             }
             _ => return Ok(Self::default()),
         };
-        let all = texts.iter().map(|it| Certificate::parse_pem(it));
+        let all = texts.iter().map(|pem| Certificate::parse_pem(pem));
         let all = all
             .collect::<Result<Vec<_>, _>>()
-            .map_err(|it| it.to_string())?;
+            .map_err(|error| error.to_string())?;
         let faulty = all.len().saturating_sub(1) / 3;
         Ok(Self {
             quorum: if bft {
@@ -118,16 +122,17 @@ impl Ordering {
         })
     }
 
-    /// Whether the node with this TLS certificate is a consenter.
+    /// Returns whether the node with this TLS certificate is a consenter.
     pub fn has(&self, tls: &Certificate) -> bool {
         self.consenters.as_ref().is_none_or(|all| {
-            all.iter()
-                .any(|it| it.subject_public_key_info() == tls.subject_public_key_info())
+            all.iter().any(|consenter| {
+                consenter.subject_public_key_info() == tls.subject_public_key_info()
+            })
         })
     }
 }
 
-/// A run of a chaincode over the state.
+/// One execution of a chaincode against the world state, which records reads and writes.
 #[derive(Debug)]
 pub struct Simulation<'a> {
     chain: &'a Chain,
@@ -136,7 +141,7 @@ pub struct Simulation<'a> {
 }
 
 impl<'a> Simulation<'a> {
-    /// Begins.
+    /// Starts a simulation with an empty read-write set.
     pub fn new(chain: &'a Chain) -> Self {
         Self {
             chain,
@@ -145,21 +150,21 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// Reads.
+    /// Returns the committed value of a key and records the read.
     pub fn get(&mut self, namespace: &str, key: &str) -> Option<Vec<u8>> {
         let state_key = (namespace.to_owned(), key.to_owned());
         let found = self.chain.state.get(&state_key);
-        self.reads.insert(state_key, found.map(|it| it.1));
-        found.map(|it| it.0.clone())
+        self.reads.insert(state_key, found.map(|entry| entry.1));
+        found.map(|entry| entry.0.clone())
     }
 
-    /// Writes.
+    /// Records a write without changing the world state.
     pub fn put(&mut self, namespace: &str, key: &str, value: Vec<u8>) {
         self.writes
             .insert((namespace.to_owned(), key.to_owned()), value);
     }
 
-    /// The read-write set of the run.
+    /// Finishes the simulation and returns its read-write set.
     pub fn read_write_set(self) -> ReadWriteSet {
         ReadWriteSet {
             reads: self.reads.into_iter().collect(),
@@ -169,9 +174,9 @@ impl<'a> Simulation<'a> {
 }
 
 impl Chain {
-    /// A channel that begins with a block.
+    /// Creates a channel from its genesis block.
     pub fn new(block: Block, release: Release) -> Result<Self, String> {
-        let decoded = open_config_block(block.clone()).map_err(|it| it.to_string())?;
+        let decoded = open_config_block(block.clone()).map_err(|error| error.to_string())?;
         let name = decoded.channel_id().to_owned();
         let ordering = Ordering::of(&name, &decoded.group)?;
         Ok(Self {
@@ -194,34 +199,34 @@ impl Chain {
         })
     }
 
-    /// The root of its configuration.
+    /// Returns the root group of the configuration.
     pub fn root(&self) -> &ConfigGroup {
         &self.root
     }
 
-    /// Number of blocks.
+    /// Returns the number of blocks.
     pub fn height(&self) -> u64 {
         u64::try_from(self.blocks.len()).unwrap_or(u64::MAX)
     }
 
-    /// The hash of its first block.
+    /// Returns the hash of the genesis block.
     pub fn first_hash(&self) -> [u8; 32] {
         hash(self.blocks.first())
     }
 
-    /// The hash of its newest block, and of the one before.
+    /// Returns the hashes of the newest block and of the previous block.
     pub fn hashes(&self) -> ([u8; 32], Vec<u8>) {
         let last = self.blocks.last();
-        let before = last.and_then(|it| it.header.as_ref());
+        let before = last.and_then(|block| block.header.as_ref());
         (
             hash(last),
             before
-                .map(|it| it.previous_hash.clone())
+                .map(|header| header.previous_hash.clone())
                 .unwrap_or_default(),
         )
     }
 
-    /// Verifies that a creator belongs to one of the channel's organisations.
+    /// Verifies that a creator belongs to one of the channel's organizations.
     pub fn verify_identity(&self, creator: &[u8], now_ms: u64) -> Result<VerifiedIdentity, String> {
         verify_identity(&self.members, creator, now_ms)
     }
@@ -253,28 +258,28 @@ impl Chain {
         }
     }
 
-    /// Whether a transaction is in a block.
+    /// Returns whether a block contains the transaction `id`.
     pub fn has(&self, id: &str) -> bool {
         self.seen.contains_key(id)
     }
 
-    /// Whether an envelope is in a block, byte for byte.
+    /// Returns whether a block contains exactly this envelope.
     pub fn has_envelope(&self, envelope: &Envelope) -> bool {
         let bytes = envelope.encode_to_vec();
         self.blocks
             .iter()
-            .filter_map(|it| it.data.as_ref())
-            .any(|it| it.data.contains(&bytes))
+            .filter_map(|block| block.data.as_ref())
+            .any(|data| data.data.contains(&bytes))
     }
 
-    /// Whether the newest configuration is the result of this envelope.
+    /// Returns whether this envelope produced the current configuration.
     pub fn was_applied(&self, envelope: &Envelope) -> bool {
         let block = usize::try_from(self.configured)
             .ok()
-            .and_then(|it| self.blocks.get(it));
+            .and_then(|index| self.blocks.get(index));
         block
-            .and_then(|it| open_config_block(it.clone()).ok())
-            .is_some_and(|it| it.config_envelope.last_update.as_ref() == Some(envelope))
+            .and_then(|block| open_config_block(block.clone()).ok())
+            .is_some_and(|decoded| decoded.config_envelope.last_update.as_ref() == Some(envelope))
     }
 
     fn append_block(&mut self, envelope: &Envelope, entry: BlockTransaction, orderer: &Identity) {
@@ -303,7 +308,7 @@ impl Chain {
         self.entries.push(vec![entry]);
     }
 
-    /// Appends a configuration.
+    /// Appends a config block.
     pub fn configure(
         &mut self,
         config: Config,

@@ -1,4 +1,4 @@
-//! `peer channel fetch newest` in the container of a peer.
+//! Simulates `peer channel fetch newest` in a peer's container.
 
 use chain_rehearsal::{Exec, Response};
 use fabric_proto::Message as _;
@@ -7,7 +7,7 @@ use serde_json::json;
 use super::Ledger;
 
 impl Ledger {
-    /// Returns `None` for any other command.
+    /// Simulates the command. Returns `None` if `exec` is any other command.
     pub(super) fn fetch_newest(&self, peer: &str, exec: &Exec) -> Option<Response> {
         let [_, _, _, channel, block, _, option, address] = exec.command.as_slice() else {
             return None;

@@ -33,7 +33,7 @@ impl Ledger {
         chain.ok_or_else(|| format!("channel '{channel}' not found"))
     }
 
-    /// The peers that `viewer` knows through gossip and that have a chaincode, even if its server is down.
+    /// Returns the peers that `viewer` knows through gossip and that have the chaincode, even if its server is down.
     fn endorsers(
         &self,
         viewer: &str,
@@ -67,7 +67,8 @@ impl Ledger {
             .collect()
     }
 
-    /// Groups the endorsers by organization, and lists the layouts with at most one peer of each, and with all peers.
+    /// Builds an endorsement plan. Groups the endorsers by organization, and lists the layouts that use at most one peer per
+    /// organization and the layout that uses all peers.
     fn plan(&self, viewer: &str, chain: &Chain, chaincode: &str) -> EndorsementDescriptor {
         let mut plan = EndorsementDescriptor::default();
         let (mut combinations, mut all) = (vec![Vec::new()], Vec::new());
@@ -123,7 +124,7 @@ impl Ledger {
         }
     }
 
-    /// The peers that `viewer` knows. A peer announces the chaincodes that it can run.
+    /// Returns the peers that `viewer` knows, each with the chaincodes that it can run.
     fn membership(&self, viewer: &str, chain: &Chain) -> PeerMembershipResult {
         let keys = chain
             .state
@@ -213,7 +214,7 @@ impl Ledger {
                 .is_some_and(|name| name == b"QueryChaincodeDefinitions")
         });
         let chain = self.chain_on(id, &prepared.channel)?.clone();
-        // Each peer lists several definitions in its own random order.
+        // A real peer lists multiple definitions in random order, which differs between peers.
         let definitions = chain
             .state
             .keys()

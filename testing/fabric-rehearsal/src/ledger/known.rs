@@ -1,20 +1,20 @@
-//! Signatures that were verified before: a client sends the same certificates with each request, and a sweep over faults sends the
-//! same messages in each of its runs.
+//! Caches successful signature checks. A client sends the same certificates with each request, and a fault injection sweep sends the
+//! same messages in each run.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use sha2::{Digest as _, Sha256};
 
-/// Hashes of the parts of all checks that were passed.
+/// The hashed inputs of every check that passed.
 static PASSED: Mutex<BTreeSet<[u8; 32]>> = Mutex::new(BTreeSet::new());
 
 fn passed() -> MutexGuard<'static, BTreeSet<[u8; 32]>> {
     PASSED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Makes a check, unless it was passed before with the same parts. Its result must depend on nothing else, and checks of another
-/// kind need another name.
+/// Runs `make`, unless a check with the same `name` and `parts` has already passed.
+/// The result must depend only on `parts`, and each kind of check needs a distinct `name`.
 pub fn check<E>(
     name: &str,
     parts: &[&[u8]],

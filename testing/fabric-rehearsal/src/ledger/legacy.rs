@@ -1,4 +1,4 @@
-//! The chaincode lifecycle of 1.4: the system chaincode `lscc`.
+//! Simulates `lscc`, the system chaincode for the Fabric 1.4 chaincode lifecycle.
 
 use fabric_proto::Message;
 use fabric_proto::peer::{
@@ -12,15 +12,15 @@ use super::member::{Role, VerifiedIdentity};
 use super::peer::{Outcome, Peer, fault};
 
 fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, (i32, String)> {
-    M::decode(bytes).map_err(|it| (500, it.to_string()))
+    M::decode(bytes).map_err(|error| (500, error.to_string()))
 }
 
-/// Name and version of the chaincode that is to be deployed.
+/// Returns the name and version of the chaincode to deploy.
 fn named(spec: &ChaincodeDeploymentSpec) -> Result<(String, String), (i32, String)> {
     let id = spec
         .chaincode_spec
         .as_ref()
-        .and_then(|it| it.chaincode_id.clone())
+        .and_then(|chaincode| chaincode.chaincode_id.clone())
         .ok_or((500, "invalid deployment spec: no chaincode id".to_owned()))?;
     if id.name.is_empty() || id.version.is_empty() {
         return fault(format!(
@@ -31,7 +31,7 @@ fn named(spec: &ChaincodeDeploymentSpec) -> Result<(String, String), (i32, Strin
     Ok((id.name, id.version))
 }
 
-/// Calls without a channel.
+/// Handles the `lscc` calls that need no channel.
 pub fn invoke_without_channel(peer: &mut Peer, function: &str, argument: &[u8]) -> Outcome {
     match function {
         "install" => {
@@ -52,7 +52,9 @@ pub fn invoke_without_channel(peer: &mut Peer, function: &str, argument: &[u8]) 
             let mut chaincodes = Vec::new();
             for ((name, version), bytes) in &peer.legacy {
                 let spec: ChaincodeDeploymentSpec = decode(bytes)?;
-                let id = spec.chaincode_spec.and_then(|it| it.chaincode_id);
+                let id = spec
+                    .chaincode_spec
+                    .and_then(|chaincode| chaincode.chaincode_id);
                 chaincodes.push(ChaincodeInfo {
                     name: name.clone(),
                     version: version.clone(),
@@ -67,7 +69,7 @@ pub fn invoke_without_channel(peer: &mut Peer, function: &str, argument: &[u8]) 
     }
 }
 
-/// Calls on a channel.
+/// Handles the `lscc` calls on a channel.
 pub fn invoke_on_channel(
     peer: &Peer,
     chain: &Chain,

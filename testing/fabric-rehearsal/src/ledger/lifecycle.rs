@@ -1,7 +1,7 @@
-//! The chaincode lifecycle from 2.0 on: the system chaincode `_lifecycle`.
+//! Simulates `_lifecycle`, the system chaincode for the chaincode lifecycle in Fabric 2.0 and later.
 //!
-//! Only peers of an organisation show the content of its approvals. Every peer shows whether an organisation has approved a
-//! given definition.
+//! Only an organization's own peers return the content of its approvals. Any peer reports whether an organization has approved a given
+//! definition.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ use super::member::{OrgMsp, Role, VerifiedIdentity};
 use super::peer::{Outcome, Peer, fault};
 
 fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, (i32, String)> {
-    M::decode(bytes).map_err(|it| (500, format!("failed to decode input arg: {it}")))
+    M::decode(bytes).map_err(|error| (500, format!("failed to decode input arg: {error}")))
 }
 
 fn backing<T>(function: &str, why: impl std::fmt::Display) -> Result<T, (i32, String)> {
@@ -33,7 +33,7 @@ fn backing<T>(function: &str, why: impl std::fmt::Display) -> Result<T, (i32, St
     ))
 }
 
-/// Calls without a channel.
+/// Handles the `_lifecycle` calls that need no channel.
 pub fn invoke_without_channel(peer: &mut Peer, function: &str, argument: &[u8]) -> Outcome {
     let installed = |id: &String, label: &str| InstalledChaincode {
         package_id: id.clone(),
@@ -42,7 +42,7 @@ pub fn invoke_without_channel(peer: &mut Peer, function: &str, argument: &[u8]) 
     };
     let label = |id: &str| {
         id.rsplit_once(':')
-            .map(|it| it.0.to_owned())
+            .map(|parts| parts.0.to_owned())
             .unwrap_or_default()
     };
     match function {
@@ -104,7 +104,7 @@ pub fn invoke_without_channel(peer: &mut Peer, function: &str, argument: &[u8]) 
     }
 }
 
-/// The definition in an approval.
+/// Returns the definition that an approval contains, with default plugins filled in.
 fn content(approval: &Approval) -> Definition {
     let or = |text: &str, usual: &str| if text.is_empty() { usual } else { text }.to_owned();
     Definition {
@@ -135,7 +135,7 @@ fn approval(
     }
 }
 
-/// The committed definition of a chaincode.
+/// Returns the committed definition of a chaincode.
 pub fn committed(
     simulation: &mut Simulation<'_>,
     name: &str,
@@ -146,7 +146,7 @@ pub fn committed(
     }
 }
 
-/// For each organisation of the channel, whether it has approved the definition.
+/// Returns whether each organization of the channel has approved the definition.
 fn approvals(
     chain: &Chain,
     simulation: &mut Simulation<'_>,
@@ -155,17 +155,17 @@ fn approvals(
     let mut all = BTreeMap::new();
     let root = chain.root();
     let orgs = root.groups.get(APPLICATION).into_iter();
-    for group in orgs.flat_map(|it| it.groups.values()) {
-        let org = OrgMsp::of_group(group).map_err(|it| (500, it))?;
+    for group in orgs.flat_map(|application| application.groups.values()) {
+        let org = OrgMsp::of_group(group).map_err(|message| (500, message))?;
         let Some(org) = org else { continue };
         let found = approval(simulation, &org.msp_id, &wanted.name, wanted.sequence)?;
-        let agrees = found.is_some_and(|it| content(&it) == *wanted);
+        let agrees = found.is_some_and(|approved| content(&approved) == *wanted);
         all.insert(org.msp_id, agrees);
     }
     Ok(all)
 }
 
-/// Calls on a channel.
+/// Handles the `_lifecycle` calls on a channel.
 pub fn invoke_on_channel(
     peer: &Peer,
     chain: &Chain,
@@ -178,7 +178,7 @@ pub fn invoke_on_channel(
     let function = function.as_ref();
     let application = chain.root().groups.get(APPLICATION).map(capability_names);
     let names = application.unwrap_or_default();
-    if !names.iter().any(|it| it.starts_with("V2_")) {
+    if !names.iter().any(|capability| capability.starts_with("V2_")) {
         return fault(format!(
             "cannot use new lifecycle for channel '{}' as it does not have the required capabilities enabled",
             chain.name
@@ -204,7 +204,7 @@ pub fn invoke_on_channel(
             let mut sequence = args.sequence;
             if sequence == 0 {
                 let committed = committed(simulation, &args.name)?;
-                let next = committed.map_or(0, |it| it.sequence) + 1;
+                let next = committed.map_or(0, |definition| definition.sequence) + 1;
                 let newest = approval(simulation, org, &args.name, next)?;
                 sequence = if newest.is_some() { next } else { next - 1 };
             }
@@ -304,7 +304,7 @@ fn next_only(
     function: &str,
     wanted: &Definition,
 ) -> Result<(), (i32, String)> {
-    let next = committed(simulation, &wanted.name)?.map_or(0, |it| it.sequence) + 1;
+    let next = committed(simulation, &wanted.name)?.map_or(0, |definition| definition.sequence) + 1;
     if wanted.sequence == next {
         return Ok(());
     }
@@ -327,7 +327,7 @@ fn approve(simulation: &mut Simulation<'_>, org: &str, function: &str, argument:
         );
     }
     let current = committed(simulation, name)?;
-    let last = current.as_ref().map_or(0, |it| it.sequence);
+    let last = current.as_ref().map_or(0, |definition| definition.sequence);
     if sequence < last {
         let text = format!(
             "currently defined sequence {last} is larger than requested sequence {sequence}"
@@ -342,8 +342,9 @@ fn approve(simulation: &mut Simulation<'_>, org: &str, function: &str, argument:
         return backing(function, text);
     }
     let before = approval(simulation, org, name, sequence)?;
-    let same =
-        before.is_some_and(|it| content(&it) == content(&wanted) && it.source == wanted.source);
+    let same = before.is_some_and(|approved| {
+        content(&approved) == content(&wanted) && approved.source == wanted.source
+    });
     if let Some(current) = current
         && sequence == last
     {
@@ -371,7 +372,7 @@ fn approve(simulation: &mut Simulation<'_>, org: &str, function: &str, argument:
     Ok(Vec::new())
 }
 
-/// The id of the package that an organisation approved with a definition; none when it approved without a package.
+/// Returns the ID of the package that `org` approved with a definition, or `None` if it approved no package.
 pub fn package_of(
     simulation: &mut Simulation<'_>,
     org: &str,
@@ -379,10 +380,10 @@ pub fn package_of(
 ) -> Result<Option<String>, (i32, String)> {
     let found = approval(simulation, org, &definition.name, definition.sequence)?;
     Ok(found
-        .filter(|it| content(it) == *definition)
-        .and_then(|it| it.source)
-        .and_then(|it| it.r#type)
-        .and_then(|it| match it {
+        .filter(|approved| content(approved) == *definition)
+        .and_then(|approved| approved.source)
+        .and_then(|source| source.r#type)
+        .and_then(|kind| match kind {
             ChaincodeSourceKind::LocalPackage(package) => Some(package.package_id),
             ChaincodeSourceKind::Unavailable(_) => None,
         }))

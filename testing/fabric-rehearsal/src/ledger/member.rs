@@ -1,4 +1,4 @@
-//! Verifies the signers of messages: their certificates must chain to the CA of an organisation's MSP.
+//! Verifies the signers of messages. A signer's certificate must chain to the CA of an organization's MSP.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use fabric_proto::msp::{FabricMspConfig, MspConfig, SerializedIdentity};
 
 use super::known;
 
-/// A role that a certificate gives.
+/// A role that a certificate grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
     /// An administrator.
@@ -28,32 +28,35 @@ pub enum Role {
 /// An identity whose certificate was verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerifiedIdentity {
-    /// The MSP id of its organisation.
+    /// The MSP ID of the identity's organization.
     pub msp_id: String,
     /// The serialized identity, as in the header of messages.
     pub creator: Vec<u8>,
-    /// Its certificate.
+    /// The identity's certificate.
     pub certificate: Certificate,
-    /// Its roles besides that of a member.
+    /// The identity's roles, other than member.
     pub roles: BTreeSet<Role>,
 }
 
 impl VerifiedIdentity {
-    /// Checks a signature: SHA-256, DER, the lower `s`.
+    /// Verifies a signature, which must use SHA-256, DER encoding and the low-S form.
     pub fn verify(&self, message: &[u8], signature: &[u8]) -> Result<(), String> {
         let parts = [self.certificate.der(), message, signature];
         known::check("signature", &parts, || {
-            let key = self.certificate.public_key().map_err(|it| it.to_string())?;
+            let key = self
+                .certificate
+                .public_key()
+                .map_err(|error| error.to_string())?;
             key.verify(message, signature)
                 .map_err(|fault| format!("{}: {fault}", self.certificate.subject()))
         })
     }
 }
 
-/// The MSP of an organisation: what its identities are verified with.
+/// The MSP of an organization, which is used to verify its identities.
 #[derive(Debug, Clone, Default)]
 pub struct OrgMsp {
-    /// The MSP id.
+    /// The MSP ID.
     pub msp_id: String,
     /// Root certificates.
     pub roots: Vec<Certificate>,
@@ -63,7 +66,7 @@ pub struct OrgMsp {
     pub admins: Vec<Certificate>,
     /// Whether roles come from the organizational units in certificates (`NodeOUs`).
     pub node_ous: bool,
-    /// Lists of revoked certificates.
+    /// Certificate revocation lists.
     pub revoked: Vec<RevocationList>,
 }
 
@@ -71,8 +74,8 @@ fn certificates(texts: &[Vec<u8>]) -> Result<Vec<Certificate>, String> {
     texts
         .iter()
         .map(|text| {
-            let text = str::from_utf8(text).map_err(|it| it.to_string())?;
-            Certificate::parse_pem(text).map_err(|it| it.to_string())
+            let text = str::from_utf8(text).map_err(|error| error.to_string())?;
+            Certificate::parse_pem(text).map_err(|error| error.to_string())
         })
         .collect()
 }
@@ -81,31 +84,33 @@ fn revocation_lists(texts: &[Vec<u8>]) -> Result<Vec<RevocationList>, String> {
     texts
         .iter()
         .map(|text| {
-            let text = str::from_utf8(text).map_err(|it| it.to_string())?;
-            RevocationList::parse_pem(text).map_err(|it| it.to_string())
+            let text = str::from_utf8(text).map_err(|error| error.to_string())?;
+            RevocationList::parse_pem(text).map_err(|error| error.to_string())
         })
         .collect()
 }
 
 impl OrgMsp {
-    /// The MSP in a channel's group of an organisation; none for groups without one.
+    /// Parses the MSP in an organization's config group. Returns `None` if the group has no MSP.
     pub fn of_group(group: &ConfigGroup) -> Result<Option<Self>, String> {
         let Some(value) = group.values.get("MSP") else {
             return Ok(None);
         };
-        let config = MspConfig::decode(value.value.as_slice()).map_err(|it| it.to_string())?;
-        let msp = FabricMspConfig::decode(config.config.as_slice()).map_err(|it| it.to_string())?;
+        let config =
+            MspConfig::decode(value.value.as_slice()).map_err(|error| error.to_string())?;
+        let msp =
+            FabricMspConfig::decode(config.config.as_slice()).map_err(|error| error.to_string())?;
         Ok(Some(Self {
             msp_id: msp.name,
             roots: certificates(&msp.root_certs)?,
             intermediates: certificates(&msp.intermediate_certs)?,
             admins: certificates(&msp.admins)?,
             revoked: revocation_lists(&msp.revocation_list)?,
-            node_ous: msp.fabric_node_ous.is_some_and(|it| it.enable),
+            node_ous: msp.fabric_node_ous.is_some_and(|units| units.enable),
         }))
     }
 
-    /// The MSPs of all organisations of a channel.
+    /// Returns the MSPs of all organizations in a channel.
     pub fn of_channel(root: &ConfigGroup) -> Result<Vec<Self>, String> {
         let mut all = Vec::new();
         for group in root.groups.values() {
@@ -115,28 +120,28 @@ impl OrgMsp {
         Ok(all)
     }
 
-    /// Checks that a certificate goes back to a root of this organisation.
+    /// Checks that a certificate chains to a root CA of this organization.
     fn verify_issuer(&self, certificate: &Certificate) -> Result<(), String> {
         let mut parts = vec![certificate.der()];
         parts.extend(self.roots.iter().map(Certificate::der));
-        // Between roots and others.
+        // An empty part separates the roots from the intermediates in the cache key.
         parts.push(&[]);
         parts.extend(self.intermediates.iter().map(Certificate::der));
         known::check("issuer", &parts, || {
             check::chain(certificate, &self.roots, &self.intermediates)
                 .map(drop)
-                .map_err(|it| it.to_string())
+                .map_err(|error| error.to_string())
         })
     }
 
-    /// Verifies a serialized identity of this organisation.
+    /// Verifies a serialized identity of this organization.
     pub fn verify_identity(&self, creator: &[u8], now_ms: u64) -> Result<VerifiedIdentity, String> {
-        let identity = SerializedIdentity::decode(creator).map_err(|it| it.to_string())?;
+        let identity = SerializedIdentity::decode(creator).map_err(|error| error.to_string())?;
         if identity.mspid != self.msp_id {
             return Err(format!("{} is not {}", identity.mspid, self.msp_id));
         }
-        let text = String::from_utf8(identity.id_bytes).map_err(|it| it.to_string())?;
-        let certificate = Certificate::parse_pem(&text).map_err(|it| it.to_string())?;
+        let text = String::from_utf8(identity.id_bytes).map_err(|error| error.to_string())?;
+        let certificate = Certificate::parse_pem(&text).map_err(|error| error.to_string())?;
         self.verify_issuer(&certificate)?;
         if certificate.is_ca() {
             return Err(format!("{} is an authority", certificate.subject()));
@@ -148,7 +153,7 @@ impl OrgMsp {
                 certificate.subject()
             ));
         }
-        if self.revoked.iter().any(|it| it.revokes(&certificate)) {
+        if self.revoked.iter().any(|list| list.revokes(&certificate)) {
             return Err("The certificate has been revoked".to_owned());
         }
         let mut roles = BTreeSet::new();
@@ -179,14 +184,14 @@ impl OrgMsp {
     }
 }
 
-/// Verifies a serialized identity against the organisation that it names.
+/// Verifies a serialized identity against the MSP that it names.
 pub fn verify_identity(
     all: &[OrgMsp],
     creator: &[u8],
     now_ms: u64,
 ) -> Result<VerifiedIdentity, String> {
-    let identity = SerializedIdentity::decode(creator).map_err(|it| it.to_string())?;
-    let mut of_name = all.iter().filter(|it| it.msp_id == identity.mspid);
+    let identity = SerializedIdentity::decode(creator).map_err(|error| error.to_string())?;
+    let mut of_name = all.iter().filter(|msp| msp.msp_id == identity.mspid);
     let Some(first) = of_name.next() else {
         return Err(format!("creator org unknown: {}", identity.mspid));
     };

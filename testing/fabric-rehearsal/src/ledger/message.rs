@@ -13,45 +13,46 @@ use sha2::{Digest as _, Sha256};
 
 use super::member::VerifiedIdentity;
 
-/// Longest time between a message and the clock of a node, in milliseconds.
+/// The maximum difference between a message's timestamp and a node's clock, in milliseconds.
 pub const WINDOW: u64 = 15 * 60 * 1000;
 
 /// A decoded envelope. Its signature is not verified.
 #[derive(Debug, Clone)]
 pub struct DecodedEnvelope {
-    /// The channel header: type, channel and transaction id.
+    /// The channel header: type, channel and transaction ID.
     pub channel: ChannelHeader,
     /// The signature header: creator and nonce.
     pub signature: SignatureHeader,
-    /// Both headers as they are signed.
+    /// Both headers, in the encoding that is signed.
     pub header: Header,
-    /// The message inside.
+    /// The payload data.
     pub data: Vec<u8>,
 }
 
 /// Decodes the layers of an envelope.
 pub fn decode_envelope(envelope: &Envelope) -> Result<DecodedEnvelope, String> {
-    let payload =
-        Payload::decode(envelope.payload.as_slice()).map_err(|it| format!("payload: {it}"))?;
+    let payload = Payload::decode(envelope.payload.as_slice())
+        .map_err(|error| format!("payload: {error}"))?;
     let header = payload.header.ok_or("envelope has no header")?;
     Ok(DecodedEnvelope {
         channel: ChannelHeader::decode(header.channel_header.as_slice())
-            .map_err(|it| format!("channel header: {it}"))?,
+            .map_err(|error| format!("channel header: {error}"))?,
         signature: SignatureHeader::decode(header.signature_header.as_slice())
-            .map_err(|it| format!("signature header: {it}"))?,
+            .map_err(|error| format!("signature header: {error}"))?,
         data: payload.data,
         header,
     })
 }
 
-/// Checks that the time of a message is within 15 minutes of the node's clock. Nodes do so before they deliver blocks, and from
-/// 3.1 on before they endorse.
-/// Orderers accept transactions of any age.
+/// Checks that a message's timestamp is within 15 minutes of the node's clock.
+///
+/// Nodes check this before they deliver blocks and, in Fabric 3.1 and later, before they endorse. Orderers accept transactions of any
+/// age.
 pub fn check_timestamp(time: Option<&Timestamp>, now_ms: u64) -> Result<(), String> {
     let time = time.ok_or("channel header has no timestamp")?;
     let said = u64::try_from(time.seconds)
         .ok()
-        .and_then(|it| it.checked_mul(1000))
+        .and_then(|seconds| seconds.checked_mul(1000))
         .ok_or("timestamp is not one")?
         .saturating_add(u64::try_from(time.nanos).unwrap_or(0) / 1_000_000);
     if said.abs_diff(now_ms) > WINDOW {
@@ -62,7 +63,7 @@ pub fn check_timestamp(time: Option<&Timestamp>, now_ms: u64) -> Result<(), Stri
     Ok(())
 }
 
-/// Checks that the id of a transaction is the hash of its nonce and creator.
+/// Checks that a transaction ID is the hash of the nonce and the creator.
 pub fn check_tx_id(channel: &ChannelHeader, signature: &SignatureHeader) -> Result<(), String> {
     if signature.nonce.len() < 24 {
         return Err(format!(
@@ -84,19 +85,19 @@ pub fn check_tx_id(channel: &ChannelHeader, signature: &SignatureHeader) -> Resu
 /// A decoded proposal. Its signature is not verified.
 #[derive(Debug, Clone)]
 pub struct DecodedProposal {
-    /// The channel header: type, channel and transaction id.
+    /// The channel header: type, channel and transaction ID.
     pub channel: ChannelHeader,
     /// The signature header: creator and nonce.
     pub signature: SignatureHeader,
-    /// Name of the chaincode.
+    /// The name of the chaincode.
     pub chaincode: String,
-    /// Function and arguments.
+    /// The function name and arguments.
     pub input: ChaincodeInput,
     /// The hash that endorsers sign.
     pub hash: Vec<u8>,
 }
 
-/// The hash of a proposal: of both headers, and of the payload without private input.
+/// Returns the proposal hash, which covers both headers and the payload without transient data.
 pub fn proposal_hash(header: &Header, payload: &ChaincodeProposalPayload) -> Vec<u8> {
     let public = ChaincodeProposalPayload {
         input: payload.input.clone(),
@@ -110,10 +111,10 @@ pub fn proposal_hash(header: &Header, payload: &ChaincodeProposalPayload) -> Vec
         .to_vec()
 }
 
-/// The chaincode and its input in a proposal's payload.
+/// Extracts the chaincode name and input from a proposal's payload.
 pub fn invocation(payload: &ChaincodeProposalPayload) -> Result<(String, ChaincodeInput), String> {
     let spec = ChaincodeInvocationSpec::decode(payload.input.as_slice())
-        .map_err(|it| format!("invocation: {it}"))?
+        .map_err(|error| format!("invocation: {error}"))?
         .chaincode_spec
         .ok_or("invocation has no spec")?;
     let name = spec.chaincode_id.ok_or("spec names no chaincode")?.name;
@@ -123,11 +124,11 @@ pub fn invocation(payload: &ChaincodeProposalPayload) -> Result<(String, Chainco
 /// Decodes the layers of a proposal.
 pub fn decode_proposal(signed: &SignedProposal) -> Result<DecodedProposal, String> {
     let proposal = Proposal::decode(signed.proposal_bytes.as_slice())
-        .map_err(|it| format!("proposal: {it}"))?;
+        .map_err(|error| format!("proposal: {error}"))?;
     let header =
-        Header::decode(proposal.header.as_slice()).map_err(|it| format!("header: {it}"))?;
+        Header::decode(proposal.header.as_slice()).map_err(|error| format!("header: {error}"))?;
     let channel = ChannelHeader::decode(header.channel_header.as_slice())
-        .map_err(|it| format!("channel header: {it}"))?;
+        .map_err(|error| format!("channel header: {error}"))?;
     let kinds = [
         HeaderType::EndorserTransaction as i32,
         HeaderType::Config as i32,
@@ -136,13 +137,13 @@ pub fn decode_proposal(signed: &SignedProposal) -> Result<DecodedProposal, Strin
         return Err(format!("invalid header type {}", channel.r#type));
     }
     let signature = SignatureHeader::decode(header.signature_header.as_slice())
-        .map_err(|it| format!("signature header: {it}"))?;
+        .map_err(|error| format!("signature header: {error}"))?;
     check_tx_id(&channel, &signature)?;
     let payload = ChaincodeProposalPayload::decode(proposal.payload.as_slice())
-        .map_err(|it| format!("proposal payload: {it}"))?;
+        .map_err(|error| format!("proposal payload: {error}"))?;
     let (chaincode, input) = invocation(&payload)?;
     let extension = ChaincodeHeaderExtension::decode(channel.extension.as_slice())
-        .map_err(|it| format!("extension: {it}"))?;
+        .map_err(|error| format!("extension: {error}"))?;
     let named = extension.chaincode_id.unwrap_or_default().name;
     if named != chaincode {
         return Err(format!(
@@ -158,43 +159,44 @@ pub fn decode_proposal(signed: &SignedProposal) -> Result<DecodedProposal, Strin
     })
 }
 
-/// Counters of what the model verified and refused, for the assertions of tests.
+/// Records what the simulator verified and rejected, for test assertions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Audit {
-    /// Number of valid signatures of envelopes, proposals, config updates and endorsements.
+    /// The number of valid signatures on envelopes, proposals, config updates and endorsements.
     pub verified: u64,
-    /// How often each definition was committed: by channel, chaincode and sequence.
+    /// How many times each definition was committed, by channel, chaincode and sequence.
     pub raised: std::collections::BTreeMap<(String, String, i64), u64>,
-    /// How often each channel was created.
+    /// How many times each channel was created.
     pub created: std::collections::BTreeMap<String, u64>,
-    /// Invalid transactions in blocks: channel, id and validation code. Copies of a valid envelope count in `duplicates`.
+    /// The channel, ID and validation code of each invalid transaction. Copies of a valid envelope count as `duplicates` instead.
     pub invalid: Vec<(String, String, i32)>,
-    /// Number of envelopes that are in a block a second time, byte for byte. That is harmless.
+    /// The number of identical envelopes that were ordered a second time. Such duplicates are harmless.
     pub duplicates: u64,
-    /// Messages that were refused because they broke a rule, with the node that refused.
+    /// The messages that were rejected for breaking a rule, each with the node that rejected it.
     pub refusals: Vec<String>,
     /// If set, records the peer and the transaction ID of each proposal.
     pub proposals: Option<Vec<(String, String)>>,
 }
 
 impl Audit {
-    /// A description of the audit, if it shows a fault of the client: an invalid transaction, a refusal, a definition that was
-    /// committed twice, a channel that was created twice, or no verified signature at all. None when all is well.
+    /// Returns a dump of the audit if it shows a client bug, or `None` otherwise.
+    ///
+    /// A bug is an invalid transaction, a rejected message, a definition committed twice, a channel created twice, or the absence of
+    /// any verified signature.
     pub fn fault(&self) -> Option<String> {
         let once = self.raised.values().chain(self.created.values());
-        // A config update that is sent again after its answer was lost is outdated, which is no fault.
-        let mut refused = self
-            .refusals
-            .iter()
-            .filter(|it| !it.contains("error applying config update to existing channel"));
+        // A config update that is resent after a lost response is rejected as stale. That is not a client bug.
+        let mut refused = self.refusals.iter().filter(|refusal| {
+            !refusal.contains("error applying config update to existing channel")
+        });
         let clean = self.invalid.is_empty()
             && refused.next().is_none()
-            && once.into_iter().all(|it| *it == 1)
+            && once.into_iter().all(|count| *count == 1)
             && self.verified > 0;
         (!clean).then(|| format!("{self:#?}"))
     }
 
-    /// Verifies the signature of an identity, and counts it.
+    /// Verifies a signature by `who` and increments `verified`.
     pub fn verify_signature(
         &mut self,
         who: &VerifiedIdentity,

@@ -1,5 +1,5 @@
-//! Networks of several parties: each resolves the names of Services in its own cluster, and those that are known everywhere. A
-//! peer that can dial none of a channel's orderers joins it, but gets no blocks until such an orderer starts.
+//! Simulates DNS in multi-party networks. Each party resolves public names and the Service names of its own cluster.
+//! A peer that cannot reach any orderer of a channel can join the channel, but gets no blocks until a reachable orderer starts.
 
 use fabric_channel::block::open_config_block;
 use std::collections::BTreeMap;
@@ -9,41 +9,41 @@ use fabric_channel::read::{channel_model, orderer_endpoints};
 use super::Ledger;
 use super::chain::Chain;
 
-/// In the key of a channel that a peer has for itself, without the blocks of the others.
+/// Marks the key of an isolated peer's private copy of a channel, which receives no new blocks.
 const ALONE: &str = " alone on ";
 
-/// Which party has which namespaces and nodes. Where it is empty all names are known to all.
+/// The party that owns each namespace and node. If it is empty, every node resolves every name.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Names {
-    /// Parties by namespace.
+    /// The owning party, by namespace.
     namespaces: BTreeMap<String, String>,
-    /// Parties by the id of a node.
+    /// The owning party, by node ID.
     nodes: BTreeMap<String, String>,
-    /// Each peer that has reached no orderer of a channel yet, with the name of the channel.
+    /// The peer and channel name for each peer that has not yet reached an orderer of that channel.
     dialing: Vec<(String, String)>,
     /// The `addressOverrides` of each peer.
     pub(super) overrides: BTreeMap<String, Vec<serde_json::Value>>,
 }
 
-/// The namespace in the name of a Service: `service.namespace`, also with `.svc` and what follows.
+/// Returns the namespace in a Service host name: `service.namespace`, optionally followed by `.svc` and a cluster domain.
 fn namespace_in(host: &str) -> Option<&str> {
     let mut labels = host.split('.').skip(1);
     let namespace = labels.next()?;
     labels
         .next()
-        .is_none_or(|it| it == "svc")
+        .is_none_or(|label| label == "svc")
         .then_some(namespace)
 }
 
 impl Names {
     fn resolves(&self, node: &str, host: &str) -> bool {
-        let owner = namespace_in(host).and_then(|it| self.namespaces.get(it));
+        let owner = namespace_in(host).and_then(|namespace| self.namespaces.get(namespace));
         owner.is_none() || owner == self.nodes.get(node)
     }
 }
 
 impl Ledger {
-    /// Says to which party a node and its namespace belong. From then on other parties do not resolve the names of its Services.
+    /// Assigns a node and its namespace to a party. Other parties can then no longer resolve the Services in that namespace.
     pub fn belongs_to(&mut self, party: &str, node: &str, namespace: &str) {
         let names = &mut self.names;
         names
@@ -52,7 +52,7 @@ impl Ledger {
         names.nodes.insert(node.to_owned(), party.to_owned());
     }
 
-    /// Number of blocks that a peer has of a channel.
+    /// Returns a peer's block height on a channel.
     pub fn height_of(&self, peer: &str, channel: &str) -> Option<u64> {
         let key = self.peers.get(peer)?.channels.get(channel)?;
         self.chains.get(key).map(Chain::height)
@@ -71,7 +71,7 @@ impl Ledger {
         key
     }
 
-    /// Lets the peers that have reached no orderer try again, as real peers do.
+    /// Retries the connection for each peer that has not reached an orderer yet, as real peers do.
     pub(super) fn redial_orderers(&mut self) {
         for (id, channel) in std::mem::take(&mut self.names.dialing) {
             if let Some(chain) = self.chains.remove(&own_copy(&channel, &id)) {
@@ -83,7 +83,7 @@ impl Ledger {
         }
     }
 
-    /// Whether each past configuration of a channel leads a peer to an orderer that was not removed.
+    /// Returns whether a peer can replay a channel: each past configuration must lead it to an orderer that was not removed.
     fn can_replay(&self, peer: &str, joined: &Chain) -> bool {
         let Some(chain) = self.chain(&joined.name) else {
             return true;
@@ -115,7 +115,7 @@ impl Ledger {
         })
     }
 
-    /// Whether a peer can dial an orderer of a channel: it resolves the name, and the orderer's certificate has it.
+    /// Returns whether a peer can reach an orderer of a channel. The host name must resolve and must be in the orderer's certificate.
     fn reaches_orderers(&self, peer: &str, chain: &Chain) -> bool {
         if self.names.nodes.is_empty() {
             return true;
@@ -123,23 +123,29 @@ impl Ledger {
         let Ok(model) = channel_model(&chain.name, chain.root()) else {
             return false;
         };
-        let endpoints = model.organizations.into_iter().flat_map(|it| it.endpoints);
-        let common = model.orderer.into_iter().flat_map(|it| it.addresses);
+        let endpoints = model
+            .organizations
+            .into_iter()
+            .flat_map(|org| org.endpoints);
+        let common = model
+            .orderer
+            .into_iter()
+            .flat_map(|orderer| orderer.addresses);
         endpoints.chain(common).any(|address| {
             let host = address.rsplit_once(':').map_or("", |(host, _)| host);
             let host = host.trim_matches(['[', ']']);
             let mut orderers = self.orderers.values();
-            self.names.resolves(peer, host) && orderers.any(|it| it.tls.covers(host))
+            self.names.resolves(peer, host) && orderers.any(|orderer| orderer.tls.covers(host))
         })
     }
 }
 
-/// The key of the copy of a channel that one node has for itself.
+/// Returns the key of a node's private copy of a channel.
 pub(super) fn own_copy(channel: &str, node: &str) -> String {
     format!("{channel}{ALONE}{node}")
 }
 
-/// Whether a channel is the one that a peer has for itself.
+/// Returns whether `key` refers to an isolated peer's private copy of a channel.
 pub(super) fn is_alone(key: &str) -> bool {
     key.contains(ALONE)
 }

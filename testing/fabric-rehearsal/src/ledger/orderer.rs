@@ -1,4 +1,4 @@
-//! The model of an orderer: channel participation, broadcast and delivery.
+//! A simulated orderer: channel participation, broadcast and block delivery.
 
 use std::collections::BTreeMap;
 
@@ -27,20 +27,20 @@ use super::seal::first_block;
 use super::wire::{form_file, messages, plain, refused};
 use super::{policy, update};
 
-/// An orderer.
+/// The state of a simulated orderer.
 #[derive(Debug, Clone)]
 pub struct Orderer {
-    /// Its identity.
+    /// The orderer's signing identity.
     pub identity: Identity,
-    /// Its TLS certificate.
+    /// The orderer's TLS certificate.
     pub tls: Certificate,
-    /// Its channels: by name, the key in [`Ledger::chains`].
+    /// Maps the name of each joined channel to its key in [`Ledger::chains`].
     pub channels: BTreeMap<String, String>,
-    /// The name of its system channel.
+    /// The name of the system channel, if the orderer has one.
     pub system: Option<String>,
 }
 
-/// The release as the linter of channel configurations names it.
+/// Converts a release to the type that the channel configuration linter uses.
 pub fn lint_release(release: Release) -> LintRelease {
     match release {
         Release::V1_4 => LintRelease::V1_4,
@@ -49,19 +49,16 @@ pub fn lint_release(release: Release) -> LintRelease {
     }
 }
 
-/// Checks a configuration block as nodes do.
-///
-/// # Errors
-/// What makes nodes refuse it, or makes the channel unusable.
+/// Validates a config block. Fails if real nodes would reject the block or the channel would be unusable.
 pub fn check_config_block(bytes: &[u8], release: Release) -> Result<(), String> {
     super::known::check(&format!("config block of {release:?}"), &[bytes], || {
-        let block = decode_config_block(bytes).map_err(|it| it.to_string())?;
+        let block = decode_config_block(bytes).map_err(|error| error.to_string())?;
         let target = lint::Target::new(lint_release(release));
         check_findings(&lint::lint_block(&block, target))
     })
 }
 
-/// Unlike a peer, an orderer may join with any config block of a channel.
+/// Validates the block with which an orderer joins. Unlike a peer, an orderer may join with any config block of a channel.
 fn check_join_block(bytes: &[u8], release: Release) -> Result<(), String> {
     let block = decode_config_block(bytes).map_err(|error| error.to_string())?;
     let header = block.block.header.as_ref();
@@ -73,14 +70,17 @@ fn check_join_block(bytes: &[u8], release: Release) -> Result<(), String> {
 }
 
 fn check_findings(found: &[lint::Diagnostic]) -> Result<(), String> {
-    match found.iter().find(|it| it.severity >= Severity::Broken) {
+    match found
+        .iter()
+        .find(|finding| finding.severity >= Severity::Broken)
+    {
         Some(fault) => Err(format!("{}: {}", fault.path, fault.message)),
         None => Ok(()),
     }
 }
 
 impl Ledger {
-    /// The channel participation API.
+    /// Handles a request to the channel participation API.
     pub(super) fn participation(&mut self, id: &str, http: &Http) -> Result<Response, Failure> {
         if self.release.system_channel() {
             return Err(failure("refused", "1.4 has no channel participation API"));
@@ -91,7 +91,7 @@ impl Ledger {
         let name = http
             .path
             .strip_prefix(CHANNELS)
-            .map(|it| it.trim_start_matches('/').to_owned());
+            .map(|rest| rest.trim_start_matches('/').to_owned());
         let Some(name) = name else {
             return Ok(plain(404, &json!({"error": "no such path"})));
         };
@@ -100,11 +100,11 @@ impl Ledger {
         }
         Ok(match (http.method.as_str(), name.is_empty()) {
             ("GET", true) => {
-                let all = self.orderers.get(id).map(|it| it.channels.keys());
+                let all = self.orderers.get(id).map(|orderer| orderer.channels.keys());
                 let all: Vec<Value> = all
                     .into_iter()
                     .flatten()
-                    .map(|it| json!({"name": it, "url": format!("{CHANNELS}/{it}")}))
+                    .map(|channel| json!({"name": channel, "url": format!("{CHANNELS}/{channel}")}))
                     .collect();
                 plain(200, &json!({"systemChannel": null, "channels": all}))
             }
@@ -117,7 +117,7 @@ impl Ledger {
                 let found = self
                     .orderers
                     .get_mut(id)
-                    .and_then(|it| it.channels.remove(&name));
+                    .and_then(|orderer| orderer.channels.remove(&name));
                 match found {
                     Some(_) => plain(204, &Value::Null),
                     None => plain(
@@ -157,7 +157,7 @@ impl Ledger {
             Err(why) => return bad(why),
         };
         let made = check_join_block(&bytes, self.release).and_then(|()| {
-            let block = Block::decode(bytes.as_slice()).map_err(|it| it.to_string())?;
+            let block = Block::decode(bytes.as_slice()).map_err(|error| error.to_string())?;
             Chain::new(block, self.release)
         });
         let chain = match made {
@@ -169,7 +169,7 @@ impl Ledger {
         };
         let name = chain.name.clone();
         let there = self.orderers.get(id);
-        if there.is_some_and(|it| it.channels.contains_key(&name)) {
+        if there.is_some_and(|orderer| orderer.channels.contains_key(&name)) {
             return plain(
                 405,
                 &json!({"error": "cannot join: channel already exists"}),
@@ -183,7 +183,7 @@ impl Ledger {
         plain(201, &info)
     }
 
-    /// The gRPC services of an orderer.
+    /// Handles a gRPC call to an orderer.
     pub(super) fn orderer_rpc(
         &mut self,
         id: &str,
@@ -212,25 +212,28 @@ impl Ledger {
         }
     }
 
-    /// The consenters of a channel that run and have joined it, by id.
+    /// Returns the IDs of the consenters that are running and have joined the channel.
     pub(super) fn running_consenters(&self, key: &str) -> impl Iterator<Item = &str> {
         let chain = self.chains.get(key);
-        self.orderers.iter().filter_map(move |(id, it)| {
+        self.orderers.iter().filter_map(move |(id, orderer)| {
             let chain = chain?;
-            let joined = it.channels.get(&chain.name).is_some_and(|it| it == key);
-            let consents = joined && chain.ordering.has(&it.tls) && !self.is_down(id);
+            let joined = orderer
+                .channels
+                .get(&chain.name)
+                .is_some_and(|stored| stored == key);
+            let consents = joined && chain.ordering.has(&orderer.tls) && !self.is_down(id);
             consents.then_some(id.as_str())
         })
     }
 
-    /// Whether a channel has a leader: whether enough of its consenters run.
+    /// Returns whether a channel has a leader, which requires a quorum of running consenters.
     pub(super) fn has_leader(&self, key: &str) -> bool {
         let chain = self.chains.get(key);
-        chain.is_some_and(|it| self.running_consenters(key).count() >= it.ordering.quorum)
+        chain.is_some_and(|chain| self.running_consenters(key).count() >= chain.ordering.quorum)
     }
 
     pub(super) fn broadcast(&mut self, id: &str, envelope: &Envelope) -> Result<(), (i32, String)> {
-        let decoded = decode_envelope(envelope).map_err(|it| (400, it))?;
+        let decoded = decode_envelope(envelope).map_err(|reason| (400, reason))?;
         let name = decoded.channel.channel_id.clone();
         let now = self.now_ms();
         let kind = HeaderType::try_from(decoded.channel.r#type);
@@ -258,26 +261,27 @@ impl Ledger {
         }
         chain
             .admit(envelope, "/Channel/Writers", now, &mut self.audit)
-            .map_err(|it| (403, it))?;
+            .map_err(|reason| (403, reason))?;
         match kind {
             Ok(HeaderType::EndorserTransaction) => {
-                // Orderers of BFT know a request that they have already.
+                // BFT orderers detect duplicate requests.
                 let known = chain.ordering.bft && chain.has_envelope(envelope);
                 if known {
                     return Ok(());
                 }
                 chain
                     .order(envelope, &identity, now, &mut self.audit)
-                    .map_err(|it| (400, it))
+                    .map_err(|reason| (400, reason))
             }
             Ok(HeaderType::ConfigUpdate) => {
-                let (signed_update, update) = update::read(&decoded).map_err(|it| (400, it))?;
+                let (signed_update, update) =
+                    update::read(&decoded).map_err(|reason| (400, reason))?;
                 let parts = (&signed_update, &update);
                 let applied =
                     update::apply(&chain.config, &chain.members, parts, now, &mut self.audit);
                 let config = match applied {
                     Ok(config) => config,
-                    // Orderers of BFT know a request that they have already.
+                    // BFT orderers detect duplicate requests.
                     Err(_) if chain.ordering.bft && chain.was_applied(envelope) => return Ok(()),
                     Err(why) => {
                         let text = format!(
@@ -289,11 +293,12 @@ impl Ledger {
                 let target = lint::Target::new(lint_release(self.release));
                 let group = config.channel_group.clone().unwrap_or_default();
                 check_findings(&lint::lint_config(&name, &group, target))
-                    .map_err(|it| (400, it))?;
-                update::check_block_validation_policy(&name, &group).map_err(|it| (400, it))?;
+                    .map_err(|reason| (400, reason))?;
+                update::check_block_validation_policy(&name, &group)
+                    .map_err(|reason| (400, reason))?;
                 chain
                     .configure(config, envelope, &identity, now)
-                    .map_err(|it| (400, it))?;
+                    .map_err(|reason| (400, reason))?;
                 self.forget_removed_consenters();
                 Ok(())
             }
@@ -304,9 +309,9 @@ impl Ledger {
         }
     }
 
-    /// Creates a channel by the system channel, on all orderers.
+    /// Creates a channel on all orderers through the system channel.
     fn create(&mut self, id: &str, system: &str, envelope: &Envelope) -> Result<(), (i32, String)> {
-        let bad = |it: String| (400, it);
+        let bad = |reason: String| (400, reason);
         let decoded = decode_envelope(envelope).map_err(bad)?;
         let name = decoded.channel.channel_id.clone();
         let now = self.now_ms();
@@ -314,18 +319,18 @@ impl Ledger {
             return Err((500, "no orderer".to_owned()));
         };
         let key = orderer.channels.get(system);
-        let Some(source) = key.and_then(|it| self.chains.get(it)) else {
+        let Some(source) = key.and_then(|key| self.chains.get(key)) else {
             return Err((404, "channel does not exist".to_owned()));
         };
         let (signed_update, parts) = update::read(&decoded).map_err(bad)?;
         let template = update::template(source.root(), &parts).map_err(bad)?;
         let members = source.members.clone();
         let who = super::member::verify_identity(&members, &decoded.signature.creator, now)
-            .map_err(|it| (403, it))?;
+            .map_err(|reason| (403, reason))?;
         self.audit
             .verify_signature(&who, &envelope.payload, &envelope.signature)
-            .map_err(|it| (403, it))?;
-        // The system channel's Writers are its orderers; members come in by the policy of creation.
+            .map_err(|reason| (403, reason))?;
+        // Only orderers are `Writers` of the system channel. Consortium members are authorized by the channel creation policy.
         let config: Config = update::apply(
             &template,
             &members,
@@ -339,7 +344,7 @@ impl Ledger {
             return Err((403, format!("{} may not write", who.certificate.subject())));
         }
         let block = first_block(&name, &config, envelope, &orderer.identity, now);
-        open_config_block(block.clone()).map_err(|it| bad(it.to_string()))?;
+        open_config_block(block.clone()).map_err(|error| bad(error.to_string()))?;
         let chain = Chain::new(block, self.release).map_err(bad)?;
         let key = self.add_chain(chain);
         for orderer in self.orderers.values_mut() {
@@ -390,8 +395,13 @@ impl Ledger {
         match blocks(&decoded.data, decoded.channel.r#type, height) {
             Ok(numbers) => {
                 let mut all: Vec<OrdererDeliverResponse> = numbers
-                    .filter_map(|it| self.chains.get(&key)?.blocks.get(usize::try_from(it).ok()?))
-                    .map(|it| answer(Kind::Block(it.clone())))
+                    .filter_map(|number| {
+                        self.chains
+                            .get(&key)?
+                            .blocks
+                            .get(usize::try_from(number).ok()?)
+                    })
+                    .map(|block| answer(Kind::Block(block.clone())))
                     .collect();
                 all.push(answer(Kind::Status(200)));
                 Ok(messages(&all))
@@ -402,16 +412,16 @@ impl Ledger {
     }
 }
 
-/// Why blocks cannot be delivered.
+/// The reason why blocks cannot be delivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SeekError {
-    /// The node answers with this status.
+    /// The node responds with this status.
     Status(i32),
     /// The blocks do not exist yet, and the stream waits for them.
     Waits,
 }
 
-/// The numbers of the requested blocks, in a channel with `height` blocks.
+/// Returns the range of block numbers that a seek request asks for, in a channel with `height` blocks.
 pub fn blocks(
     data: &[u8],
     kind: i32,
@@ -423,16 +433,16 @@ pub fn blocks(
     }
     let info = SeekInfo::decode(data).map_err(|_| bad)?;
     let newest = height.saturating_sub(1);
-    let number = |position: Option<&SeekPosition>| match position.and_then(|it| it.r#type.as_ref())
-    {
-        Some(SeekPositionKind::Newest(_)) => Ok(newest),
-        Some(SeekPositionKind::Oldest(_)) => Ok(0),
-        Some(SeekPositionKind::Specified(it)) => Ok(it.number),
-        Some(SeekPositionKind::NextCommit(_)) => Ok(height),
-        None => Err(bad),
-    };
+    let number =
+        |position: Option<&SeekPosition>| match position.and_then(|seek| seek.r#type.as_ref()) {
+            Some(SeekPositionKind::Newest(_)) => Ok(newest),
+            Some(SeekPositionKind::Oldest(_)) => Ok(0),
+            Some(SeekPositionKind::Specified(specified)) => Ok(specified.number),
+            Some(SeekPositionKind::NextCommit(_)) => Ok(height),
+            None => Err(bad),
+        };
     let start = number(info.start.as_ref())?;
-    let stop = match info.stop.as_ref().and_then(|it| it.r#type.as_ref()) {
+    let stop = match info.stop.as_ref().and_then(|seek| seek.r#type.as_ref()) {
         // With `Oldest` as the end, Fabric delivers only the first requested block.
         Some(SeekPositionKind::Oldest(_)) => start,
         _ => number(info.stop.as_ref())?,

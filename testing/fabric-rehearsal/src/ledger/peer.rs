@@ -1,4 +1,4 @@
-//! The model of a peer: endorsement, system chaincodes and delivery of blocks.
+//! A simulated peer: endorsement, system chaincodes and block delivery.
 
 use std::collections::BTreeMap;
 
@@ -25,35 +25,35 @@ use super::policy::is_satisfied;
 use super::wire::{messages, refused};
 use super::{call, legacy, lifecycle};
 
-/// A peer.
+/// The state of a simulated peer.
 #[derive(Debug, Clone)]
 pub struct Peer {
-    /// Its identity.
+    /// The peer's signing identity.
     pub identity: Identity,
-    /// Its TLS certificate.
+    /// The peer's TLS certificate.
     pub tls: Certificate,
-    /// The MSP of its own organisation.
+    /// The MSP of the peer's organization.
     pub local: OrgMsp,
-    /// Its channels: by name, the key in [`Ledger::chains`].
+    /// Maps the name of each joined channel to its key in [`Ledger::chains`].
     pub channels: BTreeMap<String, String>,
-    /// Installed chaincode packages, by package id.
+    /// The installed chaincode packages, by package ID.
     pub installed: BTreeMap<String, Vec<u8>>,
-    /// Installed chaincodes of 1.4, by name and version: the deployment spec.
+    /// The deployment specs of the installed Fabric 1.4 chaincodes, by name and version.
     pub legacy: BTreeMap<(String, String), Vec<u8>>,
-    /// The package id of the chaincode server at each address: see [`Ledger::start_servers`].
+    /// The package ID of the chaincode server at each address. See [`Ledger::start_servers`].
     pub servers: Option<BTreeMap<String, String>>,
 }
 
-/// The result of a chaincode: its payload, or status and message of the error.
+/// The result of a chaincode call: the payload, or an error status and message.
 pub type Outcome = Result<Vec<u8>, (i32, String)>;
 
-/// A refusal with status 500.
+/// Returns a chaincode error with status 500.
 pub fn fault<T>(message: impl Into<String>) -> Result<T, (i32, String)> {
     Err((500, message.into()))
 }
 
 impl Ledger {
-    /// The gRPC services of a peer.
+    /// Handles a gRPC call to a peer.
     pub(super) fn peer_rpc(
         &mut self,
         id: &str,
@@ -89,16 +89,17 @@ impl Ledger {
         id: &str,
         message: &[u8],
     ) -> Result<ProposalResponse, String> {
-        let signed = SignedProposal::decode(message).map_err(|it| it.to_string())?;
+        let signed = SignedProposal::decode(message).map_err(|error| error.to_string())?;
         let proposed = decode_proposal(&signed)?;
         if let Some(proposals) = &mut self.audit.proposals {
             proposals.push((id.to_owned(), proposed.channel.tx_id.clone()));
         }
         let now = self.now_ms();
-        // Before 3.1 the default configuration of a peer has no such check.
+        // Before Fabric 3.1, peers do not check the timestamp by default.
         if self.release >= Release::V3_1 {
-            check_timestamp(proposed.channel.timestamp.as_ref(), now)
-                .map_err(|it| format!("request unauthorized due to incorrect timestamp: {it}"))?;
+            check_timestamp(proposed.channel.timestamp.as_ref(), now).map_err(|reason| {
+                format!("request unauthorized due to incorrect timestamp: {reason}")
+            })?;
         }
         let name = proposed.channel.channel_id.clone();
         let creator = &proposed.signature.creator;
@@ -107,28 +108,28 @@ impl Ledger {
             None
         } else {
             let key = peer.channels.get(&name);
-            let found = key.and_then(|it| self.chains.get(it));
+            let found = key.and_then(|key| self.chains.get(key));
             Some(found.ok_or_else(|| format!("channel '{name}' not found"))?)
         };
         let who = match chain {
             Some(chain) => chain.verify_identity(creator, now),
-            // Calls of qscc name the channel in an argument, and all members of that channel may ask.
+            // A `qscc` call names its channel in an argument, and any member of that channel may make the call.
             None if proposed.chaincode == "qscc" => self
                 .channel_argument(id, &proposed)
                 .and_then(|chain| chain.verify_identity(creator, now)),
             None => peer.local.verify_identity(creator, now),
         }
-        .map_err(|it| format!("access denied: {it}"))?;
+        .map_err(|reason| format!("access denied: {reason}"))?;
         self.audit
             .verify_signature(&who, &signed.proposal_bytes, &signed.signature)
-            .map_err(|it| format!("access denied: {it}"))?;
-        if chain.is_some_and(|it| it.has(&proposed.channel.tx_id)) {
+            .map_err(|reason| format!("access denied: {reason}"))?;
+        if chain.is_some_and(|chain| chain.has(&proposed.channel.tx_id)) {
             return Err(format!(
                 "duplicate transaction found [{}]",
                 proposed.channel.tx_id
             ));
         }
-        let (outcome, read_write_set) = match chain.map(|it| it.name.clone()) {
+        let (outcome, read_write_set) = match chain.map(|chain| chain.name.clone()) {
             None => (
                 self.invoke_without_channel(id, &proposed, &who),
                 ReadWriteSet::default(),
@@ -183,16 +184,16 @@ impl Ledger {
         })
     }
 
-    /// The channel that the first argument of a query names.
+    /// Returns the channel named by the first argument of a query.
     fn channel_argument(&self, id: &str, proposed: &DecodedProposal) -> Result<&Chain, String> {
         let name = proposed.input.args.get(1).cloned().unwrap_or_default();
-        let name = String::from_utf8(name).map_err(|it| it.to_string())?;
-        let key = self.peers.get(id).and_then(|it| it.channels.get(&name));
-        key.and_then(|it| self.chains.get(it))
+        let name = String::from_utf8(name).map_err(|error| error.to_string())?;
+        let key = self.peers.get(id).and_then(|peer| peer.channels.get(&name));
+        key.and_then(|key| self.chains.get(key))
             .ok_or_else(|| format!("Invalid chain ID, {name}"))
     }
 
-    /// A call without a channel.
+    /// Handles a system chaincode call that has no channel in its header.
     fn invoke_without_channel(
         &mut self,
         id: &str,
@@ -214,9 +215,9 @@ impl Ledger {
             }
             ("cscc", "JoinChain") => self.join_peer(id, argument),
             ("cscc", "GetChannels") => {
-                let names = self.peers.get(id).map(|it| it.channels.keys());
-                let channels = names.into_iter().flatten().map(|it| ChannelInfo {
-                    channel_id: it.clone(),
+                let names = self.peers.get(id).map(|peer| peer.channels.keys());
+                let channels = names.into_iter().flatten().map(|name| ChannelInfo {
+                    channel_id: name.clone(),
                 });
                 Ok(ChannelQueryResponse {
                     channels: channels.collect(),
@@ -237,7 +238,7 @@ impl Ledger {
             ("qscc", _) => {
                 let chain = self
                     .channel_argument(id, proposed)
-                    .map_err(|it| (500, it))?;
+                    .map_err(|reason| (500, reason))?;
                 let people = std::slice::from_ref(who);
                 if !is_satisfied(chain.root(), "/Channel/Application/Readers", people) {
                     return fault(format!("access denied for [{function}]"));
@@ -260,7 +261,7 @@ impl Ledger {
     }
 
     fn join_peer(&mut self, id: &str, bytes: &[u8]) -> Outcome {
-        // The first block of a channel that a system channel created comes from the orderers themselves.
+        // If the system channel created the channel, the orderers generated its genesis block, so skip the validation.
         if !self.release.system_channel()
             && let Err(why) = check_config_block(bytes, self.release)
         {
@@ -268,9 +269,9 @@ impl Ledger {
             return fault(format!("error validating config tx: {why}"));
         }
         let chain = Block::decode(bytes)
-            .map_err(|it| it.to_string())
+            .map_err(|error| error.to_string())
             .and_then(|block| {
-                let number = block.header.as_ref().map(|it| it.number);
+                let number = block.header.as_ref().map(|header| header.number);
                 if number == Some(0) {
                     Chain::new(block, self.release)
                 } else {
@@ -282,7 +283,10 @@ impl Ledger {
             fault(why)
         })?;
         let name = chain.name.clone();
-        let there = self.peers.get(id).map(|it| it.channels.contains_key(&name));
+        let there = self
+            .peers
+            .get(id)
+            .map(|peer| peer.channels.contains_key(&name));
         if there == Some(true) {
             return fault(if self.release.system_channel() {
                 "cannot create ledger from genesis block: LedgerID already exists".to_owned()
@@ -299,7 +303,7 @@ impl Ledger {
         Ok(Vec::new())
     }
 
-    /// Simulates a call on a channel: its result and read-write set.
+    /// Simulates a call on a channel, and returns its result and read-write set.
     fn simulated(
         &mut self,
         id: &str,
@@ -310,7 +314,7 @@ impl Ledger {
         let Some(peer) = self.peers.get(id) else {
             return (fault("no peer"), ReadWriteSet::default());
         };
-        let Some(chain) = peer.channels.get(name).and_then(|it| self.chains.get(it)) else {
+        let Some(chain) = peer.channels.get(name).and_then(|key| self.chains.get(key)) else {
             return (fault("no channel"), ReadWriteSet::default());
         };
         let mut simulation = Simulation::new(chain);
@@ -358,8 +362,9 @@ impl Ledger {
         let answer = |kind: Kind| DeliverResponse { r#type: Some(kind) };
         let status = |status: i32| Ok(messages(&[answer(Kind::Status(status))]));
         let now = self.now_ms();
-        let decoded = decode_envelope(envelope)
-            .and_then(|it| check_timestamp(it.channel.timestamp.as_ref(), now).map(|()| it));
+        let decoded = decode_envelope(envelope).and_then(|message| {
+            check_timestamp(message.channel.timestamp.as_ref(), now).map(|()| message)
+        });
         let decoded = match decoded {
             Ok(decoded) => decoded,
             Err(why) => {
@@ -368,8 +373,8 @@ impl Ledger {
             }
         };
         let name = &decoded.channel.channel_id;
-        let key = self.peers.get(id).and_then(|it| it.channels.get(name));
-        let Some(chain) = key.and_then(|it| self.chains.get(it)) else {
+        let key = self.peers.get(id).and_then(|peer| peer.channels.get(name));
+        let Some(chain) = key.and_then(|key| self.chains.get(key)) else {
             return status(404);
         };
         let readers = "/Channel/Application/Readers";
@@ -425,7 +430,7 @@ fn filtered(chain: &Chain, index: usize) -> Option<FilteredBlock> {
     })
 }
 
-/// The queries of the system chaincode `qscc`.
+/// Handles a query to the `qscc` system chaincode.
 fn query_ledger(chain: &Chain, function: &str, argument: &[u8]) -> Outcome {
     let text = String::from_utf8_lossy(argument);
     match function {
@@ -441,14 +446,14 @@ fn query_ledger(chain: &Chain, function: &str, argument: &[u8]) -> Outcome {
         }
         "GetBlockByNumber" => {
             let number = text.parse::<usize>().ok();
-            match number.and_then(|it| chain.blocks.get(it)) {
+            match number.and_then(|index| chain.blocks.get(index)) {
                 Some(block) => Ok(block.encode_to_vec()),
                 None => fault(format!("Entry not found in index: block {text}")),
             }
         }
         "GetTransactionByID" => {
             for (block, entries) in chain.blocks.iter().zip(&chain.entries) {
-                let data = block.data.iter().flat_map(|it| &it.data);
+                let data = block.data.iter().flat_map(|contents| &contents.data);
                 for (bytes, entry) in data.zip(entries) {
                     if entry.id == text && !text.is_empty() {
                         return Ok(ProcessedTransaction {

@@ -13,13 +13,13 @@ use fabric_proto::policies::{
 
 use super::member::{Role, VerifiedIdentity};
 
-/// Whether the signers satisfy the policy at a path such as `/Channel/Application/Writers`.
+/// Returns whether the signers satisfy the policy at `path`, such as `/Channel/Application/Writers`.
 pub fn is_satisfied(root: &ConfigGroup, path: &str, people: &[VerifiedIdentity]) -> bool {
     fabric_channel::policy::resolve(&[], path)
-        .is_some_and(|it| is_resolved_satisfied(root, &it, people))
+        .is_some_and(|resolved| is_resolved_satisfied(root, &resolved, people))
 }
 
-/// Whether the signers satisfy a policy whose path is resolved already.
+/// Returns whether the signers satisfy the policy at an already resolved path.
 pub fn is_resolved_satisfied(
     root: &ConfigGroup,
     policy: &PolicyPath,
@@ -33,8 +33,11 @@ pub fn is_resolved_satisfied(
 }
 
 fn in_group(group: &ConfigGroup, name: &str, people: &[VerifiedIdentity]) -> bool {
-    let policy = group.policies.get(name).and_then(|it| it.policy.as_ref());
-    policy.is_some_and(|it| one(group, it, people))
+    let policy = group
+        .policies
+        .get(name)
+        .and_then(|entry| entry.policy.as_ref());
+    policy.is_some_and(|policy| one(group, policy, people))
 }
 
 fn one(group: &ConfigGroup, policy: &Policy, people: &[VerifiedIdentity]) -> bool {
@@ -62,7 +65,7 @@ fn one(group: &ConfigGroup, policy: &Policy, people: &[VerifiedIdentity]) -> boo
     }
 }
 
-/// Whether the signers satisfy a signature policy. Each signer counts once.
+/// Returns whether the signers satisfy a signature policy. Each signer counts once.
 pub fn is_signature_policy_satisfied(
     policy: &SignaturePolicyEnvelope,
     people: &[VerifiedIdentity],
@@ -70,7 +73,7 @@ pub fn is_signature_policy_satisfied(
     let mut seen = BTreeSet::new();
     let people: Vec<&VerifiedIdentity> = people
         .iter()
-        .filter(|it| seen.insert(&it.creator))
+        .filter(|signer| seen.insert(&signer.creator))
         .collect();
     let mut used = vec![false; people.len()];
     let rule = policy.rule.as_ref();
@@ -129,9 +132,8 @@ fn is(person: &VerifiedIdentity, principal: &MspPrincipal) -> bool {
                     Err(_) => false,
                 }
         }),
-        Ok(PrincipalClassification::Identity) => {
-            SerializedIdentity::decode(bytes).is_ok_and(|it| it.encode_to_vec() == person.creator)
-        }
+        Ok(PrincipalClassification::Identity) => SerializedIdentity::decode(bytes)
+            .is_ok_and(|identity| identity.encode_to_vec() == person.creator),
         _ => false,
     }
 }

@@ -1,4 +1,4 @@
-//! Private data, and peers that wait for it or skip it. The key `COLLECTION$KEY` belongs to a collection.
+//! Simulates private data, and peers that wait for it or skip it. A key of the form `COLLECTION$KEY` belongs to a collection.
 
 use std::ops::Range;
 
@@ -17,7 +17,8 @@ use super::Ledger;
 use super::chain::ReadWriteSet;
 
 impl ReadWriteSet {
-    /// Encodes where the set writes, as Fabric does. A last entry has the whole set as JSON in place of a name.
+    /// Encodes the written namespaces and collections in Fabric's format. An extra last entry holds the whole set as JSON in its name
+    /// field.
     pub(super) fn encode(&self) -> Vec<u8> {
         let entry = |namespace: String| NsReadWriteSet {
             namespace,
@@ -85,7 +86,7 @@ fn private_writes(block: &Block) -> Option<TxPvtReadWriteSet> {
 }
 
 impl Ledger {
-    /// Sets a peer back to `height`, from which it needs `block_ms` for each block. Only its metrics show this.
+    /// Resets a peer to `height` and makes it take `block_ms` per block to catch up. Only its metrics are affected.
     pub fn slow_down(&mut self, peer: &str, height: u64, block_ms: u64) {
         self.damage
             .slow

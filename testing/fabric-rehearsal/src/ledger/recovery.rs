@@ -18,22 +18,22 @@ const RAFT_PANIC: &str = "panic: tocommit(9) is out of range [lastIndex(3)]. Was
 const PEER_PANIC: &str =
     "panic: Cannot commit block to the ledger due to unexpected Previous block hash.";
 
-/// What the nodes have lost.
+/// The data loss and other damage that tests have injected.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Damage {
-    /// Consenters that lost a Raft log whose length the leader remembers: the orderer's id and the channel's key.
+    /// The orderer ID and channel key of each consenter that lost its Raft log while the leader still remembers the log's length.
     lost_logs: BTreeSet<(String, String)>,
-    /// Approvals, which are private data, that no peer has anymore.
+    /// The approvals that no peer has anymore. Approvals are private data, so blocks cannot restore them.
     lost_approvals: BTreeSet<StateKey>,
     /// Orderers that crash on the leader's heartbeat.
     crashing: BTreeSet<String>,
     /// Slow peers, each with a height, the time at which the peer had it, and the milliseconds per block.
     pub slow: BTreeMap<String, (u64, u64, u64)>,
-    /// The channel and the blocks whose private data a peer lacks.
+    /// The channel and block range for which each peer lacks private data.
     pub skipped: BTreeMap<String, (String, std::ops::Range<u64>)>,
     /// The config sequence of each channel when a peer's counters were reset, by peer ID and channel key.
     pub counted_since: BTreeMap<(String, String), u64>,
-    /// The ledgers that a peer cannot open, by peer: the key of each channel by its name.
+    /// The ledgers that each peer cannot open, as a map from channel name to channel key.
     pub unloaded: BTreeMap<String, BTreeMap<String, String>>,
 }
 
@@ -69,7 +69,7 @@ impl Ledger {
         self.damage.lost_approvals.extend(approvals.cloned());
     }
 
-    /// Whether a simulation has read an approval of which the peers have only the hash.
+    /// Returns whether a simulation read a lost approval, of which the peers have only the hash.
     pub(super) fn reads_lost_approval(&self, simulated: &ReadWriteSet) -> bool {
         let mut keys = simulated.reads.iter();
         keys.any(|(key, _)| self.damage.lost_approvals.contains(key))
@@ -109,7 +109,7 @@ impl Ledger {
         }
     }
 
-    /// Gives the orderers the blocks that they had `earlier`. The `newer` peers keep the blocks that they have now.
+    /// Restores the orderers to the `earlier` state. The `newer` peers keep their current blocks.
     pub fn restore(&mut self, earlier: &Self, newer: &[&str]) {
         for peer in newer {
             self.isolate(peer);
@@ -117,7 +117,7 @@ impl Ledger {
         self.chains.extend(earlier.chains.clone());
     }
 
-    /// The panic at the end of the log of a node that crashes.
+    /// Returns the panic message at the end of a node's log, or `None` if the node is not crashing.
     pub(super) fn crash(&self, node: &str) -> Option<&'static str> {
         if self.damage.crashing.contains(node) {
             return Some(RAFT_PANIC);
@@ -136,7 +136,7 @@ impl Ledger {
         copies.any(has_forked).then_some(PEER_PANIC)
     }
 
-    /// The key of the channel that an orderer gets when it joins with the first block of `joined`.
+    /// Returns the key of the channel that an orderer gets by joining with the genesis block of `joined`.
     pub(super) fn join_chain(&mut self, node: &str, joined: Chain) -> String {
         let block = joined.blocks.first();
         let header = block.and_then(|block| block.header.as_ref());
@@ -153,7 +153,7 @@ impl Ledger {
             return self.add_chain(joined);
         };
         let key = key.clone();
-        // It takes the Raft id that the old block gives it, which no other consenter knows anymore.
+        // The orderer takes its Raft ID from the old block, and no other consenter knows that ID anymore.
         if joined.ordering.has(&orderer.tls) && !chain.ordering.has(&orderer.tls) {
             let key = own_copy(&joined.name, node);
             self.chains.insert(key.clone(), joined);
@@ -194,7 +194,7 @@ impl Ledger {
         self.forget_removed_consenters();
     }
 
-    /// Carries out a step of the hook `repair`.
+    /// Executes a step of the `repair` hook.
     pub(super) fn repair(&mut self, node: &str, kind: &str, argument: &str) -> Result<(), Failure> {
         match kind {
             STOP_NODE => self.stop(node),

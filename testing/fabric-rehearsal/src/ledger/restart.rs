@@ -1,5 +1,4 @@
-//! How restarted nodes look from outside: `/healthz` succeeds at once, but they serve their channels only later. Also the metrics
-//! of nodes.
+//! Simulates node restarts and metrics. After a restart, `/healthz` succeeds immediately, but the node serves its channels only later.
 
 use std::fmt::Write as _;
 
@@ -12,7 +11,7 @@ use super::chain::Chain;
 use super::names::is_alone;
 use super::wire::{plain, text};
 
-/// Time after a restart until a node serves calls and has its channels, in milliseconds.
+/// Time after a restart until a node serves requests for its channels, in milliseconds.
 pub const SERVES_AFTER_MS: u64 = 400;
 /// Time after a restart until a node has all blocks, in milliseconds.
 pub const CAUGHT_UP_AFTER_MS: u64 = 1_500;
@@ -22,16 +21,16 @@ pub const HAS_LEADER_AFTER_MS: u64 = 3_000;
 pub const GOSSIPS_AFTER_MS: u64 = 2_500;
 /// Time after a BFT leader stops until the other consenters replace it, in milliseconds.
 pub const VIEW_CHANGE_AFTER_MS: u64 = 60_000;
-/// Number of blocks that a node lacks until then.
+/// The number of blocks that a restarted node lags behind until it has caught up.
 const MISSING_BLOCKS: u64 = 2;
 
 impl Ledger {
-    /// Restarts a node now.
+    /// Restarts a node at the current simulated time.
     pub fn restart(&mut self, node: &str) {
         self.restarted.insert(node.to_owned(), self.clock_ms);
     }
 
-    /// Makes a peer report the number of config blocks from now on, like a new process.
+    /// Resets a peer's count of config blocks to zero, as a process restart does.
     pub fn reset_counters(&mut self, peer: &str) {
         for (key, chain) in &self.chains {
             let key = (peer.to_owned(), key.clone());
@@ -39,7 +38,7 @@ impl Ledger {
         }
     }
 
-    /// Time since the last restart of a node, in milliseconds.
+    /// Returns the time since a node's last restart in milliseconds, or `u64::MAX` if it never restarted.
     pub fn uptime_ms(&self, node: &str) -> u64 {
         let since = self.restarted.get(node);
         since.map_or(u64::MAX, |at| self.clock_ms.saturating_sub(*at))
@@ -49,12 +48,12 @@ impl Ledger {
         self.uptime_ms(node) >= SERVES_AFTER_MS
     }
 
-    /// Whether a TLS certificate has expired. Its node keeps running, but no other node can connect to it.
+    /// Returns whether a TLS certificate has expired. Its node keeps running, but no other node can connect to it.
     pub(super) fn has_expired(&self, tls: &Certificate) -> bool {
         u64::try_from(tls.validity().not_after).is_ok_and(|end| end < self.clock_ms / 1000)
     }
 
-    /// The number of other peers in a channel that a peer knows through gossip.
+    /// Returns the number of other peers in a channel that a peer knows through gossip.
     fn peers_known(&self, node: &str, channel: &str) -> u64 {
         let gossiping = self.peers.iter().filter(|(id, peer)| {
             peer.channels.contains_key(channel)
@@ -66,7 +65,7 @@ impl Ledger {
         u64::try_from(own.len() * others.len()).unwrap_or(0)
     }
 
-    /// The operations service of a node (`/healthz` and `/metrics`), which answers from the start.
+    /// Handles a request to the operations service (`/healthz`, `/version`, `/metrics`), which responds as soon as the node starts.
     pub(super) fn operations(&self, node: &str, http: &Http) -> Result<Response, Failure> {
         if http.h2 || http.tls.is_some() {
             return Err(failure("broken", "the interface speaks plain HTTP/1.1"));
@@ -83,8 +82,8 @@ impl Ledger {
         let orderer = self.orderers.get(node);
         let peer = self.peers.get(node);
         let channels = orderer
-            .map(|it| &it.channels)
-            .or(peer.map(|it| &it.channels));
+            .map(|orderer| &orderer.channels)
+            .or(peer.map(|peer| &peer.channels));
         let Some(channels) = channels else {
             return Err(failure("refused", format!("there is no {node}")));
         };
@@ -126,14 +125,19 @@ impl Ledger {
                     self.peers_known(node, name),
                 );
             }
-            if let Some(it) = orderer {
-                self.consensus(node, (key, chain), chain.ordering.has(&it.tls), &mut line);
+            if let Some(orderer) = orderer {
+                self.consensus(
+                    node,
+                    (key, chain),
+                    chain.ordering.has(&orderer.tls),
+                    &mut line,
+                );
             }
         }
         Ok(text(200, &body))
     }
 
-    /// The id of the consenter that BFT regards as its leader. It replaces a stopped leader only after a timeout.
+    /// Returns the ID of the BFT leader. BFT replaces a stopped leader only after a timeout.
     fn bft_view_leader(&self, chain: &Chain) -> u64 {
         let mut ids = (1..).zip(&self.orderers);
         let leader = ids.find(|(_, (id, orderer))| {
@@ -167,15 +171,17 @@ impl Ledger {
         let taking_part = self
             .orderers
             .iter()
-            .filter(|(_, it)| chain.ordering.has(&it.tls) && !self.has_expired(&it.tls))
-            .filter(|(_, it)| it.channels.values().any(|joined| joined == key))
+            .filter(|(_, orderer)| {
+                chain.ordering.has(&orderer.tls) && !self.has_expired(&orderer.tls)
+            })
+            .filter(|(_, orderer)| orderer.channels.values().any(|joined| joined == key))
             .map(|(id, _)| id);
         // The leader is the first consenter that has run long enough to be elected.
         let leader = taking_part
             .clone()
             .find(up)
             .filter(|_| self.has_leader(key));
-        let leads = leader.is_some_and(|it| it == node);
+        let leads = leader.is_some_and(|id| id == node);
         let hears = self.uptime_ms(node) >= HAS_LEADER_AFTER_MS && leader.is_some();
         let active = taking_part.filter(up).count();
         let active = u64::try_from(active).unwrap_or(0);

@@ -1,4 +1,4 @@
-//! Makes blocks as orderers do: numbered, chained by their hashes, and signed.
+//! Builds blocks as orderers do: numbered, hash-chained and signed.
 
 use fabric_channel::block::{block_data_hash, block_header_hash};
 use fabric_identity::identity::Identity;
@@ -10,13 +10,13 @@ use fabric_proto::common::{
 };
 use fabric_proto::configuration::{Config, ConfigEnvelope};
 
-/// The hash of a block.
+/// Returns the hash of a block's header, or zeros if there is no header.
 pub(super) fn hash(block: Option<&Block>) -> [u8; 32] {
-    let header = block.and_then(|it| it.header.as_ref());
+    let header = block.and_then(|block| block.header.as_ref());
     header.map(block_header_hash).unwrap_or_default()
 }
 
-/// The envelope with a new configuration, signed by the orderer.
+/// Builds the envelope for a new configuration, signed by the orderer.
 pub(super) fn config_envelope(
     channel: &str,
     config: &Config,
@@ -58,7 +58,7 @@ pub(super) fn config_envelope(
     }
 }
 
-/// The first block of a channel that the system channel creates, signed by an orderer.
+/// Builds the genesis block of a channel that the system channel creates, signed by an orderer.
 pub fn first_block(
     channel: &str,
     config: &Config,
@@ -82,7 +82,7 @@ pub fn first_block(
     }
 }
 
-/// The signed metadata of a block. The number of the block that configures the channel is in the first two slots.
+/// Builds the signed metadata of a block. The first two slots both hold the number of the latest config block.
 pub(super) fn signed_metadata(
     header: &BlockHeader,
     configured: u64,
@@ -109,7 +109,7 @@ pub(super) fn signed_metadata(
             *place = bytes;
         }
     };
-    // From 1.4.1 on the number is here too.
+    // Fabric 1.4.1 and later also store the config block number in the signatures slot.
     let value = OrdererBlockMetadata {
         last_config: Some(last.clone()),
         consenter_metadata: Vec::new(),

@@ -1,5 +1,5 @@
-//! Chaincode servers, as peers see them. A peer dials the address in the package that its organization approved, and the server
-//! there registers with its own package id.
+//! Simulates chaincode servers. A peer dials the address in the package that its organization approved, and the server at that address
+//! registers with its own package ID.
 
 use std::collections::BTreeMap;
 
@@ -16,17 +16,19 @@ impl Ledger {
     /// Replaces the chaincode servers with those that a network renders. Until the first call of this function, every installed
     /// package has a working server.
     ///
-    /// # Errors
-    /// What a plugin refuses.
+    /// Fails if a plugin returns an error.
     pub fn start_servers(&mut self, network: &Network) -> Result<(), Error> {
         for (id, peer) in &mut self.peers {
             let org = &network.subject(id)?.parent;
             let mut servers = BTreeMap::new();
-            for server in network.of_kind(kind::SERVER).filter(|it| it.parent == *org) {
+            for server in network
+                .of_kind(kind::SERVER)
+                .filter(|subject| subject.parent == *org)
+            {
                 let containers = pod::containers(network, &server.id)?;
                 let package_ids = containers
                     .values()
-                    .filter_map(|it| it.env.get("CHAINCODE_ID"));
+                    .filter_map(|container| container.env.get("CHAINCODE_ID"));
                 for (endpoint, package_id) in server.endpoints.iter().zip(package_ids) {
                     let address = format!("{}:{}", endpoint.service, endpoint.number);
                     servers.insert(address, package_id.clone());
@@ -43,7 +45,8 @@ pub(super) fn connect(peer: &Peer, package_id: &str) -> Result<(), (i32, String)
     let (Some(servers), Some(bytes)) = (&peer.servers, peer.installed.get(package_id)) else {
         return Ok(());
     };
-    let contents = package::read(bytes, &Limits::default()).map_err(|it| (500, it.to_string()))?;
+    let contents =
+        package::read(bytes, &Limits::default()).map_err(|error| (500, error.to_string()))?;
     let Code::Service(connection) = contents.code else {
         return Ok(());
     };

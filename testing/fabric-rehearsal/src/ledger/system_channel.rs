@@ -1,4 +1,5 @@
-//! Orderers of 2.5 that still have the system channel of 1.4: they join and leave no other channel, and lose it only with Raft.
+//! Simulates Fabric 2.5 orderers that still have the system channel from 1.4.
+//! They cannot join or leave other channels, and can remove the system channel only if it uses Raft.
 
 use chain_rehearsal::Response;
 use fabric_transaction::participation::CHANNELS;
@@ -8,7 +9,7 @@ use super::Ledger;
 use super::wire::plain;
 
 impl Ledger {
-    /// The answer of an orderer that has a system channel, where that makes a difference.
+    /// Returns the channel participation response of an orderer with a system channel, or `None` if the normal handling applies.
     pub(super) fn with_system_channel(
         &mut self,
         id: &str,
@@ -17,15 +18,21 @@ impl Ledger {
     ) -> Option<Response> {
         let orderer = self.orderers.get(id)?;
         let system = orderer.system.clone()?;
-        let entry = |it: &String| json!({"name": it, "url": format!("{CHANNELS}/{it}")});
+        let entry =
+            |channel: &String| json!({"name": channel, "url": format!("{CHANNELS}/{channel}")});
         match (method, name) {
             ("GET", "") => {
-                let others = orderer.channels.keys().filter(|it| **it != system);
+                let others = orderer
+                    .channels
+                    .keys()
+                    .filter(|channel| **channel != system);
                 let others: Vec<Value> = others.map(entry).collect();
                 let list = json!({"systemChannel": entry(&system), "channels": others});
                 Some(plain(200, &list))
             }
-            ("DELETE", it) if it == system => Some(self.remove_system_channel(id, &system)),
+            ("DELETE", channel) if channel == system => {
+                Some(self.remove_system_channel(id, &system))
+            }
             ("POST" | "DELETE", _) => Some(plain(
                 405,
                 &json!({"error": "cannot join: system channel exists"}),
@@ -41,20 +48,22 @@ impl Ledger {
         let chains = &self.chains;
         let key = orderer.channels.get(system);
         let is_raft = key
-            .and_then(|it| chains.get(it))
-            .is_some_and(|it| it.ordering.consenters.is_some() && !it.ordering.bft);
+            .and_then(|key| chains.get(key))
+            .is_some_and(|chain| chain.ordering.consenters.is_some() && !chain.ordering.bft);
         if !is_raft {
             let text = format!("cannot remove: cannot remove system channel: {system}");
             return plain(400, &json!({"error": text}));
         }
         orderer.system = None;
         orderer.channels.remove(system);
-        // Of a channel in which it is no consenter it had a copy for the system channel's sake.
+        // Drop the channels in which the orderer is not a consenter. It replicated them only because of the system channel.
         let tls = orderer.tls.clone();
-        orderer
-            .channels
-            .retain(|_, key| chains.get(key).is_some_and(|it| it.ordering.has(&tls)));
-        // All its channels start again.
+        orderer.channels.retain(|_, key| {
+            chains
+                .get(key)
+                .is_some_and(|chain| chain.ordering.has(&tls))
+        });
+        // Removing the system channel restarts all other channels of the orderer.
         self.restart(id);
         plain(204, &Value::Null)
     }

@@ -1,4 +1,4 @@
-//! Config updates of channels: checks them as an orderer does, and applies them.
+//! Validates and applies channel config updates, as an orderer does.
 
 use std::collections::BTreeMap;
 
@@ -17,15 +17,15 @@ use super::member::{OrgMsp, VerifiedIdentity, verify_identity};
 use super::message::{Audit, DecodedEnvelope};
 use super::policy::is_resolved_satisfied;
 
-/// The policy that protects the group `Application` of a new channel until the config update sets another.
+/// The policy that protects the `Application` group of a new channel until the config update replaces it.
 const CREATION: &str = "ChannelCreationPolicy";
 
-/// The config update in a decoded envelope.
+/// Extracts the config update from a decoded envelope.
 pub fn read(decoded: &DecodedEnvelope) -> Result<(ConfigUpdateEnvelope, ConfigUpdate), String> {
     let signed_update = ConfigUpdateEnvelope::decode(decoded.data.as_slice())
-        .map_err(|it| format!("config update envelope: {it}"))?;
+        .map_err(|error| format!("config update envelope: {error}"))?;
     let update = ConfigUpdate::decode(signed_update.config_update.as_slice())
-        .map_err(|it| format!("config update: {it}"))?;
+        .map_err(|error| format!("config update: {error}"))?;
     if update.channel_id != decoded.channel.channel_id {
         return Err(format!(
             "config update is of channel {:?}, its envelope of {:?}",
@@ -35,7 +35,7 @@ pub fn read(decoded: &DecodedEnvelope) -> Result<(ConfigUpdateEnvelope, ConfigUp
     Ok((signed_update, update))
 }
 
-/// The verified signers of a config update.
+/// Verifies the signatures on a config update and returns the signers.
 fn signers(
     signed_update: &ConfigUpdateEnvelope,
     members: &[OrgMsp],
@@ -45,7 +45,7 @@ fn signers(
     let mut people = Vec::new();
     for signature in &signed_update.signatures {
         let header = SignatureHeader::decode(signature.signature_header.as_slice())
-            .map_err(|it| format!("signature header: {it}"))?;
+            .map_err(|error| format!("signature header: {error}"))?;
         if header.nonce.is_empty() {
             return Err("a signature of the change has no nonce".to_owned());
         }
@@ -61,10 +61,9 @@ fn signers(
     Ok(people)
 }
 
-/// The configuration after a config update.
+/// Applies a config update and returns the new configuration.
 ///
-/// # Errors
-/// When its signers do not satisfy the policies of what it changes.
+/// Fails if the signers do not satisfy the policy of every changed element.
 pub fn apply(
     config: &Config,
     members: &[OrgMsp],
@@ -73,7 +72,8 @@ pub fn apply(
     audit: &mut Audit,
 ) -> Result<Config, String> {
     let people = signers(signed_update, members, now_ms, audit)?;
-    let review = review(config, update).map_err(|it| format!("error authorizing update: {it}"))?;
+    let review =
+        review(config, update).map_err(|error| format!("error authorizing update: {error}"))?;
     let root = config.channel_group.clone().unwrap_or_default();
     for change in &review.changes {
         let met = change
@@ -81,7 +81,7 @@ pub fn apply(
             .as_ref()
             .is_some_and(|policy| is_resolved_satisfied(&root, policy, &people));
         if !met {
-            let by: Vec<&str> = people.iter().map(|it| it.msp_id.as_str()).collect();
+            let by: Vec<&str> = people.iter().map(|signer| signer.msp_id.as_str()).collect();
             return Err(format!(
                 "error authorizing update: policy for {} not satisfied by [{}]: implicit policy evaluation failed",
                 change.element,
@@ -92,8 +92,8 @@ pub fn apply(
     Ok(review.result)
 }
 
-/// The configuration to which the config update of a new channel is applied: the orderers of the system channel, and those
-/// members of the consortium that the update names.
+/// Builds the base configuration to which a channel creation request is applied. It contains the orderers of the system channel and the
+/// consortium members that the request names.
 pub fn template(system: &ConfigGroup, update: &ConfigUpdate) -> Result<Config, String> {
     let write = update.write_set.as_ref().ok_or("no write set")?;
     let said = write
@@ -101,18 +101,18 @@ pub fn template(system: &ConfigGroup, update: &ConfigUpdate) -> Result<Config, S
         .get("Consortium")
         .ok_or("config update does not name a consortium")?;
     let name = Consortium::decode(said.value.as_slice())
-        .map_err(|it| it.to_string())?
+        .map_err(|error| error.to_string())?
         .name;
     let consortium = system
         .groups
         .get(CONSORTIUMS)
-        .and_then(|it| it.groups.get(&name))
+        .and_then(|consortiums| consortiums.groups.get(&name))
         .ok_or_else(|| format!("unknown consortium name: {name}"))?;
     let policy = consortium
         .values
         .get(CREATION)
         .ok_or("the consortium has no creation policy")?;
-    let policy = Policy::decode(policy.value.as_slice()).map_err(|it| it.to_string())?;
+    let policy = Policy::decode(policy.value.as_slice()).map_err(|error| error.to_string())?;
     let named = write
         .groups
         .get(APPLICATION)
@@ -182,16 +182,17 @@ fn versions(group: &mut ConfigGroup) {
     }
 }
 
-/// Orderers of BFT refuse a configuration unless its policy `BlockValidation` is exactly the signature policy of its consenters, in
-/// their order.
+/// Checks that the `BlockValidation` policy of a BFT channel is exactly the signature policy of its consenters, in the same order.
+/// BFT orderers reject any other policy.
 pub fn check_block_validation_policy(name: &str, root: &ConfigGroup) -> Result<(), String> {
-    let model = channel_model(name, root).map_err(|it| it.to_string())?;
-    let Some(Consensus::Bft { consenters, .. }) = model.orderer.map(|it| it.consensus) else {
+    let model = channel_model(name, root).map_err(|error| error.to_string())?;
+    let Some(Consensus::Bft { consenters, .. }) = model.orderer.map(|orderer| orderer.consensus)
+    else {
         return Ok(());
     };
-    let policies = root.groups.get(ORDERER).map(|it| &it.policies);
-    let found = policies.and_then(|it| it.get("BlockValidation"));
-    if found.and_then(|it| it.policy.as_ref()) == Some(&bft_block_validation(&consenters)) {
+    let policies = root.groups.get(ORDERER).map(|group| &group.policies);
+    let found = policies.and_then(|policies| policies.get("BlockValidation"));
+    if found.and_then(|entry| entry.policy.as_ref()) == Some(&bft_block_validation(&consenters)) {
         return Ok(());
     }
     Err("block validation policy should be a signature policy of the consenters".to_owned())

@@ -16,7 +16,7 @@ use super::message::{Audit, DecodedEnvelope, check_tx_id, invocation, proposal_h
 use super::policy::{is_satisfied, is_signature_policy_satisfied};
 
 impl Chain {
-    /// The read-write set of a transaction, or why it is invalid.
+    /// Validates a transaction and returns its read-write set. The error holds the validation code and the reason.
     pub(super) fn validate(
         &self,
         decoded: &DecodedEnvelope,
@@ -25,17 +25,17 @@ impl Chain {
         audit: &mut Audit,
     ) -> Result<ReadWriteSet, (Code, String)> {
         check_tx_id(&decoded.channel, &decoded.signature)
-            .map_err(|it| (Code::BadProposalTxid, it))?;
+            .map_err(|reason| (Code::BadProposalTxid, reason))?;
         let creator = self
             .verify_identity(&decoded.signature.creator, now_ms)
             .and_then(|who| {
                 audit.verify_signature(&who, &envelope.payload, &envelope.signature)?;
                 Ok(who)
             })
-            .map_err(|it| (Code::BadCreatorSignature, it))?;
-        let bad = |it: String| (Code::InvalidEndorserTransaction, it);
+            .map_err(|reason| (Code::BadCreatorSignature, reason))?;
+        let bad = |reason: String| (Code::InvalidEndorserTransaction, reason);
         let transaction =
-            Transaction::decode(decoded.data.as_slice()).map_err(|it| bad(it.to_string()))?;
+            Transaction::decode(decoded.data.as_slice()).map_err(|error| bad(error.to_string()))?;
         let [action] = transaction.actions.as_slice() else {
             return Err(bad("expected one action".to_owned()));
         };
@@ -43,10 +43,10 @@ impl Chain {
             return Err(bad("the action is of another proposal".to_owned()));
         }
         let payload = ChaincodeActionPayload::decode(action.payload.as_slice())
-            .map_err(|it| bad(it.to_string()))?;
+            .map_err(|error| bad(error.to_string()))?;
         let proposal =
             ChaincodeProposalPayload::decode(payload.chaincode_proposal_payload.as_slice())
-                .map_err(|it| bad(it.to_string()))?;
+                .map_err(|error| bad(error.to_string()))?;
         if !proposal.transient_map.is_empty() {
             return Err(bad("private input stands in the transaction".to_owned()));
         }
@@ -56,15 +56,15 @@ impl Chain {
             .ok_or_else(|| bad("nothing is endorsed".to_owned()))?;
         let response =
             ProposalResponsePayload::decode(endorsed.proposal_response_payload.as_slice())
-                .map_err(|it| (Code::BadResponsePayload, it.to_string()))?;
+                .map_err(|error| (Code::BadResponsePayload, error.to_string()))?;
         if response.proposal_hash != proposal_hash(&decoded.header, &proposal) {
             return Err(bad("another proposal was endorsed".to_owned()));
         }
         let outcome = ChaincodeAction::decode(response.extension.as_slice())
-            .map_err(|it| (Code::BadResponsePayload, it.to_string()))?;
+            .map_err(|error| (Code::BadResponsePayload, error.to_string()))?;
         let read_write_set = ReadWriteSet::decode(&outcome.results)
             .ok_or((Code::BadRwset, "invalid read-write set".to_owned()))?;
-        let policy = |it: String| (Code::EndorsementPolicyFailure, it);
+        let policy = |reason: String| (Code::EndorsementPolicyFailure, reason);
         let mut endorsers = Vec::new();
         for one in &endorsed.endorsements {
             let who = self
@@ -83,8 +83,9 @@ impl Chain {
         if endorsers.is_empty() {
             return Err(policy("nobody endorsed".to_owned()));
         }
-        let mut namespaces: Vec<&StateKey> = read_write_set.writes.iter().map(|it| &it.0).collect();
-        // A transaction that only reads needs endorsements too.
+        let mut namespaces: Vec<&StateKey> =
+            read_write_set.writes.iter().map(|write| &write.0).collect();
+        // A read-only transaction needs endorsements too.
         let own = (chaincode, String::new());
         if namespaces.is_empty() {
             namespaces.push(&own);
@@ -98,7 +99,7 @@ impl Chain {
                 .map_err(policy)?;
         }
         for (state_key, version) in &read_write_set.reads {
-            if self.state.get(state_key).map(|it| it.1) != *version {
+            if self.state.get(state_key).map(|entry| entry.1) != *version {
                 let text = format!("{}/{} was changed meanwhile", state_key.0, state_key.1);
                 return Err((Code::MvccReadConflict, text));
             }
@@ -115,14 +116,14 @@ impl Chain {
     ) -> Result<(), String> {
         let root = self.root();
         let who = || {
-            let all: Vec<&str> = by.iter().map(|it| it.msp_id.as_str()).collect();
+            let all: Vec<&str> = by.iter().map(|endorser| endorser.msp_id.as_str()).collect();
             all.join(", ")
         };
         let (namespace, key) = (state_key.0.as_str(), state_key.1.as_str());
         if namespace == LIFECYCLE {
             if let Some(rest) = key.strip_prefix("approval/") {
                 let org = rest.split('/').next().unwrap_or_default();
-                if creator.msp_id == org && by.iter().any(|it| it.msp_id == org) {
+                if creator.msp_id == org && by.iter().any(|endorser| endorser.msp_id == org) {
                     return Ok(());
                 }
                 return Err(format!("approval of {org} endorsed by {}", who()));
@@ -142,7 +143,7 @@ impl Chain {
             return Ok(());
         }
         if namespace == LSCC {
-            // The default instantiation policy: an administrator of any member.
+            // The default instantiation policy requires an administrator of any member organization.
             return if is_satisfied(
                 root,
                 "/Channel/Application/Admins",
@@ -158,7 +159,8 @@ impl Chain {
         let defined = self.state.get(&state_key);
         let instantiated = self.state.get(&(LSCC.to_owned(), namespace.to_owned()));
         if let (None, Some((bytes, _))) = (defined, instantiated) {
-            let data = ChaincodeData::decode(bytes.as_slice()).map_err(|it| it.to_string())?;
+            let data =
+                ChaincodeData::decode(bytes.as_slice()).map_err(|error| error.to_string())?;
             return match data.policy {
                 None => Ok(()),
                 Some(policy) if is_signature_policy_satisfied(&policy, by) => Ok(()),
@@ -168,10 +170,10 @@ impl Chain {
         let Some((bytes, _)) = defined else {
             return Err(format!("chaincode {namespace} is not defined"));
         };
-        let definition =
-            CommitChaincodeDefinitionArgs::decode(bytes.as_slice()).map_err(|it| it.to_string())?;
+        let definition = CommitChaincodeDefinitionArgs::decode(bytes.as_slice())
+            .map_err(|error| error.to_string())?;
         let policy = ApplicationPolicy::decode(definition.validation_parameter.as_slice())
-            .map_err(|it| it.to_string())?;
+            .map_err(|error| error.to_string())?;
         let enough = match policy.r#type {
             Some(ApplicationPolicyKind::SignaturePolicy(policy)) => {
                 is_signature_policy_satisfied(&policy, by)

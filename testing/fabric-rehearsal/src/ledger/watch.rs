@@ -1,4 +1,4 @@
-//! Notes which requests change the network, for sweeps over faults.
+//! Records which requests change the network, for fault injection sweeps.
 
 use std::collections::BTreeSet;
 
@@ -7,10 +7,10 @@ use serde_json::Value;
 use super::Ledger;
 use super::restart::{CAUGHT_UP_AFTER_MS, HAS_LEADER_AFTER_MS, SERVES_AFTER_MS};
 
-/// All by which nodes answer: channels and chaincodes, the number of blocks, and how far those are that were started again.
+/// Everything that affects responses: channels and chaincodes, the number of blocks, and the startup progress of restarted nodes.
 type State = (Value, u64, Vec<bool>);
 
-/// The requests since a ledger is watched.
+/// The requests recorded since [`Ledger::watch`] was called.
 #[derive(Debug, Clone)]
 pub(super) struct Watch {
     state: State,
@@ -19,7 +19,7 @@ pub(super) struct Watch {
 }
 
 impl Ledger {
-    /// Begins to note which requests change the network.
+    /// Starts recording which requests change the network.
     pub fn watch(&mut self) {
         self.watch = Some(Watch {
             state: self.state(),
@@ -28,13 +28,13 @@ impl Ledger {
         });
     }
 
-    /// Ends it, and returns the numbers of the requests by which the network changed, or before which it did so by itself. The first
-    /// is 0. None if nothing was noted.
+    /// Stops recording and returns the zero-based indexes of the requests after which the state differed from before.
+    /// That includes changes caused only by elapsed time. Returns `None` if recording was not started.
     pub fn watched(&mut self) -> Option<BTreeSet<usize>> {
-        self.watch.take().map(|it| it.changing)
+        self.watch.take().map(|watch| watch.changing)
     }
 
-    /// Notes a request that was just answered.
+    /// Records the request that was just answered.
     pub(super) fn note_request(&mut self) {
         let Some(mut watch) = self.watch.take() else {
             return;
@@ -52,7 +52,7 @@ impl Ledger {
         let steps = [SERVES_AFTER_MS, CAUGHT_UP_AFTER_MS, HAS_LEADER_AFTER_MS];
         let started = self.restarted.keys().flat_map(|node| {
             let uptime = self.uptime_ms(node);
-            steps.map(|it| uptime >= it)
+            steps.map(|threshold| uptime >= threshold)
         });
         (self.summary(), self.blocks(), started.collect())
     }

@@ -1,4 +1,4 @@
-//! Responses of HTTP and gRPC, as the host gives them to plugins.
+//! Builds HTTP and gRPC responses in the form that the host passes to plugins.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -16,7 +16,7 @@ fn answer(code: i32, headers: &Value, trailers: &Value, body: Vec<u8>) -> Respon
     }
 }
 
-/// An answer of plain HTTP with JSON in it.
+/// Builds an HTTP response with a JSON body.
 pub fn plain(code: i32, body: &Value) -> Response {
     let headers = json!([["content-type", "application/json"]]);
     let body = if body.is_null() {
@@ -27,17 +27,17 @@ pub fn plain(code: i32, body: &Value) -> Response {
     answer(code, &headers, &json!([]), body)
 }
 
-/// An answer of plain HTTP with text in it.
+/// Builds an HTTP response with a text body.
 pub fn text(code: i32, body: &str) -> Response {
     let headers = json!([["content-type", "text/plain; version=0.0.4"]]);
     answer(code, &headers, &json!([]), body.as_bytes().to_vec())
 }
 
-/// The response of a successful gRPC call.
+/// Builds the response to a successful gRPC call.
 pub fn messages<M: Message>(all: &[M]) -> Response {
     let body = all
         .iter()
-        .map(|it| grpc::frame(&it.encode_to_vec()))
+        .map(|message| grpc::frame(&message.encode_to_vec()))
         .collect::<Vec<_>>()
         .concat();
     answer(
@@ -48,7 +48,7 @@ pub fn messages<M: Message>(all: &[M]) -> Response {
     )
 }
 
-/// The response of a failed gRPC call; peers use code 2 for their own errors. As there is no body, the status is in the headers.
+/// Builds the response to a failed gRPC call. It has no body, so the status is in the headers. Peers use code 2 for their own errors.
 pub fn refused(code: u8, message: &str) -> Response {
     let encoded: String = message
         .bytes()
@@ -70,7 +70,7 @@ pub fn refused(code: u8, message: &str) -> Response {
     )
 }
 
-/// The response of a failed call of the Gateway, with the address and the error of each node.
+/// Builds the response to a failed Gateway call, with the address and the error of each node.
 pub fn aborted(message: &str, errors: Vec<(String, String)>) -> Response {
     let details = errors.into_iter().map(|(address, message)| AnyErrorDetail {
         value: Some(ErrorDetail { address, message }),
@@ -90,7 +90,7 @@ pub fn aborted(message: &str, errors: Vec<(String, String)>) -> Response {
     answer(200, &headers, &json!([]), Vec::new())
 }
 
-/// The gRPC method of a request, and its only message.
+/// Returns the gRPC method and the single message of a request.
 pub fn call(http: &Http) -> Result<(Method, Vec<u8>), Response> {
     let all = [
         Method::ProcessProposal,
@@ -103,7 +103,7 @@ pub fn call(http: &Http) -> Result<(Method, Vec<u8>), Response> {
         Method::GatewayEndorse,
         Method::GatewaySubmit,
     ];
-    let Some(method) = all.into_iter().find(|it| it.path() == http.path) else {
+    let Some(method) = all.into_iter().find(|method| method.path() == http.path) else {
         return Err(refused(12, &format!("unknown service {}", http.path)));
     };
     let has = |name: &str, value: &str| {
@@ -123,7 +123,7 @@ pub fn call(http: &Http) -> Result<(Method, Vec<u8>), Response> {
     }
 }
 
-/// The only file of a multipart form.
+/// Extracts the only file from a multipart form.
 pub fn form_file(http: &Http, part: &str) -> Result<Vec<u8>, String> {
     let kind = http
         .headers
@@ -141,11 +141,11 @@ pub fn form_file(http: &Http, part: &str) -> Result<Vec<u8>, String> {
     let inner = http
         .body
         .strip_prefix(start.as_bytes())
-        .and_then(|it| it.strip_suffix(end.as_bytes()))
+        .and_then(|rest| rest.strip_suffix(end.as_bytes()))
         .ok_or("cannot read form from request body")?;
     let split = inner
         .windows(4)
-        .position(|it| it == b"\r\n\r\n")
+        .position(|window| window == b"\r\n\r\n")
         .ok_or("part without headers")?;
     let (head, file) = inner.split_at(split);
     let head = String::from_utf8_lossy(head);

@@ -1,4 +1,4 @@
-//! Nodes that start from the files and variables of their containers have the identities that the network's facts name.
+//! Checks that nodes started from their containers' files and environment have the identities listed in the network's facts.
 
 use chain_rehearsal::{Http, Response};
 use fabric_rehearsal::driver::{Faults, Responder as _, run};
@@ -8,7 +8,7 @@ use fabric_rehearsal::pod::{Container, containers};
 use fabric_service::{Release, kind, port};
 use serde_json::{Value, json};
 
-/// The container of each node by the node's id.
+/// Returns the ID and the container of each node.
 fn nodes(network: &Network) -> Vec<(String, Container)> {
     let mut all = Vec::new();
     for of_kind in [kind::ORDERER, kind::PEER] {
@@ -65,21 +65,24 @@ fn a_program_without_a_file_or_with_anothers_key_does_not_begin() {
     for path in orderer
         .files
         .keys()
-        .filter(|it| !it.ends_with("config.yaml"))
+        .filter(|name| !name.ends_with("config.yaml"))
     {
-        // Who is known by roles needs no list; the roots of TLS stand in channels.
+        // A node does not need `tlscacerts`, because the channel configuration holds the TLS roots.
         if path.contains("tlscacerts") {
             continue;
         }
         let mut lacking = orderer.clone();
         lacking.files.remove(path);
-        // The roots of TLS are read by who shakes hands.
+        // Some TLS files are read only for the handshake, not at startup.
         let fails = begins(&lacking).is_err() || TlsMaterial::of(&lacking).is_err();
         assert!(fails, "{path}");
     }
-    let key = orderer.files.keys().find(|it| it.contains("keystore"));
+    let key = orderer.files.keys().find(|path| path.contains("keystore"));
     let mut other = orderer.clone();
-    let foreign = peer.files.iter().find(|(it, _)| it.contains("keystore"));
+    let foreign = peer
+        .files
+        .iter()
+        .find(|(path, _)| path.contains("keystore"));
     let foreign = foreign.unwrap().1.clone();
     other.files.insert(key.unwrap().clone(), foreign);
     assert!(begins(&other).is_err());
@@ -138,7 +141,7 @@ fn a_node_that_begins_anew_has_what_it_had_and_tells_of_it() {
     ] {
         let body = get(&mut ledger, node, of, "/metrics").body;
         let text = String::from_utf8(body).unwrap();
-        assert!(text.lines().any(|it| it == line), "{text}");
+        assert!(text.lines().any(|actual| actual == line), "{text}");
         assert_eq!(get(&mut ledger, node, of, "/healthz").code, 200);
     }
 }

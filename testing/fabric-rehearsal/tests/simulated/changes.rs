@@ -1,5 +1,5 @@
-//! Operations that change the members of a channel or the nodes of a chain: after a lost answer or a killed process, running the
-//! same command again gives the same result.
+//! Tests operations that change a channel's members or a chain's nodes. After a lost response or a killed process, rerunning the
+//! command must give the same result.
 
 use crate::homes::{CHANNEL, File, Parties};
 use chain_rehearsal::{Blob, Diagnostics, Report};
@@ -10,7 +10,7 @@ use fabric_rehearsal::sweep::{distinct_faults, sweep};
 use fabric_service::Release;
 use serde_json::{Value, json};
 
-/// An operation, and what it is about.
+/// An operation's name, subject and arguments.
 type Step = (&'static str, &'static str, Value);
 
 fn network(members: &[&str]) -> Network {
@@ -42,18 +42,18 @@ fn brings_up() -> Step {
     ("bring-up", "chain", json!({}))
 }
 
-/// How far the host comes with an amendment before the process ends.
+/// How far the host gets with a spec amendment before the process exits.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Until {
-    /// Nothing of it is done.
+    /// The amendment is requested but not applied.
     Wished,
-    /// The spec says so, and what is new has started.
+    /// The spec is updated and the new nodes have started.
     Started,
-    /// It is brought up as well.
+    /// The `after-ready` hook has also run.
     Ended,
 }
 
-/// Applies the amendments of the last operation, up to that point.
+/// Applies the last operation's amendments, up to the stage `until`.
 fn amended(network: &mut Network, ledger: &mut Ledger, until: Until) {
     if until == Until::Wished {
         return;
@@ -67,7 +67,7 @@ fn amended(network: &mut Network, ledger: &mut Ledger, until: Until) {
     }
 }
 
-/// The end of a step and of the hook after it, as the nodes and the spec are then.
+/// Runs a step and the hook that follows it, and returns the final state of the ledger and the spec.
 fn ends(network: &mut Network, ledger: &mut Ledger, step: &Step) -> (Value, Value) {
     run_operation(network, ledger, step);
     amended(network, ledger, Until::Ended);
@@ -75,8 +75,8 @@ fn ends(network: &mut Network, ledger: &mut Ledger, step: &Step) -> (Value, Valu
     (ledger.summary(), network.kinds())
 }
 
-/// Injects one fault at each request of a step, and also ends the process before and while its amendment is applied. After the
-/// step ran again, the state must be the same as without faults.
+/// Injects a fault at each request of a step, and also stops the process before and during its amendment.
+/// After a rerun, the state must be the same as without faults.
 fn stands(start: &(Network, Ledger), step: &Step) {
     let (mut network, mut ledger) = start.clone();
     ledger.watch();
@@ -116,13 +116,13 @@ fn brought_up(members: &[&str]) -> (Network, Ledger) {
 }
 
 #[test]
-fn an_organisation_comes_whatever_is_lost() {
+fn an_organization_comes_whatever_is_lost() {
     let step = ("channel-add-org", CHANNEL, json!({"org": "org2"}));
     stands(&brought_up(&["org1"]), &step);
 }
 
 #[test]
-fn an_organisation_goes_whatever_is_lost() {
+fn an_organization_goes_whatever_is_lost() {
     let step = ("channel-remove-org", CHANNEL, json!({"org": "org2"}));
     stands(&brought_up(&["org1", "org2"]), &step);
 }
@@ -157,7 +157,7 @@ fn an_identity_is_issued_once() {
     stands(&brought_up(&["org1"]), &step);
 }
 
-/// An update that needs both parties: drafted by one, signed by the other, submitted by the first.
+/// The update needs both parties: the first drafts it, the second signs it, and the first submits it.
 #[test]
 fn an_update_of_two_homes_is_made_once_whatever_is_lost() {
     let wish = json!({"policies": {"Endorsement": "ANY Endorsement"}});
@@ -169,7 +169,7 @@ fn an_update_of_two_homes_is_made_once_whatever_is_lost() {
     ];
     let take = |parties: &mut Parties, number: usize, made: &[Vec<Blob>], faults: &Faults| {
         let (party, operation, args, from) = steps[number];
-        let files: Vec<Blob> = from.iter().flat_map(|it| made[*it].clone()).collect();
+        let files: Vec<Blob> = from.iter().flat_map(|index| made[*index].clone()).collect();
         parties.run_with_faults(party, operation, CHANNEL, args, &files, faults)
     };
     let mut parties = File::default().parties();

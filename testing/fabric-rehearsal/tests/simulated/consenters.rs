@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::operations::{self, amended, done, stands_every_fault};
 
-/// A kind of orderers, and how many there are at first.
+/// The release, the orderer plugin and the initial number of orderers.
 type Kind = (Release, Orderers, u32);
 
 const RAFT: Kind = (Release::V2_5, Orderers::Raft, 3);
@@ -39,11 +39,11 @@ fn consenters(ledger: &Ledger) -> usize {
 
 fn audit_faults(ledger: &Ledger) -> Option<String> {
     let audit = &ledger.audit;
-    // A change that is sent again when the answer was lost is outdated by itself.
+    // A config update that is resent after a lost response is rejected as stale, which is expected.
     let mut refused = audit
         .refusals
         .iter()
-        .filter(|it| !it.contains("error applying config update to existing channel"));
+        .filter(|refusal| !refusal.contains("error applying config update to existing channel"));
     let clean = audit.invalid.is_empty() && refused.next().is_none() && audit.verified > 0;
     (!clean).then(|| format!("{audit:#?}"))
 }
@@ -56,7 +56,7 @@ fn an_orderer_comes_and_another_goes() {
         run_operation(&mut network, &mut ledger, "orderer-add", "chain");
         amended(&mut network, &mut ledger);
         assert_eq!(consenters(&ledger), first + 1, "{kind:?}");
-        // Once more is no wish for another when one is on its way; here none is.
+        // The new orderer has fully joined, so `bring-up` has nothing left to do.
         let blocks = ledger.blocks();
         run_operation(&mut network, &mut ledger, "bring-up", "chain");
         assert_eq!(ledger.blocks(), blocks, "{kind:?}");
@@ -71,7 +71,7 @@ fn an_orderer_comes_and_another_goes() {
     }
 }
 
-/// With BFT the policy `BlockValidation` requires a quorum of the current consenters.
+/// With BFT, the `BlockValidation` policy requires a quorum of the current consenters.
 #[test]
 fn the_policy_over_blocks_names_the_consenters_of_now() {
     let (mut network, mut ledger) = brought_up(BFT);
@@ -102,10 +102,11 @@ fn the_policy_over_blocks_names_the_consenters_of_now() {
             panic!("no quorum")
         };
         assert_eq!(usize::try_from(gate.n).unwrap(), bft_quorum(left));
-        let numbers: std::collections::BTreeSet<u32> = mapping.iter().map(|it| it.id).collect();
+        let numbers: std::collections::BTreeSet<u32> =
+            mapping.iter().map(|consenter| consenter.id).collect();
         assert_eq!(numbers.len(), left);
     }
-    // Four are the fewest.
+    // BFT needs at least four consenters.
     let before = (ledger.summary(), ledger.blocks());
     let last = "orderer/orderer0.orderer";
     let none = Faults::none();

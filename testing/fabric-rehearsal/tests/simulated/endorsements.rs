@@ -1,5 +1,5 @@
-//! Chaincode of several parties: one has the orderers, each reaches only its own peers, and they exchange proposals and
-//! endorsements as files.
+//! Tests multi-party chaincode operations. One party runs the orderers, each party reaches only its own peers, and the parties exchange
+//! proposals and endorsements as files.
 
 use chain_rehearsal::Blob;
 use chain_rehearsal::TextAssertions as _;
@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::homes::{BASIC, CHANNEL, File, Parties};
 use crate::steps::{BY_ONE, BY_TWO, ONE, TWO, audit_faults, both, run_steps};
 
-/// The counter that `add` changes, as each party reads it.
+/// Returns each party's view of the counter that `add` changes.
 fn sums(parties: &mut Parties) -> Vec<String> {
     let get = json!({"call": "get n"});
     let mut all = Vec::new();
@@ -120,9 +120,9 @@ fn two_parties_commit_a_chaincode_and_call_it() {
             assert!(home.warnings.is_empty(), "{:?}", home.warnings);
         }
 
-        // All of it again, with the same files: nothing is done twice. Calls are left out: each is a new one.
+        // Repeating the steps with the same files changes nothing. Skip chaincode calls, because each call is a new transaction.
         let (before, blocks) = (parties.ledger.summary(), parties.ledger.blocks());
-        for step in steps.iter().filter(|it| it.call.is_empty()) {
+        for step in steps.iter().filter(|step| step.call.is_empty()) {
             let again = step.run(&mut parties, &made, &Faults::none());
             let report = again.unwrap_or_else(|why| panic!("{}: {why:?}", step.operation));
             assert!(
@@ -192,14 +192,14 @@ fn each_file_says_what_it_does_and_what_is_typed() {
             assert!(text.contains(word), "{number}: {word} in {text}");
         }
     }
-    // No file holds a key, nor has anything of one.
-    for file in reports.iter().flat_map(|it| &it.files) {
+    // No file contains a private key.
+    for file in reports.iter().flat_map(|report| &report.files) {
         let text = String::from_utf8_lossy(&file.bytes);
         assert!(!text.contains("PRIVATE KEY"), "{}", file.name);
     }
 }
 
-/// A changed byte in a file is noticed before anything is sent, or is in a part that has no effect.
+/// A changed byte in a file is either detected before anything is sent, or has no effect.
 #[test]
 fn a_file_that_was_tampered_with_is_refused() {
     let mut parties = both().parties();
@@ -220,7 +220,8 @@ fn a_file_that_was_tampered_with_is_refused() {
                 files[*used][0].bytes[at] ^= 1;
                 let told = format!("{number} {} at {at} of {length}", step.operation);
                 if let Ok(report) = step.run(&mut parties, &files, &Faults::none()) {
-                    let same = |it: &Vec<Blob>| it.iter().map(|it| it.bytes.clone()).collect();
+                    let same =
+                        |blobs: &Vec<Blob>| blobs.iter().map(|blob| blob.bytes.clone()).collect();
                     let (given, wanted): (Vec<_>, Vec<_>) = (same(&report.files), same(&honest));
                     assert_eq!(given, wanted, "{told}: {}", report.text);
                     assert_eq!(parties.ledger.summary(), after.summary(), "{told}");
@@ -275,7 +276,8 @@ fn files_of_another_kind_say_where_they_belong() {
     }
 }
 
-/// Two proposals for the same sequence: the second finds it committed, and is refused after a later sequence was committed.
+/// Of two proposals for the same sequence, the second finds the definition committed. Once a later sequence is committed, it is
+/// rejected.
 #[test]
 fn a_proposal_that_the_chaincode_left_behind_is_refused() {
     let mut parties = both().parties();
@@ -305,7 +307,13 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
         home.runs = 50;
     }
     run_steps(&mut parties, &BY_ONE[..6], &mut Vec::new());
-    let raised: Vec<i64> = parties.ledger.audit.raised.keys().map(|it| it.2).collect();
+    let raised: Vec<i64> = parties
+        .ledger
+        .audit
+        .raised
+        .keys()
+        .map(|key| key.2)
+        .collect();
     assert_eq!(raised, [1, 2]);
     assert!(parties.ledger.blocks() > blocks);
     let before = (parties.ledger.summary(), parties.ledger.blocks());
@@ -319,7 +327,9 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
             assert!(text.contains(word), "{word} in {text}");
             let asked = &parties.homes[party].log.requests;
             assert!(
-                asked.iter().all(|it| !it.2.ends_with("/Broadcast")),
+                asked
+                    .iter()
+                    .all(|request| !request.2.ends_with("/Broadcast")),
                 "{asked:?}"
             );
         }
@@ -328,7 +338,7 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
     assert_eq!(audit_faults(&parties.ledger), None);
 }
 
-/// Two equal transactions at the same time: the second finds that the first is committed.
+/// Two parties prepare the same commit concurrently. The second submission finds that the first is already committed.
 #[test]
 fn both_parties_commit_at_once_and_it_is_done_once() {
     let mut parties = both().parties();
@@ -345,7 +355,7 @@ fn both_parties_commit_at_once_and_it_is_done_once() {
         answer.unwrap().files
     });
     let ready = signed_only(&parties, TWO, &wishes[TWO]);
-    // The command that began it takes the files as well.
+    // The command that created the proposal also accepts the endorsement files.
     let first = parties
         .run_operation(ONE, "chaincode-commit", BASIC, &none, &wishes[ONE])
         .unwrap();
@@ -359,7 +369,7 @@ fn both_parties_commit_at_once_and_it_is_done_once() {
     assert_eq!(audit_faults(&parties.ledger), None);
 }
 
-/// A party with orderers and no peer: it cannot check validity, and submits what is endorsed.
+/// A party with orderers but no peer submits endorsed transactions, although it cannot check their validity.
 #[test]
 fn who_has_orderers_alone_hands_in_for_the_others() {
     let file = both();
@@ -401,7 +411,7 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
     assert_eq!(audit_faults(&parties.ledger), None);
 }
 
-/// Peers of 3.1 look at the time of a proposal, those before do not.
+/// Fabric 3.1 peers check a proposal's timestamp. Earlier releases do not.
 #[test]
 fn a_proposal_grows_old_where_peers_look_at_its_time() {
     for release in [Release::V2_5, Release::V3_1] {
@@ -417,7 +427,7 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
         if ages {
             let text = format!("{:?}", late.unwrap_err());
             text.assert_contains("is 20 minutes old");
-            // What is endorsed already does not grow old: an approval on its way, for days.
+            // The operation refuses the expired proposal before any node has to reject it.
             assert!(parties.ledger.audit.refusals.is_empty());
         } else {
             late.unwrap();
@@ -434,7 +444,7 @@ fn private_input_goes_into_no_file() {
     let fault = parties.run_operation(ONE, "chaincode-invoke", BASIC, &call, &[]);
     let text = format!("{:?}", fault.unwrap_err());
     text.assert_contains("endorsements from Org2MSP");
-    // Alone it would be enough: then nothing of it is in the transaction.
+    // If one organization's endorsement is enough, the call succeeds, and the transaction contains no transient data.
     let file = File {
         policy: "OR('Org1MSP.peer', 'Org2MSP.peer')",
         version: "2.0",
@@ -453,7 +463,7 @@ fn private_input_goes_into_no_file() {
         .run_operation(TWO, "chaincode-invoke", BASIC, &call, &[])
         .unwrap();
     let bytes = &ready.files[0].bytes;
-    assert!(!bytes.windows(6).any(|it| it == b"secret"));
+    assert!(!bytes.windows(6).any(|window| window == b"secret"));
     ready.text.assert_contains("is committed in block");
     let done = parties.run_operation(ONE, "channel-submit", CHANNEL, &json!({}), &ready.files);
     assert!(

@@ -1,4 +1,4 @@
-//! A network of several parties, each with its own `Network` (its own home cluster and state).
+//! A multi-party network, in which each party has a separate `Network` with its own cluster and state.
 
 use chain_rehearsal::{Blob, Diagnostics, Report};
 use fabric_rehearsal::driver::{Faults, run};
@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 pub const CHANNEL: &str = "channel/mychannel";
 pub const BASIC: &str = "chaincode/basic";
 
-/// The settings that the files of all parties have in common.
+/// The `chain.yaml` settings that all parties share.
 #[derive(Debug, Clone)]
 pub struct File {
     pub release: Release,
     pub version: &'static str,
     pub policy: &'static str,
-    /// Whether nodes have an address outside of their cluster.
+    /// Whether nodes have an external address.
     pub hosts: bool,
 }
 
@@ -32,8 +32,8 @@ impl Default for File {
 }
 
 impl File {
-    /// The network as a party sees it that owns all organisations except `away`. All parties use the same seed, so their keys and
-    /// certificates match.
+    /// Returns the network of a party that owns every organization except those in `away`.
+    /// All parties use the same seed, so their keys and certificates match.
     pub fn home(&self, away: &[&str]) -> Network {
         let mut basic = json!({"name": "basic", "image": "registry.example/basic:1.0", "version": self.version});
         if !self.policy.is_empty() {
@@ -64,7 +64,7 @@ impl File {
         network
     }
 
-    /// The first party has the orderers and `org1`, the second `org2`.
+    /// Returns both parties' networks. The first party owns the orderers and `org1`, and the second owns `org2`.
     pub fn homes(&self) -> [Network; 2] {
         [
             self.home(&["org/org2"]),
@@ -72,11 +72,16 @@ impl File {
         ]
     }
 
-    /// The same in two clusters: neither resolves the names of the other one's Services.
+    /// Like [`Self::parties`], but in two clusters, so neither party resolves the other's Service names.
     pub fn apart(&self) -> Parties {
         let mut parties = self.parties();
         for (party, home) in ["one", "two"].into_iter().zip(&parties.homes) {
-            for node in home.topology.subjects.iter().filter(|it| !it.foreign) {
+            for node in home
+                .topology
+                .subjects
+                .iter()
+                .filter(|subject| !subject.foreign)
+            {
                 if node.workload.is_some() {
                     let ledger = &mut parties.ledger;
                     ledger.belongs_to(party, &node.id, &node.namespace);
@@ -86,13 +91,13 @@ impl File {
         parties
     }
 
-    /// Both parties, before any operation ran.
+    /// Returns both parties in their initial state.
     pub fn parties(&self) -> Parties {
         Parties::of(self.homes().into())
     }
 }
 
-/// The parties, with the nodes of all of them.
+/// The parties, and one shared ledger that simulates all their nodes.
 #[derive(Clone)]
 pub struct Parties {
     pub homes: Vec<Network>,
@@ -108,7 +113,7 @@ impl Parties {
         Self { homes, ledger }
     }
 
-    /// Runs an operation of one party, with faults.
+    /// Runs an operation as one party, with injected faults.
     pub fn run_with_faults(
         &mut self,
         party: usize,
@@ -131,7 +136,7 @@ impl Parties {
         )
     }
 
-    /// Runs an operation of one party without faults.
+    /// Runs an operation as one party, without faults.
     pub fn run_operation(
         &mut self,
         party: usize,
@@ -143,7 +148,7 @@ impl Parties {
         self.run_with_faults(party, operation, subject, args, files, &Faults::none())
     }
 
-    /// All join the channel.
+    /// Joins the nodes of all parties to the channel.
     pub fn all_join(&mut self) {
         for party in 0..self.homes.len() {
             let report = self.run_operation(party, "channel-join", CHANNEL, &json!({}), &[]);

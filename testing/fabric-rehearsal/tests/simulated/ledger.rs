@@ -1,4 +1,4 @@
-//! Checks that the model of Fabric refuses what real nodes refuse.
+//! Checks that the Fabric simulator rejects what real nodes reject.
 
 use chain_rehearsal::{Failure, Http, Response};
 use fabric_proto::Message as _;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 const BASIC: &str = "chaincode/basic";
 
-/// Records each request, with the ledger as it was before.
+/// Records each request, with a snapshot of the ledger from before the request.
 struct Recorder {
     ledger: Ledger,
     sent: Vec<(Ledger, String, String, Http)>,
@@ -31,7 +31,7 @@ impl Responder for Recorder {
     }
 }
 
-/// All requests of starting a network and calling its chaincode.
+/// Records all requests that bring up a network and invoke its chaincode.
 fn recorded(release: Release) -> Recorder {
     let spec = Spec::new(release, Orderers::Raft, &kinds(1, 1));
     let mut network = Network::new(spec).unwrap();
@@ -59,14 +59,16 @@ fn recorded(release: Release) -> Recorder {
     recorder
 }
 
-/// Whether a gRPC response is an error, in any of its forms.
+/// Returns whether a gRPC call failed, at the transport, gRPC or Fabric level.
 fn says_no(http: &Http, answer: Result<Response, Failure>) -> bool {
     let Ok(answer) = answer else { return true };
     let more: Value = serde_json::from_str(&answer.more).unwrap();
     let status = |of: &str| {
         let list = more[of].as_array().into_iter().flatten();
-        let mut found = list.filter(|it| it[0] == "grpc-status");
-        found.next().map(|it| it[1].as_str().unwrap().to_owned())
+        let mut found = list.filter(|header| header[0] == "grpc-status");
+        found
+            .next()
+            .map(|header| header[1].as_str().unwrap().to_owned())
     };
     match status("trailers").or_else(|| status("headers")) {
         Some(code) if code == "0" => {}
@@ -78,8 +80,8 @@ fn says_no(http: &Http, answer: Result<Response, Failure>) -> bool {
         let answer = ProposalResponse::decode(first).unwrap();
         return answer.response.unwrap().status >= 400;
     }
-    // A broadcast's answer and a refused delivery both begin with the status.
-    BroadcastResponse::decode(first).is_ok_and(|it| it.status >= 400)
+    // A broadcast response and a rejected delivery both have the status as their first field.
+    BroadcastResponse::decode(first).is_ok_and(|response| response.status >= 400)
 }
 
 #[test]
@@ -90,12 +92,12 @@ fn a_changed_byte_is_noticed_in_every_message() {
         if !http.h2 {
             continue;
         }
-        // A request for something that does not exist yet gets an error.
+        // Skip requests that fail even when unmodified, such as queries for something that does not exist yet.
         let mut honest = before.clone();
         if says_no(http, honest.http(node, port, http)) {
             continue;
         }
-        // In the signature, which comes last; and in the middle of what it is over.
+        // Flip one bit in the signature at the end of the message, and one in the middle of the signed data.
         for at in [http.body.len() - 3, http.body.len() / 2] {
             let mut ledger = before.clone();
             let mut http = http.clone();
@@ -115,13 +117,13 @@ fn a_changed_byte_is_noticed_in_every_message() {
     assert!(tried > 40, "{tried}");
 }
 
-/// Old requests are refused: those for blocks in all releases, proposals from 3.1 on. Transactions of any age are ordered.
+/// All releases reject old block requests, and Fabric 3.1 also rejects old proposals. Transactions of any age are ordered.
 #[test]
 fn a_message_is_too_old_after_a_quarter_of_an_hour() {
     for release in [Release::V2_5, Release::V3_1] {
         let recorder = recorded(release);
         let mut refused = 0;
-        for (before, node, port, http) in recorder.sent.iter().filter(|it| it.3.h2) {
+        for (before, node, port, http) in recorder.sent.iter().filter(|request| request.3.h2) {
             let mut honest = before.clone();
             if says_no(http, honest.http(node, port, http)) {
                 continue;
@@ -149,7 +151,7 @@ fn a_message_is_too_old_after_a_quarter_of_an_hour() {
 #[test]
 fn whoever_speaks_to_the_wrong_name_is_cut_off() {
     let recorder = recorded(Release::V2_5);
-    let (before, node, port, http) = recorder.sent.iter().find(|it| it.3.h2).unwrap();
+    let (before, node, port, http) = recorder.sent.iter().find(|request| request.3.h2).unwrap();
     let mut ledger = before.clone();
     let mut wrong = http.clone();
     wrong.tls.as_mut().unwrap().server_name = "peer9.org1".to_owned();
@@ -160,7 +162,7 @@ fn whoever_speaks_to_the_wrong_name_is_cut_off() {
     assert_eq!(closed.kind, "refused");
 }
 
-/// Another network with the same names: its administrators have no rights here.
+/// The administrators of another network with the same names have no permissions on this network.
 #[test]
 fn a_stranger_with_the_right_names_is_refused() {
     let mut spec = Spec::new(Release::V2_5, Orderers::Raft, &kinds(1, 1));
@@ -178,6 +180,6 @@ fn a_stranger_with_the_right_names_is_refused() {
         &Faults::none(),
     );
     assert!(ended.is_err());
-    assert!(ledger.peers.values().all(|it| it.channels.is_empty()));
+    assert!(ledger.peers.values().all(|peer| peer.channels.is_empty()));
     assert_eq!(ledger.audit.verified, 0, "{:#?}", ledger.audit);
 }

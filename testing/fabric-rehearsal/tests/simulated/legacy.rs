@@ -1,4 +1,4 @@
-//! Chaincode of 1.4: installed from a file, instantiated once, upgraded by another version.
+//! Tests Fabric 1.4 chaincodes: installing from a file, instantiating once, and upgrading to a new version.
 
 use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Blob, Diagnostics, Report};
@@ -91,7 +91,7 @@ fn a_chaincode_of_1_4_is_deployed_called_and_upgraded() {
         let mut fresh = self::network(version);
         fresh.runs = network.runs + 100;
         network = fresh;
-        // Nobody guesses the code.
+        // Deploying fails until the source code is provided.
         let what = ("chaincode-deploy", BASIC, &none);
         let fault =
             run_with_faults(&mut network, &mut ledger, what, &[], &Faults::none()).unwrap_err();
@@ -105,7 +105,7 @@ fn a_chaincode_of_1_4_is_deployed_called_and_upgraded() {
         let data = instantiated(&ledger);
         assert_eq!(data.version, version);
         assert!(data.policy.is_some());
-        // Without the file too, now that it is there; and the hook leaves it alone.
+        // Once the chaincode is installed, no file is needed. Neither the commands nor the hook change anything.
         let blocks = ledger.blocks();
         for what in [
             ("chaincode-deploy", BASIC, &none),
@@ -152,7 +152,7 @@ fn a_deployment_stands_every_fault() {
             }
             assert_eq!(ledger.summary(), wanted, "{fault:?} at {at}");
             assert!(
-                ledger.audit.raised.values().all(|it| *it == 1),
+                ledger.audit.raised.values().all(|count| *count == 1),
                 "{fault:?} at {at}"
             );
             is_clean(&ledger);
@@ -194,7 +194,7 @@ fn an_upgrade_writes_the_version_and_moves_the_chaincode() {
     deploys(&mut network, &mut ledger, &Faults::none()).unwrap();
     let before = (ledger.summary(), instantiated(&ledger));
     for (args, files, word) in [
-        // The code is wanted, and nothing is written without it.
+        // An upgrade requires the source code, and writes nothing without it.
         (
             json!({"version": "2.0"}),
             vec![],
@@ -266,7 +266,7 @@ fn an_upgrade_stands_what_is_lost_after_it_was_done() {
     }
 }
 
-/// One party packs the code, and the file is what all install.
+/// One party packages the code, and all parties install that file.
 #[test]
 fn code_goes_to_other_parties_as_a_file() {
     let (mut network, mut ledger) = joined();
@@ -286,7 +286,7 @@ fn code_goes_to_other_parties_as_a_file() {
     )
     .unwrap();
     assert_eq!(instantiated(&ledger).version, "1.0");
-    // It is the same code, whether it came from the file or from the sources.
+    // Deploying from the sources yields the same code as the package file.
     deploys(&mut network, &mut ledger, &Faults::none()).unwrap();
     let what = ("chaincode-package", BASIC, &none);
     let fault = run_with_faults(&mut network, &mut ledger, what, &[], &Faults::none()).unwrap_err();
@@ -294,11 +294,11 @@ fn code_goes_to_other_parties_as_a_file() {
     is_clean(&ledger);
 }
 
-/// An orderer that starts finds Kafka by the brokers that its channel names, so those that came later must stand there.
+/// A starting orderer finds Kafka through the brokers in its channel configuration, so new brokers must be added there.
 #[test]
 fn channels_name_brokers_that_came_later() {
     let kinds = |brokers: u32, channels: &[&str]| {
-        let channels: Vec<Value> = channels.iter().map(|it| json!({"name": it})).collect();
+        let channels: Vec<Value> = channels.iter().map(|name| json!({"name": name})).collect();
         json!({"orgs": 1, "peers": 1, "kafkas": brokers, "zookeepers": 1, "channels": channels})
     };
     let spec = Spec::new(Release::V1_4, Orderers::Kafka, &kinds(1, &["mychannel"]));
@@ -318,9 +318,9 @@ fn channels_name_brokers_that_came_later() {
     network.change(&kinds(4, &["mychannel", "later"])).unwrap();
     let sequence = |ledger: &Ledger, channel: &str| {
         let found = ledger.chain(channel);
-        found.map_or(0, |it| it.config.sequence)
+        found.map_or(0, |chain| chain.config.sequence)
     };
-    let before = ["syschannel", "mychannel"].map(|it| sequence(&ledger, it));
+    let before = ["syschannel", "mychannel"].map(|channel| sequence(&ledger, channel));
     let mut settled = None;
     for _ in 0..2 {
         run_with_faults(&mut network, &mut ledger, what, &[], &Faults::none()).unwrap();
@@ -329,8 +329,8 @@ fn channels_name_brokers_that_came_later() {
             assert_eq!(named.len(), 4, "{channel}: {named:?}");
             assert_eq!(named[3], "demo-kafka3.home:9092");
         }
-        let now = ["syschannel", "mychannel", "later"].map(|it| sequence(&ledger, it));
-        assert_eq!(now[..2], before.map(|it| it + 1), "one change each");
+        let now = ["syschannel", "mychannel", "later"].map(|channel| sequence(&ledger, channel));
+        assert_eq!(now[..2], before.map(|number| number + 1), "one change each");
         assert_eq!(
             settled.replace(now).unwrap_or(now),
             now,
@@ -340,7 +340,7 @@ fn channels_name_brokers_that_came_later() {
     is_clean(&ledger);
 }
 
-/// Peers get blocks from the orderers that their channel names.
+/// Peers fetch blocks from the orderers listed in their channel configuration.
 #[test]
 fn channels_name_orderers_that_came_later() {
     let kinds = |orderers: u32| {

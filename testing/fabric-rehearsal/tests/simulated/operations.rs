@@ -1,4 +1,4 @@
-//! The operations of the stack against a model of Fabric: what is wished for comes about, whatever is lost on the way.
+//! Tests the stack's operations against the Fabric simulator. Each must reach the desired state even if messages are lost.
 
 mod addresses;
 mod admission;
@@ -71,7 +71,7 @@ pub fn attempt(
     done(network, ledger, operation, subject, args, &Faults::none())
 }
 
-/// Runs an operation to its end, without faults.
+/// Runs an operation to completion, without faults.
 pub fn run_operation(
     network: &mut Network,
     ledger: &mut Ledger,
@@ -88,7 +88,7 @@ pub fn run_operation(
     })
 }
 
-/// Runs an operation to its end, which is the same with each fault.
+/// Runs an operation to completion, and asserts that every injected fault leads to the same final state.
 pub fn stands_every_fault(
     network: &mut Network,
     ledger: &mut Ledger,
@@ -113,7 +113,7 @@ pub fn brought_up(spec: Spec) -> (Network, Ledger) {
     (network, ledger)
 }
 
-/// Carries out what an operation wishes of the spec, as the host does: what is new starts, and is brought up.
+/// Applies the spec amendments that an operation requested, as the host does: starts the new nodes and runs `after-ready`.
 pub fn amended(network: &mut Network, ledger: &mut Ledger) {
     for patch in network.log.amended.clone() {
         network.amend(&patch).unwrap();
@@ -155,7 +155,7 @@ fn a_network_is_brought_up_and_then_left_alone() {
     }
 }
 
-/// In 1.4 a transaction makes the channel, and what would be wrong with it is found before as well.
+/// In Fabric 1.4 a transaction creates the channel. An invalid policy is still detected before that transaction is sent.
 #[test]
 fn a_policy_that_nobody_satisfies_is_refused_in_every_release() {
     let network = |release: Release, orderers: Orderers, rule: &str| {
@@ -178,12 +178,12 @@ fn a_policy_that_nobody_satisfies_is_refused_in_every_release() {
         ] {
             assert!(text.contains(part), "{release:?} {part}: {text}");
         }
-        // Who orders is a member of the channel, too.
+        // The orderer organization is also a member of the channel.
         network(release, orderers, "OR('OrdererMSP.admin')").unwrap();
     }
 }
 
-/// What only looks changes nothing, and says something.
+/// Read-only operations produce output and change nothing.
 #[test]
 fn who_looks_changes_nothing() {
     let (mut network, mut ledger) = brought_up(alone());

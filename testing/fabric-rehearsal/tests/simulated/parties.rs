@@ -1,4 +1,4 @@
-//! Two parties in one network, each with its own cluster: what one cannot do alone it sends to the other as files.
+//! Tests a network of two parties in separate clusters. They exchange files for the changes that one party cannot make alone.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
@@ -19,7 +19,7 @@ fn a_change_is_signed_in_one_home_and_submitted_from_another() {
         "channel-submit mychannel --file {name} -n NAMESPACE"
     ));
     open.text.assert_contains("Org2MSP");
-    // Its own signature is not enough, whoever sends it.
+    // The first party's signature alone is not enough.
     let alone = parties.run_operation(0, "channel-submit", CHANNEL, &json!({}), &open.files);
     let text = format!("{:?}", alone.unwrap_err());
     text.assert_contains("Org2MSP");
@@ -53,7 +53,7 @@ fn a_file_that_was_tampered_with_is_refused_by_the_orderer() {
     let open = open.unwrap();
     let signed = parties.run_operation(1, "channel-sign", CHANNEL, &json!({}), &open.files);
     let mut signed = signed.unwrap().files.split_off(1);
-    // The last byte of a signature is the last one of the file.
+    // The file ends with a signature, so this corrupts the signature.
     *signed[0].bytes.last_mut().unwrap() ^= 1;
     let files = [open.files, signed].concat();
     let done = parties.run_operation(0, "channel-submit", CHANNEL, &json!({}), &files);
@@ -64,7 +64,7 @@ fn a_file_that_was_tampered_with_is_refused_by_the_orderer() {
     );
 }
 
-/// Each party approves for its own; whose approval is missing is said by name.
+/// Each party approves for its own organizations. The output names the organizations whose approval is missing.
 #[test]
 fn a_chaincode_waits_for_who_has_not_approved() {
     let mut parties = File::default().parties();
@@ -80,8 +80,8 @@ fn a_chaincode_waits_for_who_has_not_approved() {
     assert!(parties.ledger.audit.invalid.is_empty());
 }
 
-/// What the parties carry to each other has the address of the first one's orderer outside. Without one the second party's peer
-/// joins, and stays at the first block.
+/// The exchanged files contain the external address of the first party's orderer.
+/// Without that address, the second party's peer joins but stays at the genesis block.
 #[test]
 fn blocks_reach_another_cluster_through_the_address_outside() {
     for (hosts, height) in [(true, 2), (false, 1)] {

@@ -1,4 +1,4 @@
-//! The operations of the stack against real nodes that run what the plugins render.
+//! Tests the stack's operations against real nodes, configured with the files that the plugins render.
 //!
 //! Needs the programs, see [`fabric_loopback::VARIABLE`].
 
@@ -18,7 +18,7 @@ fn raft() -> Spec {
     Spec::new(Release::V2_5, Orderers::Raft, &kinds(3, 2))
 }
 
-/// The least that goes through all the steps: each request of it can be lost in some minutes.
+/// Returns the smallest network that exercises every step, so that a sweep over all its requests takes only minutes.
 fn small() -> Spec {
     Spec::new(Release::V2_5, Orderers::Raft, &kinds(1, 1))
 }
@@ -48,7 +48,7 @@ fn started(programs: &Programs, spec: Spec) -> RunningNetwork {
     stage
 }
 
-/// Chaincode answers, a transaction is committed, and what is done already is left alone.
+/// Checks that a transaction commits, a query returns its value, and rerunning the setup changes nothing.
 fn works(stage: &mut RunningNetwork) {
     let call = |words: &[&str]| json!({"call": json!(words).to_string()});
     let put = call(&["put", "key", "value"]);
@@ -86,7 +86,7 @@ fn whole_life(stage: &mut RunningNetwork, nodes: usize) {
     assert_eq!(stage.unexpected_files(), [""; 0]);
 }
 
-/// Nothing was asked of the host that it does not give.
+/// Asserts that the host refused none of the operations' requests.
 fn asked_for_nothing_else(stage: &RunningNetwork) {
     let refused = &stage.network.warnings;
     assert!(refused.is_empty(), "{refused:#?}");
@@ -99,14 +99,14 @@ fn raft_comes_up_and_works() {
     whole_life(&mut started(&programs, raft()), 7);
 }
 
-/// No organisation resolves the names of another one's Services.
+/// No organization can resolve the Service names of another.
 #[test]
 #[ignore = "needs the programs of Fabric 2.5: make test-real-programs"]
-fn organisations_in_clusters_of_their_own_work_together() {
+fn organizations_in_clusters_of_their_own_work_together() {
     let programs = programs("2.5");
     let node = |name: &str, of: &str| json!({"name": name, "host": format!("{name}.{of}.example")});
-    let orderers = ["orderer0", "orderer1", "orderer2"].map(|it| node(it, "order"));
-    let orgs = ["org1", "org2"].map(|it| json!({"name": it, "peers": [node("peer0", it)]}));
+    let orderers = ["orderer0", "orderer1", "orderer2"].map(|name| node(name, "order"));
+    let orgs = ["org1", "org2"].map(|org| json!({"name": org, "peers": [node("peer0", org)]}));
     let kinds = json!({
         "orderers": orderers, "orgs": orgs,
         "channels": [{"name": "mychannel"}],
@@ -206,7 +206,7 @@ fn raft_makes_channels_out_of_a_system_channel_in_1_4() {
     assert_eq!(stage.unexpected_files(), [""; 0]);
 }
 
-/// One node of each kind is down while the others work.
+/// Kills one node of each kind in turn, and checks that the network keeps working.
 fn bears_the_loss_of_one(mut stage: RunningNetwork) {
     let call = |words: &[&str]| json!({"call": json!(words).to_string()});
     stage.run("after-ready", "chain", &json!({}));
@@ -251,11 +251,11 @@ fn bft_bears_the_loss_of_one() {
     bears_the_loss_of_one(started(&programs, bft()));
 }
 
-/// Every fault at each of the first requests, each in a network of its own; `check` looks at it afterwards.
+/// Injects each fault at each of the first requests, on a fresh network each time, and then runs `check`.
 fn survives(programs: &Programs, spec: fn() -> Spec, usual: usize, check: fn(&mut RunningNetwork)) {
     let numbers = |name: &str, usual: usize| {
         let said = std::env::var(name).ok();
-        said.map_or(usual, |it| it.parse().unwrap())
+        said.map_or(usual, |text| text.parse().unwrap())
     };
     let (from, to) = (
         numbers("CHAIN_TEST_FROM", 0),

@@ -1,5 +1,5 @@
-//! Registration at a model of a Fabric CA server: with faults at every request, each identity is registered once, and the password
-//! that the user saw is valid.
+//! Tests registration with a simulated Fabric CA server. With a fault at any request, each identity is registered once, and the
+//! password shown to the user is valid.
 
 use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Diagnostics, Report};
@@ -39,7 +39,7 @@ fn alice() -> Value {
     json!({"org": "org1", "name": "alice"})
 }
 
-/// The password of a report, and that it is in its text.
+/// Returns the password in a report, and asserts that the report's text shows it too.
 fn shown(report: &Report) -> Option<String> {
     let table: Value = serde_json::from_str(&report.table).unwrap();
     let secret = table.get("secret")?.as_str()?.to_owned();
@@ -73,12 +73,12 @@ fn a_name_is_registered_once_and_its_password_shown_once() {
     report
         .text
         .assert_contains("https://alice:PASSWORD@ca.org1:7054");
-    // The password stands in nothing that is remembered.
+    // The saved state contains neither the password nor the name.
     let state = network.state(CA, role::STACK).unwrap().to_string();
     state.assert_lacks(&known.secret);
     state.assert_lacks("alice");
 
-    // Again: nothing changes, and what differs is told.
+    // Registering again changes nothing and reports the differences.
     let again = registers(&mut network, &mut registry, &alice(), &Faults::none()).unwrap();
     assert_eq!(shown(&again), None);
     again
@@ -99,7 +99,7 @@ fn a_name_is_registered_once_and_its_password_shown_once() {
     assert_eq!(shown(&report), Some(server.known["alice"].secret.clone()));
     assert_ne!(shown(&report), Some(secret));
     assert_eq!((server.registered, server.changed), (1, 1));
-    // Of a name that is new `reset` is nothing more, also not at the next run.
+    // For a new name, `reset` is a normal registration and does not affect the next run.
     let mut bob = json!({"org": "org1", "name": "bob", "reset": true});
     let report = registers(&mut network, &mut registry, &bob, &Faults::none()).unwrap();
     let secret = registry.servers[CA].known["bob"].secret.clone();
@@ -108,7 +108,7 @@ fn a_name_is_registered_once_and_its_password_shown_once() {
     let report = registers(&mut network, &mut registry, &bob, &Faults::none()).unwrap();
     assert_eq!(shown(&report), None);
     assert_eq!(registry.servers[CA].known["bob"].secret, secret);
-    // The other organisation knows nobody of that name.
+    // The other organization's CA does not have the identity.
     assert!(!registry.servers["ca/ca.org2"].known.contains_key("alice"));
 }
 
@@ -133,7 +133,7 @@ fn what_is_lost_on_the_way_is_made_good() {
             let what = format!("{fault:?} at {at}");
             let faults = Faults::one(at, fault);
             let report = registers(&mut network, &mut registry, &alice(), &faults)
-                .unwrap_or_else(|it| panic!("{what}: {it:?}"));
+                .unwrap_or_else(|error| panic!("{what}: {error:?}"));
             assert!(
                 registry.refusals.is_empty(),
                 "{what}: {:?}",
@@ -146,10 +146,10 @@ fn what_is_lost_on_the_way_is_made_good() {
                 Some(server.known["alice"].secret.clone()),
                 "{what}"
             );
-            // Another password was wanted only where nobody could have seen the first.
+            // The password is reset only if the process was killed before it showed the first password.
             let unseen = fault == Fault::KilledAfter && at == 2;
             assert_eq!(server.changed, u32::from(unseen), "{what}");
-            // It is known now, and nothing is left to be made good.
+            // The identity is now registered, so another run shows no password.
             let again = registers(&mut network, &mut registry, &alice(), &Faults::none()).unwrap();
             assert_eq!(shown(&again), None, "{what}");
         }
@@ -186,9 +186,9 @@ fn refusals_say_what_to_do() {
     unknown.assert_contains("organization org9 has no CA server");
     let odd = told(json!({"name": "a/../b", "org": "org1"}));
     odd.assert_contains("expected at most 64 letters");
-    // Who was refused was never registered, and nothing is left behind.
+    // The rejected requests registered nothing.
     assert!(!registry.servers[CA].known.contains_key("alice"));
-    // A database of an earlier chain.
+    // Simulate a database left over from an earlier chain.
     let server = registry.servers.get_mut(CA).unwrap();
     server.known.get_mut("admin").unwrap().secret = "another".to_owned();
     let fault = registers(&mut chain, &mut registry, &alice(), &Faults::none()).unwrap_err();
@@ -202,7 +202,7 @@ fn refusals_say_what_to_do() {
     format!("{fault:?}").assert_contains("--ca fabric_ca");
 }
 
-/// A server knows no affiliation at first: one that is named is made, with faults at every request.
+/// A new server has no affiliations. The operation creates the requested affiliation, even with a fault at any request.
 #[test]
 fn an_affiliation_exists_when_somebody_is_registered_under_it() {
     let args = json!({"org": "org1", "name": "alice", "affiliation": "sales.europe"});

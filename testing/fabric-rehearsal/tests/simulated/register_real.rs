@@ -18,11 +18,11 @@ use fabric_rehearsal::pod;
 use fabric_service::{Release, role};
 use serde_json::{Value, json};
 
-/// The environment variable that names the program.
+/// The environment variable that holds the path of the CA server binary.
 const VARIABLE: &str = "CHAIN_TEST_FABRIC_CA";
 const CA: &str = "ca/ca.org1";
 
-/// A server at work in a folder of its own.
+/// A running CA server with a dedicated temporary folder.
 struct Server {
     child: Child,
     home: PathBuf,
@@ -38,8 +38,7 @@ impl Drop for Server {
 }
 
 impl Server {
-    /// Starts the program as the pod of the CA does, by the plugin's script and configuration, with all folders below one
-    /// of the test's own.
+    /// Starts the server as the CA pod does, with the plugin's script and configuration, but with all paths under a temporary folder.
     fn start(program: &Path, network: &Network) -> Self {
         let home = std::env::temp_dir().join(format!("fabric-ca-{}", std::process::id()));
         let folder = |name: &str| {
@@ -48,7 +47,7 @@ impl Server {
             path
         };
         let (given, memory, data) = (folder("given"), folder("memory"), folder("data"));
-        // A port that is free now.
+        // Find a free port.
         let port = {
             let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
             free.local_addr().unwrap().port()
@@ -111,8 +110,8 @@ impl Server {
         Some((i32::from(answer.status), answer.body))
     }
 
-    /// Whether somebody can enrol with a password.
-    fn enrols(&self, name: &str, password: &str) -> bool {
+    /// Returns whether `name` can enroll with `password`.
+    fn enrolls(&self, name: &str, password: &str) -> bool {
         let key = PrivateKey::from_scalar(&[9; 32]).unwrap();
         let body = json!({"certificate_request": SigningRequest::write(name, &key)});
         let basic = format!("Basic {}", BASE64.encode(format!("{name}:{password}")));
@@ -176,13 +175,13 @@ fn a_real_server_registers_what_it_is_asked_to() {
             faults,
         )
     };
-    // The server starts meanwhile.
+    // The server is still starting, so the operation has to wait for it.
     let wish =
         json!({"org": "org1", "name": "alice", "type": "admin", "attributes": {"role": "teller"}});
     let report = asked(&mut server, &wish, &Faults::none());
     let report = report.unwrap_or_else(|why| panic!("{why:?}\n{}", server.log()));
     let first = secret(&report).unwrap();
-    assert!(server.enrols("alice", &first));
+    assert!(server.enrolls("alice", &first));
     let again = asked(&mut server, &wish, &Faults::none()).unwrap();
     assert!(
         secret(&again).is_none()
@@ -194,8 +193,8 @@ fn a_real_server_registers_what_it_is_asked_to() {
     );
     let reset = json!({"org": "org1", "name": "alice", "type": "admin", "reset": true});
     let second = secret(&asked(&mut server, &reset, &Faults::none()).unwrap()).unwrap();
-    assert!(!server.enrols("alice", &first) && server.enrols("alice", &second));
-    // Lost and killed at the registration itself, which is the third request.
+    assert!(!server.enrolls("alice", &first) && server.enrols("alice", &second));
+    // Inject the faults at the registration itself, which is the third request.
     for (name, fault) in [
         ("bob", Fault::LostAfter),
         ("carol", Fault::KilledAfter),
@@ -207,10 +206,10 @@ fn a_real_server_registers_what_it_is_asked_to() {
             &Faults::one(2, fault),
         );
         let shown = secret(&report.unwrap()).unwrap_or_else(|| panic!("{name}: no password"));
-        assert!(server.enrols(name, &shown), "{name}");
+        assert!(server.enrolls(name, &shown), "{name}");
     }
     let affiliated = json!({"org": "org1", "name": "erin", "affiliation": "sales.europe"});
     let report = asked(&mut server, &affiliated, &Faults::none()).unwrap();
     let shown = secret(&report).unwrap();
-    assert!(server.enrols("erin", &shown));
+    assert!(server.enrolls("erin", &shown));
 }

@@ -1,5 +1,5 @@
-//! Rolling restarts of orderers and peers: the leader is restarted last, and each node only after the one before it is back in its
-//! channels.
+//! Tests rolling restarts of orderers and peers. The leader restarts last, and each node restarts only after the previous node is
+//! active in its channels again.
 
 use chain_rehearsal::Report;
 use fabric_rehearsal::driver::{FAULTS, Faults};
@@ -76,7 +76,7 @@ fn peers_get_time_to_reconnect_to_a_bft_orderer() {
     assert_eq!(network.log.slept_ms, 15_000);
 }
 
-/// Without restarts the hook `gate` succeeds after one check.
+/// If no node was restarted, the `gate` hook succeeds after one check.
 #[test]
 fn a_gate_is_open_where_all_is_well() {
     let (mut network, mut ledger) = brought_up(Release::V2_5, Orderers::Raft, 3);
@@ -137,7 +137,7 @@ fn one_orderer_leads_and_goes_last() {
     assert_eq!(report.table, "{}");
 }
 
-/// The other peers show by knowing each other that gossip works, so the restarted peer must join them.
+/// If the other peers know each other, gossip works, so the health check waits for the restarted peer to join them.
 #[test]
 fn a_restarted_peer_rejoins_gossip_before_the_next_one_stops() {
     let spec = Spec::new(Release::V2_5, Orderers::Raft, &kinds(3, 2));

@@ -1,4 +1,4 @@
-//! A network of real nodes that run what the plugins render.
+//! A network of real nodes, configured with the files that the plugins render.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -20,10 +20,10 @@ pub fn now_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap()
 }
 
-/// The nodes, each at an address of its own.
+/// The running nodes, each at a separate loopback address.
 pub struct Nodes {
     loopback: Loopback,
-    /// Address and ports by subject.
+    /// The process name and the ports of each subject, by subject ID.
     places: BTreeMap<String, (String, BTreeMap<String, u16>)>,
 }
 
@@ -95,13 +95,13 @@ impl Responder for Nodes {
     }
 }
 
-/// A network with its nodes.
+/// A rendered network and its running nodes.
 pub struct RunningNetwork {
     pub network: Network,
     pub nodes: Nodes,
 }
 
-/// The process that a subject's pod runs; nothing for those without one.
+/// Returns the process that a subject's pod runs, or `None` if the subject is not an orderer, peer or chaincode server.
 fn process(network: &Network, subject: &Subject) -> Option<Process> {
     let (container, kind) = match subject.kind.as_str() {
         kind::ORDERER => ("orderer", Kind::Orderer),
@@ -113,9 +113,9 @@ fn process(network: &Network, subject: &Subject) -> Option<Process> {
     let container = &containers[container];
     let mut process = Process::new(&subject.name, kind);
     process.env = container.env.clone();
-    // What its script says last before the program takes its place.
+    // The start script may export `FABRIC_CFG_PATH` just before it executes the program.
     let script = container.template["command"][2].as_str();
-    let own = script.and_then(|it| it.split_once("export FABRIC_CFG_PATH="));
+    let own = script.and_then(|text| text.split_once("export FABRIC_CFG_PATH="));
     if let Some(path) = own.and_then(|(_, rest)| rest.split_whitespace().next()) {
         process
             .env
@@ -129,7 +129,7 @@ fn process(network: &Network, subject: &Subject) -> Option<Process> {
         if let Some(outside) = &endpoint.outside {
             let host = outside.rsplit_once(':').unwrap().0;
             process.hosts.insert(host.to_owned(), other.name.clone());
-            // Organisations whose nodes have such addresses are in clusters of their own.
+            // An organization with external addresses runs in a separate cluster, so others cannot resolve its Service names.
             if other.parent != subject.parent {
                 continue;
             }
@@ -151,14 +151,16 @@ impl RunningNetwork {
         spec.now_ms = now_ms();
         let network = Network::new(spec).unwrap();
         let all = network.topology.subjects.iter();
-        let processes: Vec<Process> = all.filter_map(|it| process(&network, it)).collect();
+        let processes: Vec<Process> = all
+            .filter_map(|subject| process(&network, subject))
+            .collect();
         let mut ports: BTreeMap<String, u16> = BTreeMap::new();
         let told: Value = serde_json::from_str(&network.topology.extra).unwrap();
         for port in told["services"]
             .as_array()
             .unwrap()
             .iter()
-            .flat_map(|it| it["ports"].as_array().unwrap())
+            .flat_map(|service| service["ports"].as_array().unwrap())
         {
             let number = port["number"].as_u64().unwrap();
             ports.insert(
@@ -168,7 +170,7 @@ impl RunningNetwork {
         }
         let subjects = network.topology.subjects.iter();
         let places = subjects
-            .map(|it| (it.id.clone(), (it.name.clone(), ports.clone())))
+            .map(|subject| (subject.id.clone(), (subject.name.clone(), ports.clone())))
             .collect();
         let loopback = Loopback::start(programs, processes).unwrap();
         Self {
@@ -177,13 +179,13 @@ impl RunningNetwork {
         }
     }
 
-    /// Runs an operation in which nothing goes wrong.
+    /// Runs an operation without faults, and panics if it fails.
     pub fn run(&mut self, operation: &str, subject: &str, args: &Value) -> Report {
         self.try_run(operation, subject, args, &Faults::none())
             .unwrap_or_else(|faults| panic!("{operation}: {faults:#?}"))
     }
 
-    /// Runs an operation, and tells how long it took and of how many requests.
+    /// Runs an operation, and prints its duration and number of requests.
     pub fn try_run(
         &mut self,
         operation: &str,
@@ -213,7 +215,7 @@ impl RunningNetwork {
         end
     }
 
-    /// How far each node is, by channel and node.
+    /// Returns the block heights, by channel and node.
     pub fn heights(&mut self) -> BTreeMap<(String, String), u64> {
         let report = self.run("channel-list", "chain", &json!({}));
         assert_eq!(report.notes, [], "{}", report.text);
@@ -227,7 +229,7 @@ impl RunningNetwork {
             .collect()
     }
 
-    /// Heights once all nodes of each channel are equally far: peers hear of blocks by gossip.
+    /// Waits until all nodes of each channel have the same height, and returns the heights. Gossip delivers blocks with a delay.
     pub fn settled(&mut self) -> BTreeMap<(String, String), u64> {
         let begun = Instant::now();
         loop {
@@ -244,7 +246,7 @@ impl RunningNetwork {
         }
     }
 
-    /// What programs wrote where no volume is: pods have a root that is read-only.
+    /// Returns the files that the programs wrote outside of volumes. In a pod those writes would fail, because the root is read-only.
     pub fn unexpected_files(&self) -> Vec<String> {
         let mut found = Vec::new();
         for subject in &self.network.topology.subjects {
@@ -252,7 +254,9 @@ impl RunningNetwork {
                 continue;
             };
             let containers = pod::containers(&self.network, &subject.id).unwrap();
-            let volumes = containers.values().flat_map(|it| it.volumes.keys());
+            let volumes = containers
+                .values()
+                .flat_map(|container| container.volumes.keys());
             let volumes: Vec<&str> = volumes.map(String::as_str).collect();
             let root = self.nodes.loopback.node(&process.name).unwrap().root();
             let mut files = Vec::new();
@@ -267,9 +271,9 @@ impl RunningNetwork {
                     "/etc/hyperledger/cfg/core.yaml",
                     "/opt/hyperledger/ccaas_builder/",
                 ];
-                let image = made.iter().any(|it| file.starts_with(it));
-                let volume = volumes.iter().any(|it| {
-                    file.strip_prefix(it)
+                let image = made.iter().any(|prefix| file.starts_with(prefix));
+                let volume = volumes.iter().any(|mount| {
+                    file.strip_prefix(mount)
                         .is_some_and(|rest| rest.starts_with('/'))
                 });
                 if !own && !image && !volume {
@@ -280,13 +284,13 @@ impl RunningNetwork {
         found
     }
 
-    /// Ends a node at once, as a crash of its machine does.
+    /// Kills a node, to simulate a crash of its host.
     pub fn kill(&mut self, name: &str) {
         println!("-- {name} is killed");
         self.nodes.loopback.kill(name).unwrap();
     }
 
-    /// Starts it again.
+    /// Restarts a killed node.
     pub fn restart(&mut self, name: &str) {
         println!("-- {name} starts again");
         self.nodes.loopback.restart(name).unwrap();

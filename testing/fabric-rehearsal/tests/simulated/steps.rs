@@ -1,4 +1,4 @@
-//! The commands of two parties that deploy and call a chaincode together, and the files that they exchange.
+//! The commands with which two parties deploy and invoke a chaincode together, and the files that they exchange.
 
 use chain_rehearsal::{Blob, Diagnostics, Report};
 use fabric_rehearsal::driver::Faults;
@@ -10,7 +10,7 @@ use super::homes::{BASIC, CHANNEL, File, Parties};
 pub const ONE: usize = 0;
 pub const TWO: usize = 1;
 
-/// Two parties whose endorsement policy needs both.
+/// Returns settings whose endorsement policy requires both parties.
 pub fn both() -> File {
     File {
         policy: "AND('Org1MSP.peer', 'Org2MSP.peer')",
@@ -18,7 +18,7 @@ pub fn both() -> File {
     }
 }
 
-/// A command of a party. `files` are the numbers of earlier steps whose files it takes.
+/// A command that one party runs. `files` lists the indexes of the earlier steps whose output files it takes as input.
 #[derive(Clone, Copy)]
 pub struct Step {
     pub party: usize,
@@ -49,7 +49,7 @@ pub const fn add(party: usize) -> Step {
     }
 }
 
-/// From approvals to a committed call, where the party with the orderers commits and calls.
+/// The steps from approval to a committed call, when the party with the orderers commits and invokes the chaincode.
 pub const BY_ONE: [Step; 9] = [
     step(ONE, "chaincode-deploy", &[]),
     step(TWO, "chaincode-deploy", &[]),
@@ -62,7 +62,7 @@ pub const BY_ONE: [Step; 9] = [
     step(ONE, "chaincode-endorse", &[7]),
 ];
 
-/// The same, where the party without orderers commits and calls.
+/// Like [`BY_ONE`], but the party without orderers commits and invokes the chaincode.
 pub const BY_TWO: [Step; 11] = [
     step(TWO, "chaincode-deploy", &[]),
     step(ONE, "channel-submit", &[0]),
@@ -89,7 +89,11 @@ impl Step {
         } else {
             json!({"call": self.call})
         };
-        let files: Vec<Blob> = self.files.iter().flat_map(|it| made[*it].clone()).collect();
+        let files: Vec<Blob> = self
+            .files
+            .iter()
+            .flat_map(|index| made[*index].clone())
+            .collect();
         parties.run_with_faults(
             self.party,
             self.operation,
@@ -120,7 +124,7 @@ pub fn audit_faults(ledger: &Ledger) -> Option<String> {
     let audit = &ledger.audit;
     let clean = audit.invalid.is_empty()
         && audit.refusals.is_empty()
-        && audit.raised.values().all(|it| *it == 1)
+        && audit.raised.values().all(|count| *count == 1)
         && audit.verified > 0;
     (!clean).then(|| format!("{audit:#?}"))
 }

@@ -52,7 +52,7 @@ fn apply(mut input: Vec<u8>, edits: Vec<Edit>) -> Vec<u8> {
     input
 }
 
-/// The same cases in every run.
+/// Returns a configuration that generates the same cases in every run.
 pub fn config() -> Config {
     Config {
         cases: 1000,

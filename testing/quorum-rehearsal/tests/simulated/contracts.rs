@@ -1,5 +1,5 @@
-//! The operations `test-contract` and `accept`: with faults at every request, one contract is deployed, it has the value that was
-//! written, and only its participants see it.
+//! Tests the `test-contract` and `accept` operations. With a fault at any request, exactly one contract is deployed, it holds the
+//! written value, and only its participants can read it.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ fn call(operation: &'static str, subject: &str, args: Value) -> OperationCall {
     OperationCall::new(operation, subject, args)
 }
 
-/// How many nodes see each contract, and that all hold what was written.
+/// Returns how many nodes can read each contract, and asserts that every contract holds the written value.
 fn readers(network: &Network) -> Vec<usize> {
     let contracts = network.store.contracts.values();
     let mut readers: Vec<usize> = contracts
@@ -25,7 +25,7 @@ fn readers(network: &Network) -> Vec<usize> {
     readers
 }
 
-/// Each request meets each fault once; one that made it fail is followed by another run.
+/// Injects each fault once at each request. If a fault makes the operation fail, reruns it without faults.
 fn every_fault_once(what: &OperationCall, nodes: u32, wanted: &[usize]) {
     let fresh = Network::private(nodes);
     let mut network = fresh.clone();
@@ -42,7 +42,7 @@ fn every_fault_once(what: &OperationCall, nodes: u32, wanted: &[usize]) {
             }
             assert!(matches!(end.turn, Turn::Done(_)), "{faults:?}: {end:?}");
             let found = readers(&network);
-            // Nothing is remembered of a run that had done its last step: what is typed then is another test.
+            // A run that finished its last step leaves no saved state, so the rerun starts a new test.
             if (at, fault) == (sent - 1, Fault::KilledAfter) {
                 assert!(found.len() > wanted.len());
             } else {
@@ -89,7 +89,7 @@ fn acceptance_begins_again_and_comes_to_the_same_end() {
                 end = run(&mut network, &what, &BTreeMap::new());
             }
             assert!(matches!(end.turn, Turn::Done(_)), "{faults:?}: {end:?}");
-            // A test that had come to its end is made again, whole; none is left half.
+            // A completed test may be repeated in full, but no test is left half done.
             let found = readers(&network);
             assert!(
                 found.contains(&2) && found.contains(&4) && found.len() <= 4,

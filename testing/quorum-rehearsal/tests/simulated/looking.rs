@@ -1,4 +1,4 @@
-//! Operations that only read: expressions in the console, and the status of a node. They report a lost answer and change nothing.
+//! Tests the read-only operations: console expressions and node status. They report a lost response and change nothing.
 
 mod health;
 mod restarts;

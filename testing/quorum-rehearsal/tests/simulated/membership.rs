@@ -1,4 +1,4 @@
-//! Membership of Raft: with faults at every request, a node is added or removed exactly once, and the stored state matches.
+//! Tests Raft membership. With a fault at any request, a node is added or removed exactly once, and the stored state matches.
 
 mod repair;
 
@@ -50,7 +50,13 @@ fn a_learner_is_promoted() {
         member.learner = true;
     }
     let snapshot = |network: &Network| {
-        assert!(network.cluster.members.values().all(|it| !it.learner));
+        assert!(
+            network
+                .cluster
+                .members
+                .values()
+                .all(|member| !member.learner)
+        );
         network.cluster.members.clone()
     };
     for member in ["node2", "3"] {

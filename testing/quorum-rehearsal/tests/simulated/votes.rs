@@ -1,4 +1,5 @@
-//! Votes of istanbul, qbft and clique: whatever is lost or killed, each voter votes once and the result is the same.
+//! Tests voting in Istanbul, QBFT and Clique. Despite lost messages or killed processes, each voter votes once and the result is the
+//! same.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ fn a_validator_is_voted_in_once_by_each() {
     for kind in ["istanbul", "qbft", "clique"] {
         let snapshot = |network: &Network| {
             assert_eq!(network.voters.members.len(), 5);
-            // Three of four votes are enough where one was lost on its way.
+            // If one vote is lost, three of four are still enough.
             let cast = &network.voters.cast;
             assert!(
                 cast.len() >= 3 && cast.values().all(|times| *times == 1),

@@ -1,4 +1,4 @@
-//! A channel of one organisation of orderers and two of peers, described and made by our crates.
+//! A test network with one orderer organization and two peer organizations. Our crates generate its channel.
 
 use std::collections::BTreeMap;
 
@@ -24,32 +24,31 @@ use super::wire::{Wire, retry, time};
 
 pub const CHANNEL: &str = "mychannel";
 
-/// The consensus of the orderers.
+/// The consensus type of the ordering service.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Ordering {
     Raft,
     Bft,
 }
 
-/// The organisations and nodes of a network.
+/// The organizations and nodes of a network.
 pub struct Plan {
     pub release: String,
     pub ordering: Organization,
     pub orderers: Vec<Member>,
-    /// Each with its one peer and its administrator.
+    /// The peer organizations, each with its only peer and its administrator.
     pub orgs: Vec<(Organization, Member, Identity)>,
     pub admin: Identity,
 }
 
-/// A running network, at first without channels.
+/// A running network, which initially has no channels.
 pub struct Network {
     plan: Plan,
     pub wire: Wire,
 }
 
 impl Network {
-    /// Starts orderers, a peer in each of two organisations, and a chaincode server beside each peer
-    /// that serves `package_id` as `basic`.
+    /// Starts the orderers and, in each of two organizations, a peer and a chaincode server that serves `package_id` as `basic`.
     pub fn start(programs: &Programs, orderers: usize, package_id: &str) -> Self {
         Self::with(programs, orderers, |network, processes| {
             for (org, ..) in &network.orgs {
@@ -58,7 +57,7 @@ impl Network {
         })
     }
 
-    /// The same without chaincode servers, but with whatever `more` does before anything starts.
+    /// Like [`Self::start`], but without chaincode servers. `more` can edit the process list before anything starts.
     pub fn with(
         programs: &Programs,
         orderers: usize,
@@ -166,7 +165,7 @@ impl Plan {
         }
     }
 
-    /// The channel's description; the first so many orderers are its consenters.
+    /// Returns the channel model, with the first `consenters` orderers as its consenters.
     pub fn channel(&self, ordering: Ordering, consenters: usize) -> model::Channel {
         let mut first = self
             .ordering
@@ -206,9 +205,9 @@ impl Plan {
 }
 
 impl Network {
-    /// The newest configuration, as an orderer has it.
+    /// Fetches the latest config block from `orderer`.
     pub fn config(&self, orderer: &str) -> ConfigBlock {
-        // Under maintenance only those who order may read.
+        // In maintenance mode, only orderer organizations may read blocks.
         let reader = &self.admin;
         let newest = self.wire.block(orderer, CHANNEL, Seek::Newest, reader);
         let at = config_block::last_config(&newest).unwrap();
@@ -216,8 +215,7 @@ impl Network {
         open_config_block(block).unwrap()
     }
 
-    /// Changes the configuration with the signature of the orderers' administrator, and gives the new
-    /// one, once the orderer has it.
+    /// Submits a config update signed by the orderer administrator, waits until `orderer` applies it, and returns the new config block.
     pub fn change(&self, orderer: &str, edit: impl FnOnce(&mut ConfigGroup)) -> ConfigBlock {
         let config = self.config(orderer);
         let mut group = config.group.clone();
@@ -248,7 +246,7 @@ impl Network {
     }
 }
 
-/// Block 0 of a channel.
+/// Generates the genesis block of a channel.
 pub fn block_of(channel: &model::Channel) -> Block {
     let seed = Seed {
         nonce: entropy(24).try_into().unwrap(),
@@ -257,7 +255,7 @@ pub fn block_of(channel: &model::Channel) -> Block {
     genesis_block(channel, &seed).unwrap()
 }
 
-/// A consenter of Raft by its certificate of TLS.
+/// Returns the Raft consenter entry for `node`, which is identified by its TLS certificate.
 pub fn raft_consenter(node: &Member) -> RaftConsenter {
     RaftConsenter {
         host: node.name.clone(),
@@ -267,8 +265,8 @@ pub fn raft_consenter(node: &Member) -> RaftConsenter {
     }
 }
 
-/// Every node knows all nodes by Service.Namespace, and what runs in its own namespace by the bare
-/// name of the Service.
+/// Mimics cluster DNS: each process resolves every process as `service.namespace`, and the processes in its own namespace also as
+/// `service`.
 fn resolve(processes: &mut [Process]) {
     let names: Vec<String> = processes.iter().map(|one| one.name.clone()).collect();
     for process in processes {

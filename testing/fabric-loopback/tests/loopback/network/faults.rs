@@ -1,4 +1,4 @@
-//! Faulty channel configurations: each has one fault, and is otherwise valid.
+//! Invalid channel configurations. Each has exactly one defect.
 
 use fabric_channel::model::{
     AnchorPeer, BftConsenter, BftOptions, Channel, Consensus, RaftConsenter,
@@ -13,18 +13,18 @@ use fabric_proto::configuration::{
 use fabric_proto::msp::{FabricMspConfig, MspConfig};
 use fabric_proto::policies::Policy;
 
-/// A change that makes a configuration faulty.
+/// A change that makes a configuration invalid.
 pub enum Fault {
     /// Changes the model of the channel.
     Model(fn(&mut Channel)),
     /// Changes the tree of configuration groups.
     Tree(fn(&mut ConfigGroup)),
-    /// Changes the block around the configuration.
+    /// Changes the block that contains the configuration.
     Block(fn(&mut Block)),
 }
 use Fault::{Block as InBlock, Model, Tree};
 
-/// A group by its path from the root.
+/// Returns the group at `path` under `root`.
 fn at<'a>(root: &'a mut ConfigGroup, path: &[&str]) -> &'a mut ConfigGroup {
     path.iter()
         .fold(root, |group, name| group.groups.get_mut(*name).unwrap())
@@ -158,8 +158,8 @@ fn rename(group: &mut ConfigGroup, from: &str, to: &str) {
 const ORG1: &[&str] = &["Application", "org1"];
 const ORDERERS: &[&str] = &["Orderer", "OrdererOrg"];
 
-/// All faults by name. The first entries are valid configurations.
-// One line for each.
+/// All test cases, by name. The first entries are valid configurations.
+// Keep each case on one line.
 #[rustfmt::skip]
 pub const FAULTS: &[(&str, Fault)] = &[
     ("nothing", Tree(|_| {})),
@@ -168,13 +168,13 @@ pub const FAULTS: &[(&str, Fault)] = &[
     ("name of 249 letters", Model(|channel| channel.id = "c".repeat(249))),
     ("name with a dot", Model(|channel| channel.id.push_str(".x"))),
     ("name that ends with a dash", Model(|channel| channel.id.push('-'))),
-    // Names of channels.
+    // Channel names.
     ("name of 250 letters", Model(|channel| channel.id = "c".repeat(250))),
     ("name with a capital", Model(|channel| channel.id.push('A'))),
     ("name with an underscore", Model(|channel| channel.id.push_str("_a"))),
     ("name that begins with a digit", Model(|channel| channel.id.insert(0, '1'))),
     ("no name", Model(|channel| channel.id.clear())),
-    // Values.
+    // Config values.
     ("no hashing algorithm", Tree(|root| { root.values.remove("HashingAlgorithm"); })),
     ("other hashing algorithm", Tree(|root| put(root, &[], "HashingAlgorithm", &HashingAlgorithm { name: "MD5".into() }))),
     ("SHA3 as hashing algorithm", Tree(|root| put(root, &[], "HashingAlgorithm", &HashingAlgorithm { name: "SHA3_256".into() }))),
@@ -200,7 +200,7 @@ pub const FAULTS: &[(&str, Fault)] = &[
     ("organisation with an underscore", Tree(|root| rename(at(root, &["Application"]), "org1", "org_1"))),
     ("policy with a space", Tree(|root| { let one = policy(root, ORG1, "Readers").clone(); at(root, ORG1).policies.insert("a b".into(), one); })),
     ("versions above 0", Tree(|root| { root.version = 3; value(root, &["Orderer"], "BatchSize").version = 2; })),
-    // Who orders.
+    // Consensus.
     ("no consensus", Tree(|root| { at(root, &["Orderer"]).values.remove("ConsensusType"); })),
     ("solo", Tree(|root| consensus(root, "solo"))),
     ("kafka", Tree(|root| consensus(root, "kafka"))),
@@ -240,7 +240,7 @@ pub const FAULTS: &[(&str, Fault)] = &[
     ("unknown capability of orderers", Tree(|root| capability(root, &["Orderer"], &["V9"]))),
     ("unknown capability of applications", Tree(|root| capability(root, &["Application"], &["V9"]))),
     ("capability of 1.4 for applications", Tree(|root| capability(root, &["Application"], &["V1_4_2"]))),
-    // Organisations.
+    // Organizations.
     ("no orderers", Tree(|root| { root.groups.remove("Orderer"); })),
     ("no applications", Tree(|root| { root.groups.remove("Application"); })),
     ("no organisation of orderers", Tree(|root| at(root, &["Orderer"]).groups.clear())),
@@ -309,7 +309,7 @@ pub const FAULTS: &[(&str, Fault)] = &[
     ("a right that leads nowhere", Tree(|root| acl(root, "qscc/GetChainInfo", "/Channel/Application/Nobody"))),
     ("a right of an unknown call", Tree(|root| acl(root, "nobody/Calls", "/Channel/Application/Readers"))),
     ("a right without policy", Tree(|root| acl(root, "qscc/GetChainInfo", ""))),
-    // Around the configuration.
+    // The block that contains the configuration.
     ("number 1", InBlock(|block| block.header.as_mut().unwrap().number = 1)),
     ("a hash before", InBlock(|block| block.header.as_mut().unwrap().previous_hash = vec![1; 32])),
     ("no metadata", InBlock(|block| block.metadata = None)),
@@ -323,8 +323,8 @@ pub const FAULTS: &[(&str, Fault)] = &[
     ("no transaction", InBlock(|block| block.data.as_mut().unwrap().data.clear())),
 ];
 
-/// Faults of BFT channels with four consenters. The first entries are valid configurations.
-// One line for each.
+/// Test cases for BFT channels with four consenters. The first entries are valid configurations.
+// Keep each case on one line.
 #[rustfmt::skip]
 pub const BFT_FAULTS: &[(&str, Fault)] = &[
     ("bft: nothing", Tree(|_| {})),

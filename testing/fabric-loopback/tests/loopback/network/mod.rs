@@ -1,6 +1,6 @@
-//! A network of real Fabric programs, configured and called by our crates.
+//! A network of real Fabric processes, which our crates configure and call.
 
-// Each test file uses a part of it.
+// Each test file uses only some of these modules.
 
 pub mod channel;
 pub mod faults;

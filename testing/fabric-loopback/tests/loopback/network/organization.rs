@@ -1,4 +1,4 @@
-//! Organisations with keys and certificates of our own making.
+//! Test organizations whose keys and certificates our crates generate.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -14,10 +14,10 @@ use fabric_identity::name::Place;
 use fabric_identity::validity::Validity;
 use fabric_identity::{Certificate, Identity, PrivateKey};
 
-/// Where a container has its identity.
+/// The directory in which a container finds its identity.
 pub const IDENTITY: &str = "/etc/hyperledger/id";
 
-/// Random bytes of the system.
+/// Reads `count` random bytes from the operating system.
 pub fn entropy(count: u32) -> Vec<u8> {
     let mut bytes = vec![0; count as usize];
     let mut source = std::fs::File::open("/dev/urandom").unwrap();
@@ -63,14 +63,14 @@ impl KeyPair {
 
 /// A node or a user.
 pub struct Member {
-    /// Common name.
+    /// The common name in the certificates.
     pub name: String,
     pub identity: KeyPair,
     pub tls: KeyPair,
 }
 
 pub struct Organization {
-    /// Domain, which is the name of its namespace.
+    /// The domain, which is also the name of the organization's namespace.
     pub domain: String,
     pub msp_id: String,
     pub ca: KeyPair,
@@ -98,7 +98,7 @@ impl Organization {
         }
     }
 
-    /// A node `host.domain` (of the role `peer` or `orderer`), or a user `Admin@domain`.
+    /// Issues the certificates for a node (`host.domain`, with role `peer` or `orderer`) or a user (`Admin@domain`).
     pub fn member(&self, name: &str, role: &str, hosts: &[&str]) -> Member {
         let identity = key();
         let issuer = Issuer::new(&self.ca.certificate, &self.ca.key).unwrap();
@@ -144,7 +144,7 @@ impl Organization {
         Identity::new(&self.msp_id, &member.identity.pem(), key).unwrap()
     }
 
-    /// The same certificate of TLS over the same key, with another serial number and validity.
+    /// Reissues a member's TLS certificate with the same key, but a new serial number and validity period.
     pub fn renewed_tls(&self, member: &Member) -> Certificate {
         let issuer = Issuer::new(&self.tls_ca.certificate, &self.tls_ca.key).unwrap();
         let validity = Validity::days(now() - 300, 30).unwrap();
@@ -162,7 +162,7 @@ impl Organization {
         )
     }
 
-    /// Files of a node's container.
+    /// Returns the identity files of a node's container, by path.
     pub fn files(&self, node: &Member) -> BTreeMap<String, Vec<u8>> {
         let tree = self
             .msp()
@@ -178,7 +178,7 @@ impl Organization {
             .collect()
     }
 
-    /// As a channel has it.
+    /// Returns the organization as it appears in a channel configuration.
     pub fn in_channel(&self, name: &str, role: model::OrganizationRole) -> model::Organization {
         model::Organization {
             name: name.to_owned(),

@@ -1,4 +1,4 @@
-//! Processes with the environment of their containers.
+//! Describes processes with the same environment variables as their containers.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use fabric_loopback::{Kind, Process};
 
 use super::organization::{IDENTITY, Member, Organization};
 
-/// Where orderers of 1.4 have block 0 of the system channel.
+/// The path from which Fabric 1.4 orderers read the genesis block of the system channel.
 pub const GENESIS: &str = "/etc/hyperledger/genesis/genesis.block";
 const DATA: &str = "/var/hyperledger/production";
 
@@ -108,7 +108,7 @@ pub fn peer(org: &Organization, node: &Member) -> Process {
     }
 }
 
-/// A chaincode server of an organisation.
+/// Describes a chaincode server of `org`.
 pub fn chaincode(org: &Organization, service: &str, package_id: &str) -> Process {
     let name = format!("{service}.{}", org.domain);
     Process {
@@ -121,8 +121,8 @@ pub fn chaincode(org: &Organization, service: &str, package_id: &str) -> Process
     }
 }
 
-/// A chaincode that dials a peer of 1.4 which waits for it: in development mode, without docker and TLS.
-pub fn dialling(org: &Organization, peer: &str, name: &str, version: &str) -> Process {
+/// Describes a chaincode process that connects to a Fabric 1.4 peer in development mode, without Docker or TLS.
+pub fn dialing(org: &Organization, peer: &str, name: &str, version: &str) -> Process {
     let process = format!("{name}-{version}.{}", org.domain);
     Process {
         env: environment(&[

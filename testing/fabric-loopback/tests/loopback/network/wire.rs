@@ -1,5 +1,4 @@
-//! Requests to nodes, sent as the host sends them: one HTTP exchange each. Our crates make and read the
-//! messages.
+//! Sends requests to nodes as the host does, with one HTTP exchange each. Our crates encode and decode the messages.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -28,10 +27,10 @@ use fabric_transaction::transaction::assemble;
 
 use super::organization::{entropy, now};
 
-/// Longest time for which a transient failure is retried.
+/// How long a transient failure is retried.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Why a call of a peer failed.
+/// The reason why a call to a peer failed.
 #[derive(Debug)]
 pub enum Fault {
     Call(CallError),
@@ -54,7 +53,7 @@ pub struct Wire {
     pub loopback: Loopback,
     /// TLS roots by domain.
     pub roots: BTreeMap<String, String>,
-    /// Whether nodes speak TLS.
+    /// Whether the nodes use TLS.
     pub tls: bool,
 }
 
@@ -73,7 +72,7 @@ pub fn time() -> Timestamp {
     }
 }
 
-/// Repeats an attempt as long as `verdict` calls its error transient.
+/// Retries `attempt` while `verdict` classifies its error as transient, up to a time limit.
 pub fn retry<T, E: std::fmt::Debug>(
     mut attempt: impl FnMut() -> Result<T, E>,
     verdict: impl Fn(&E) -> Verdict,
@@ -142,13 +141,13 @@ impl Wire {
         grpc::check(response.status, &response.headers, &response.trailers).unwrap();
     }
 
-    // Orderers' administration.
+    // The orderer admin API.
 
     pub fn join(&self, orderer: &str, block: &[u8]) -> Result<Channel, ParticipationError> {
         self.try_join(orderer, block).unwrap()
     }
 
-    /// Asks an orderer to join, which may crash it.
+    /// Asks an orderer to join a channel. Returns the outer error if there is no response, as when the orderer crashes.
     pub fn try_join(
         &self,
         orderer: &str,
@@ -200,14 +199,14 @@ impl Wire {
         proposal::read_answer(&response.body).map_err(Fault::Answer)
     }
 
-    /// A call that ends with the answer of one peer.
+    /// Sends a proposal to one peer and returns the response payload, without submitting a transaction.
     pub fn ask(&self, peer: &str, call: &Call, signer: &Identity) -> Result<Vec<u8>, Fault> {
         let answer = self.propose(peer, &proposal::prepare(call, signer, &stamp()))?;
         let response = proposal::success(&answer).map_err(Fault::Answer)?;
         Ok(response.payload.clone())
     }
 
-    /// A call that may crash the peer. The error is the text of what came instead of an answer.
+    /// Like [`Self::ask`], for a call that may crash the peer. Returns any failure as text.
     pub fn try_ask(&self, peer: &str, call: &Call, signer: &Identity) -> Result<Vec<u8>, String> {
         let prepared = proposal::prepare(call, signer, &stamp());
         let request = self.rpc(peer, Method::ProcessProposal, prepared.body());
@@ -229,7 +228,7 @@ impl Wire {
         proposal::result(&answer).map_err(Fault::Answer)
     }
 
-    /// A transaction from the proposal to the block; gives the chaincode's result.
+    /// Endorses and submits a transaction, waits for the commit, and returns the chaincode's result.
     pub fn transact(
         &self,
         endorsers: &[&str],
@@ -269,7 +268,7 @@ impl Wire {
         commit::check(committed.code).map(|()| endorsed.result)
     }
 
-    /// Submits an envelope and waits for it in a peer's blocks.
+    /// Submits an envelope and waits until it appears in one of the peer's blocks.
     fn submit(
         &self,
         peer: &str,
@@ -287,7 +286,7 @@ impl Wire {
             let waiting = scope.spawn(move || {
                 let mut found = None;
                 let response = http::stream(&request, |body| {
-                    // The newest block is there at once: from now on none is missed.
+                    // The peer sends its newest block immediately. After that, the stream cannot miss a block.
                     let _ = began.send(());
                     for message in grpc::split_frames(body, grpc::MAX_MESSAGE)
                         .unwrap()
@@ -307,7 +306,7 @@ impl Wire {
                 });
                 found.unwrap_or_else(|| panic!("{tx_id} is in no block: {response:?}"))
             });
-            // When the stream ends without a block its thread says why.
+            // If the stream ends without a block, its thread panics with the reason.
             let _ = listening.recv();
             retry(
                 || self.broadcast(orderer, envelope),
@@ -327,7 +326,7 @@ impl Wire {
         broadcast::read(&response.body)
     }
 
-    /// One block, of an orderer or a peer.
+    /// Fetches one block from an orderer or a peer.
     pub fn block(&self, node: &str, channel: &str, seek: Seek, signer: &Identity) -> Block {
         let is_peer = node.starts_with("peer");
         let envelope = deliver::envelope(channel, &seek.info(false), signer, &stamp());

@@ -1,4 +1,4 @@
-//! Addresses of nodes that change while their network lives.
+//! Tests changing the addresses of nodes in a running network.
 
 use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Exec, Failure, Http, Response};
@@ -8,7 +8,7 @@ use fabric_rehearsal::driver::Responder;
 
 use super::*;
 
-/// Nodes whose certificates have a name outside from the beginning on. `published` gives them that address, too.
+/// Returns spec entries for nodes whose certificates include an external name. If `published`, the nodes also use it as their address.
 fn nodes(orderers: u32, published: bool) -> Value {
     let node = |name: String| {
         if published {
@@ -18,39 +18,43 @@ fn nodes(orderers: u32, published: bool) -> Value {
         }
     };
     let all: Vec<Value> = (0..orderers)
-        .map(|it| node(format!("orderer{it}")))
+        .map(|number| node(format!("orderer{number}")))
         .collect();
     let org = json!({"name": "org1", "peers": [node("peer0".to_owned())]});
     json!({"orderers": all, "orgs": [org], "channels": [{"name": "mychannel"}]})
 }
 
-/// Addresses of consenters, endpoints of orderers and anchor peers of the channel.
+/// Returns the channel's consenter addresses, orderer endpoints and anchor peers.
 fn known(ledger: &Ledger) -> [Vec<String>; 3] {
     let root = ledger.chain("mychannel").unwrap().root().clone();
     let model = channel_model("mychannel", &root).unwrap();
     let consenters: Vec<String> = match model.orderer.unwrap().consensus {
         Consensus::Etcdraft { consenters, .. } => consenters
             .iter()
-            .map(|it| format!("{}:{}", it.host, it.port))
+            .map(|consenter| format!("{}:{}", consenter.host, consenter.port))
             .collect(),
         Consensus::Bft { consenters, .. } => consenters
             .iter()
-            .map(|it| format!("{}:{}", it.host, it.port))
+            .map(|consenter| format!("{}:{}", consenter.host, consenter.port))
             .collect(),
         _ => Vec::new(),
     };
     let orgs = &model.organizations;
-    let mut endpoints: Vec<String> = orgs.iter().flat_map(|it| it.endpoints.clone()).collect();
+    let mut endpoints: Vec<String> = orgs.iter().flat_map(|org| org.endpoints.clone()).collect();
     endpoints.sort();
-    let anchors = orgs.iter().flat_map(|it| &it.anchor_peers);
-    let anchors = anchors.map(|it| format!("{}:{}", it.host, it.port));
+    let anchors = orgs.iter().flat_map(|org| &org.anchor_peers);
+    let anchors = anchors.map(|anchor| format!("{}:{}", anchor.host, anchor.port));
     [consenters, endpoints, anchors.collect()]
 }
 
 fn notes(network: &mut Network, ledger: &mut Ledger) -> String {
     let first = "orderer/orderer0.orderer";
     let report = run_operation(network, ledger, "orderer-status", first, &json!({}));
-    report.notes.iter().map(|it| it.message.as_str()).collect()
+    report
+        .notes
+        .iter()
+        .map(|note| note.message.as_str())
+        .collect()
 }
 
 #[test]
@@ -73,12 +77,12 @@ fn channels_learn_addresses_one_orderer_at_a_time() {
         let told = notes(&mut network, &mut ledger);
         told.assert_contains("kubectl chain run address-update");
         let report = update(&mut network, &mut ledger);
-        // Their certificates had the names before, so nobody dials them anew.
+        // The certificates already had the names, so nothing reconnects. The new addresses take effect only after a restart.
         let told = format!("{:?}", report.notes);
         let times = told.matches("only after a restart").count();
         assert_eq!(times, usize::try_from(count).unwrap(), "{told}");
         let wanted: Vec<String> = (0..count)
-            .map(|it| format!("orderer{it}.example:443"))
+            .map(|number| format!("orderer{number}.example:443"))
             .collect();
         let anchors = vec!["peer0.example:443".to_owned()];
         assert_eq!(
@@ -86,7 +90,7 @@ fn channels_learn_addresses_one_orderer_at_a_time() {
             [wanted.clone(), wanted, anchors],
             "{kind:?}"
         );
-        // A block for each orderer, and one for the anchor peer.
+        // Expect one config block for each orderer, and one for the anchor peer.
         let made = u64::from(count) + 1;
         assert_eq!(ledger.blocks(), blocks + made, "{kind:?}");
         assert_eq!(notes(&mut network, &mut ledger), "");
@@ -112,7 +116,7 @@ fn address_update_and_renewal_keep_each_others_state() {
     }
 }
 
-/// Other consenters do not reach the first orderer at its address outside.
+/// A ledger in which the other consenters cannot reach the first orderer at its external address.
 struct Unreachable(Ledger);
 
 impl Responder for Unreachable {
@@ -163,7 +167,7 @@ fn an_orderer_that_others_do_not_reach_is_put_back() {
         text.assert_contains(part);
     }
     let mut after = known(&apart.0);
-    // The order of endpoints means nothing.
+    // The order of endpoints is irrelevant.
     after[1].sort();
     assert_eq!(after, before);
     assert!(network.log.remembered.is_empty());
@@ -186,7 +190,7 @@ fn a_name_that_a_certificate_has_not_is_refused_first() {
     assert_eq!(ledger.blocks(), blocks);
 }
 
-/// Pods that resolve the names below `example`, and reach their port 443.
+/// A ledger whose pods resolve names in the `example` domain and can reach them on port 443.
 pub struct Routes(pub Ledger);
 
 impl Responder for Routes {
@@ -286,7 +290,7 @@ fn a_peer_is_known_by_its_host_once_its_certificate_has_that() {
     }
 }
 
-/// Nodes that answer nothing, in pods that resolve no name.
+/// A responder whose nodes time out and whose pods cannot resolve any name.
 struct Nameless;
 
 impl Responder for Nameless {

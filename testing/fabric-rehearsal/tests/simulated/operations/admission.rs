@@ -1,4 +1,4 @@
-//! A new member never halts a channel whose majority needs its endorsement.
+//! Checks that adding a member never halts a channel, even if the majority policy then needs the new member's endorsement.
 
 use super::members::give_away;
 use super::*;
@@ -200,7 +200,7 @@ fn an_unreachable_member_cannot_complete_its_admission_alone() {
     assert!(commits_alone(&mut parties));
 }
 
-/// Peers that respond from an earlier ledger, until the operation has asked an orderer and then waits.
+/// A network whose peers respond from an outdated ledger until the operation has queried an orderer and then waits.
 struct Lagging {
     earlier: Option<Ledger>,
     current: Ledger,

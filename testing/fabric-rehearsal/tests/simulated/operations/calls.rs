@@ -1,4 +1,4 @@
-//! Calls of a chaincode: which peers endorse them, and that each call runs once.
+//! Tests which peers endorse a chaincode call, and that each call runs exactly once.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ fn a_chaincode_is_called() {
     }
 }
 
-/// What nobody has begun to deploy is not waited for; and what is waited for is said.
+/// The call does not wait for a chaincode whose deployment has not started. When it does wait, it reports why.
 #[test]
 fn a_call_of_a_chaincode_that_is_not_defined_says_so_and_ends_soon() {
     for spec in [raft(), alone()] {
@@ -65,7 +65,7 @@ fn a_call_of_a_chaincode_that_is_not_defined_says_so_and_ends_soon() {
     }
 }
 
-/// Who holds private data is asked, and nobody else: whoever is asked sees what is sent along.
+/// Only the peers that hold the private data get the proposal, because every recipient sees the transient data.
 #[test]
 fn the_user_says_whose_peers_are_asked() {
     let with = |policy: &str| {
@@ -115,8 +115,8 @@ fn the_user_says_whose_peers_are_asked() {
     is_clean(&ledger, "asked both");
 }
 
-/// Whoever adds one and is told that it is done has added one, not two: neither a lost answer nor a run that was killed is
-/// a reason to do it again. What was told to be done may be done once more.
+/// A call that reports success has run exactly once, even after a lost response or a killed process.
+/// After success was reported, the same command starts a new call.
 #[test]
 fn a_call_is_made_once_whatever_is_lost_and_whoever_is_killed() {
     for spec in [raft, alone, bft] {
@@ -145,7 +145,7 @@ fn a_call_is_made_once_whatever_is_lost_and_whoever_is_killed() {
                     sum.to_string(),
                     "{fault:?} at {at}: {told:?}"
                 );
-                // What is remembered meanwhile tells nobody what was called, and afterwards it is forgotten.
+                // The saved state never reveals the call's arguments, and is cleared afterward.
                 let remembered = format!("{:?}", network.log.remembered);
                 remembered.assert_lacks("counter");
                 let left = network.state(BASIC, fabric_service::role::STACK).unwrap();

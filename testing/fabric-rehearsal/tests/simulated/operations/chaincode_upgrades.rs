@@ -1,4 +1,4 @@
-//! A chaincode answers at every step of an upgrade, and only peers with a current ledger are trusted.
+//! Checks that a chaincode stays available at every step of an upgrade, and that only up-to-date peers are trusted.
 
 use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Failure, Http, Response};
@@ -35,12 +35,16 @@ fn finish(network: &mut Network, ledger: &mut Ledger) {
 }
 
 fn servers(network: &Network) -> Vec<&str> {
-    let names = network.of_kind(kind::SERVER).map(|it| it.name.as_str());
-    names.filter_map(|it| it.strip_suffix(".org1")).collect()
+    let names = network
+        .of_kind(kind::SERVER)
+        .map(|server| server.name.as_str());
+    names
+        .filter_map(|name| name.strip_suffix(".org1"))
+        .collect()
 }
 
 fn sequences(ledger: &Ledger) -> Vec<i64> {
-    ledger.audit.raised.keys().map(|it| it.2).collect()
+    ledger.audit.raised.keys().map(|key| key.2).collect()
 }
 
 #[test]
@@ -112,7 +116,7 @@ fn the_old_server_stays_until_another_party_has_approved() {
     assert_eq!(servers(&network), ["basic--b"]);
 }
 
-/// A network in which one peer answers from an earlier state until a time.
+/// A network in which one peer responds from an outdated state until a given time.
 struct CatchingUp {
     current: Ledger,
     earlier: Ledger,
@@ -138,7 +142,7 @@ impl Responder for CatchingUp {
     }
 }
 
-/// A network at sequence 2, in which `peer` has only the first block.
+/// Returns a network at sequence 2 in which `peer` has only the genesis block.
 fn upgraded_with_lagging(peers: u32, peer: &'static str, lag_ms: u64) -> (Network, CatchingUp) {
     let spec = Spec::new(Release::V2_5, Orderers::Raft, &kinds(1, peers));
     let mut network = Network::new(spec).unwrap();

@@ -1,4 +1,4 @@
-//! The hook `connect`: what an application gets, and which keys it never gets.
+//! Tests which files the `connect` hook gives an application, and which keys it withholds.
 
 use chain_plugin_sdk::connect::Answer;
 use chain_rehearsal::TextAssertions as _;
@@ -30,7 +30,7 @@ fn file<'a>(answer: &'a Answer, path: &str) -> &'a str {
     &found.unwrap_or_else(|| panic!("{path} is missing")).text
 }
 
-/// The paths of the files that contain a key. Exactly those files must be private.
+/// Returns the paths of the files that contain a key. Exactly those files must be private.
 fn keys(answer: &Answer) -> Vec<&str> {
     for file in &answer.files {
         assert_eq!(file.private, file.text.contains("PRIVATE KEY"), "{file:?}");

@@ -1,11 +1,11 @@
-//! Chaincode: its package, its definition, and the versions that follow.
+//! Tests chaincode packages, definitions and upgrades.
 
 use std::collections::BTreeSet;
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Whoever makes the package for peers makes it as its servers know it, whatever the user says of it.
+/// The package for peers uses the user's options, so its ID matches the ID that the chaincode servers expect.
 #[test]
 fn a_package_has_the_time_to_dial_that_the_user_says() {
     let mut spec = alone();
@@ -62,7 +62,7 @@ fn another_version_is_the_next_sequence_and_only_once() {
         let table: Value = serde_json::from_str(&report.table).unwrap();
         assert_eq!(table["sequence"], 2, "{}", report.text);
     }
-    let raised: Vec<i64> = ledger.audit.raised.keys().map(|it| it.2).collect();
+    let raised: Vec<i64> = ledger.audit.raised.keys().map(|key| key.2).collect();
     assert_eq!(raised, [1, 2]);
     is_clean(&ledger, "version 2.0");
 }
@@ -74,12 +74,12 @@ fn an_upgrade_is_the_next_sequence() {
     run_operation(&mut network, &mut ledger, "chaincode-upgrade", BASIC, &wish);
     assert_eq!(network.log.amended.len(), 1);
     amended(&mut network, &mut ledger);
-    let raised: Vec<i64> = ledger.audit.raised.keys().map(|it| it.2).collect();
+    let raised: Vec<i64> = ledger.audit.raised.keys().map(|key| key.2).collect();
     assert_eq!(raised, [1, 2]);
     is_clean(&ledger, "upgraded");
 }
 
-/// Organisations agree on collections as on all else of a definition; the package has the indexes.
+/// Collections are part of the definition that organizations approve. Indexes are part of the package.
 #[test]
 fn collections_are_of_the_definition_and_indexes_of_the_package() {
     let with = |most: u32, fields: &str| {
@@ -103,18 +103,18 @@ fn collections_are_of_the_definition_and_indexes_of_the_package() {
         .collect()
     };
     let packages = |ledger: &Ledger| -> BTreeSet<String> {
-        let all = ledger.peers.values().flat_map(|it| it.installed.keys());
+        let all = ledger.peers.values().flat_map(|peer| peer.installed.keys());
         all.cloned().collect()
     };
     let (first, none) = (packages(&ledger), json!({}));
-    // Another definition.
+    // Changing a collection creates a new definition.
     network.change(&with(2, "price")).unwrap();
     run_operation(&mut network, &mut ledger, "chaincode-deploy", BASIC, &none);
     assert_eq!(
         (raised(&ledger), packages(&ledger)),
         (vec![1, 2], first.clone())
     );
-    // Another package, which is approved under the same definition.
+    // Changing an index creates a new package, which is approved under the same definition.
     network.change(&with(2, "bid")).unwrap();
     for _ in 0..2 {
         run_operation(&mut network, &mut ledger, "chaincode-deploy", BASIC, &none);
@@ -122,7 +122,7 @@ fn collections_are_of_the_definition_and_indexes_of_the_package() {
         assert_ne!(packages(&ledger), first);
     }
     is_clean(&ledger, "collections");
-    // None may go.
+    // A collection cannot be removed.
     network.change(&kinds(1, 1)).unwrap();
     let gone = attempt(&mut network, &mut ledger, "chaincode-deploy", BASIC, &none);
     let text = format!("{:?}", gone.unwrap_err());

@@ -1,11 +1,11 @@
-//! One fault at each request: what is wished for comes about all the same.
+//! Injects a fault at each request and checks that operations still reach the desired state.
 
 use super::*;
 
-/// Operations in a row, with the args of each.
+/// A sequence of operations, each with its subject and arguments.
 type Steps<'a> = &'a [(&'a str, &'a str, Value)];
 
-/// One fault at each request of each operation in a row: it ends well, and after it is run again all is as without faults.
+/// Runs `before`, then injects a fault at each request of each of `steps`. After a rerun, the state must be the same as without faults.
 fn stands(spec: Spec, before: Steps<'_>, steps: Steps<'_>) {
     let mut network = Network::new(spec).unwrap();
     let mut ledger = Ledger::new(&network).unwrap();

@@ -1,4 +1,5 @@
-//! From 1.4 to 2.5: Kafka gives way to Raft, orderers leave the system channel, and chaincodes run on until they get a definition.
+//! Tests the upgrade from Fabric 1.4 to 2.5. Raft replaces Kafka, orderers leave the system channel, and legacy chaincodes keep running
+//! until they get a definition.
 
 use chain_rehearsal::Blob;
 use chain_rehearsal::TextAssertions as _;
@@ -98,7 +99,7 @@ fn orderers_leave_the_system_channel_and_channels_learn_the_new_lifecycle() {
     assert_eq!(network.log.amended, std::slice::from_ref(&args));
 
     replaced(&mut network, &mut ledger, Release::V2_5);
-    // What is still there of 1.4 ends before another step.
+    // The upgrade to 2.5 must finish before the next upgrade can start.
     let why = fails(
         &mut network,
         &mut ledger,
@@ -193,7 +194,7 @@ fn a_chaincode_of_1_4_can_be_called_in_2_5_and_keeps_the_chain_from_3_1() {
     assert!(network.log.amended.is_empty());
 }
 
-/// Orderers keep the metrics of a channel that they have left.
+/// Orderers keep reporting metrics for a channel that they have left.
 #[test]
 fn the_system_channel_is_shown_in_1_4_alone() {
     let (mut network, mut ledger) = brought_up(old(Orderers::Raft, &json!({})));

@@ -12,12 +12,12 @@ pub const ORDERER0: &str = "orderer/orderer0.orderer";
 pub const ORDERER1: &str = "orderer/orderer1.orderer";
 pub const PEER: &str = "peer/peer0.org1";
 
-/// Three Raft orderers, and two organizations with one peer each.
+/// Returns a spec with three Raft orderers, and two organizations with one peer each.
 pub fn small() -> Spec {
     Spec::new(Release::V2_5, Orderers::Raft, &kinds(3, 1))
 }
 
-/// The ids of all orderers and peers except the `stopped` ones.
+/// Returns the IDs of all orderers and peers except those in `stopped`.
 pub fn running(ledger: &Ledger, stopped: &[&str]) -> Vec<String> {
     let ids = ledger.orderers.keys().chain(ledger.peers.keys());
     ids.filter(|id| !stopped.contains(&id.as_str()))
@@ -25,7 +25,7 @@ pub fn running(ledger: &Ledger, stopped: &[&str]) -> Vec<String> {
         .collect()
 }
 
-/// The notes of the hook while the `stopped` nodes have no pod.
+/// Runs the `health` hook while the `stopped` nodes have no pod, and returns its notes.
 pub fn health(network: &mut Network, ledger: &mut Ledger, stopped: &[&str]) -> Vec<Diagnostic> {
     let args = json!({"running": running(ledger, stopped)});
     run_operation(network, ledger, "health", "chain", &args).notes
@@ -44,13 +44,13 @@ pub fn assert_error(notes: &[Diagnostic], text: &str, command: &str) -> bool {
     note.code == PERMANENT
 }
 
-/// Makes one block without a peer: a config update.
+/// Adds one block through a config update, which needs no peer.
 pub fn make_block(network: &mut Network, ledger: &mut Ledger, seconds: u32) {
     let args = json!({"batchTimeout": format!("{seconds}s")});
     run_operation(network, ledger, "channel-update", CHANNEL, &args);
 }
 
-/// A network after the restore of a backup in which [`PEER`] has 6 blocks and the orderers have 4.
+/// Returns a network restored from a backup in which [`PEER`] has 6 blocks and the orderers have 4.
 pub fn restored() -> (Network, Ledger) {
     let (mut network, mut ledger) = brought_up(small());
     let earlier = ledger.clone();
@@ -258,7 +258,7 @@ fn a_consenter_without_a_node_is_reported_until_it_is_removed() {
     assert_eq!(health(&mut network, &mut ledger, &[orderer]), []);
 }
 
-/// Two parties that each have one organization with an orderer and a peer, and the nodes of both.
+/// Returns two parties, each with one organization that has orderers and a peer, and a ledger with the nodes of both.
 pub fn two_parties(orderers: [u32; 2]) -> ([Network; 2], Ledger) {
     let org = |name: &str, orderers: u32| json!({"name": name, "ordering": true, "orderers": orderers, "peers": 1});
     let kinds = json!({

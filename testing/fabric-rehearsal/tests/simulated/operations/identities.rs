@@ -1,4 +1,4 @@
-//! Revoking identities: every channel of the organisation refuses them, those that are made later too.
+//! Tests revocation. Every channel of the organization rejects a revoked identity, including channels that are created later.
 
 use chain_rehearsal::Blob;
 use chain_rehearsal::TextAssertions as _;
@@ -19,7 +19,7 @@ fn certificate(network: &Network, subject: &str) -> String {
     facts["certificate"].as_str().unwrap().to_owned()
 }
 
-/// What a channel says to messages of a user of `org1`.
+/// Verifies a user of `org1` against the MSPs of a channel.
 fn said(network: &Network, ledger: &Ledger, channel: &str, user: &str) -> Result<(), String> {
     let identity = SerializedIdentity {
         mspid: "Org1MSP".to_owned(),
@@ -55,14 +55,14 @@ fn who_is_revoked_is_refused_in_every_channel_and_in_later_ones() {
     is_clean(&ledger, "revoked");
 }
 
-/// What a peer is asked outside of channels it judges by its own folder `msp`.
+/// A peer authorizes requests outside of channels with its local `msp` folder.
 #[test]
 fn peers_have_the_list_in_their_own_folder_where_that_is_wanted() {
     let list = |network: &Network| {
         let containers = pod::containers(network, "peer/peer0.org1").unwrap();
         let path = "/etc/hyperledger/id/msp/crls/crl.pem";
         let found = containers["peer"].files.get(path).cloned();
-        found.map(|it| String::from_utf8(it).unwrap())
+        found.map(|bytes| String::from_utf8(bytes).unwrap())
     };
     let who = json!({"name": "User1@org1"});
     let mut spec = alone();

@@ -1,19 +1,19 @@
-//! Adding and removing organisations, orderers and other parties.
+//! Tests adding and removing organizations, orderers and other parties.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Gives everything of some organisations to another party; what they publish stays known.
+/// Marks `orgs` and all their subjects as owned by another party. Their published facts remain available.
 pub fn give_away(network: &mut Network, orgs: &[&str]) {
     let away: Vec<String> = network
         .topology
         .subjects
         .iter()
-        .filter(|it| {
-            let org = it.parent.as_deref().unwrap_or(&it.id);
-            orgs.contains(&org) || orgs.contains(&it.id.as_str())
+        .filter(|subject| {
+            let org = subject.parent.as_deref().unwrap_or(&subject.id);
+            orgs.contains(&org) || orgs.contains(&subject.id.as_str())
         })
-        .map(|it| it.id.clone())
+        .map(|subject| subject.id.clone())
         .collect();
     for subject in &mut network.topology.subjects {
         subject.foreign = away.contains(&subject.id);
@@ -36,7 +36,13 @@ fn what_another_party_must_approve_is_told_by_name() {
     let notes: Vec<String> = report
         .notes
         .iter()
-        .map(|it| format!("{} | {}", it.message, it.hint.clone().unwrap_or_default()))
+        .map(|note| {
+            format!(
+                "{} | {}",
+                note.message,
+                note.hint.clone().unwrap_or_default()
+            )
+        })
         .collect();
     assert_eq!(notes.len(), 1, "{notes:?}");
     assert!(
@@ -75,9 +81,12 @@ fn what_is_added_later_takes_part() {
         assert_eq!(consenters.len(), 4, "{name}");
         let in_it = |all: &std::collections::BTreeMap<String, String>| all.contains_key(name);
         let orderers = ledger.orderers.values();
-        assert_eq!(orderers.filter(|it| in_it(&it.channels)).count(), 4);
+        assert_eq!(
+            orderers.filter(|orderer| in_it(&orderer.channels)).count(),
+            4
+        );
         let peers = ledger.peers.values();
-        assert_eq!(peers.filter(|it| in_it(&it.channels)).count(), members);
+        assert_eq!(peers.filter(|peer| in_it(&peer.channels)).count(), members);
     }
     let (before, blocks) = (ledger.summary(), ledger.blocks());
     run_operation(&mut network, &mut ledger, "bring-up", "chain", &none);
@@ -105,17 +114,20 @@ fn who_is_removed_is_out_of_everything() {
         &org,
     );
     let chain = ledger.chain("mychannel").unwrap();
-    let msps: Vec<&str> = chain.members.iter().map(|it| it.msp_id.as_str()).collect();
+    let msps: Vec<&str> = chain
+        .members
+        .iter()
+        .map(|member| member.msp_id.as_str())
+        .collect();
     assert_eq!(msps, ["Org1MSP", "OrdererMSP"], "{}", report.text);
     is_clean(&ledger, "an organisation");
 }
 
-/// Who comes to a channel of others, and has no orderer to ask, joins it, is told what is missing, and goes on when it is a
-/// member.
+/// A new party without orderers joins another party's channel, sees which step is missing, and continues once it is a member.
 #[test]
 fn a_party_without_orderers_waits_for_its_membership() {
     let one = json!({"orderers": 1, "orgs": 1, "peers": 1, "channels": [{"name": "mychannel"}]});
-    // Where others dial its peer is in the peer's certificate.
+    // The peer's certificate includes the external name that other parties dial.
     let peers = json!([{"name": "peer0", "sans": ["peer0.example"]}]);
     let both = json!({"orgs": [{"name": "org1"}, {"name": "org2", "peers": peers}]});
     let none = json!({});
@@ -139,7 +151,12 @@ fn a_party_without_orderers_waits_for_its_membership() {
     let report = run_operation(&mut second, &mut ledger, "bring-up", "chain", &none);
     assert!(report.notes.is_empty(), "{:?}", report.notes);
     let chain = ledger.chain("mychannel").unwrap();
-    assert!(chain.members.iter().any(|it| it.msp_id == "Org2MSP"));
+    assert!(
+        chain
+            .members
+            .iter()
+            .any(|member| member.msp_id == "Org2MSP")
+    );
     let mut peers = ledger.peers.values();
-    assert!(peers.all(|it| it.channels.contains_key("mychannel")));
+    assert!(peers.all(|peer| peer.channels.contains_key("mychannel")));
 }

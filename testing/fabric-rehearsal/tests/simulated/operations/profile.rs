@@ -1,4 +1,4 @@
-//! The connection profile: what a client finds there is what nodes serve, and it holds no key.
+//! Tests that the connection profile matches what the nodes serve and contains no private key.
 
 use chain_rehearsal::TextAssertions as _;
 use fabric_identity::certificate::Certificate;
@@ -8,7 +8,7 @@ use super::*;
 
 const PROFILE: &str = "connection-profile";
 
-/// The profile of an organisation, and its text.
+/// Returns an organization's connection profile, both parsed and as text.
 fn profile(network: &mut Network, ledger: &mut Ledger, org: &str, args: &Value) -> (Value, String) {
     let report = run_operation(network, ledger, PROFILE, org, args);
     assert_eq!(report.files.len(), 1);
@@ -21,7 +21,7 @@ fn keys(of: &Value) -> Vec<&str> {
     all.keys().map(String::as_str).collect()
 }
 
-/// Gives every node of a kind an address outside, by its name.
+/// Gives every node of a kind an external address based on its name.
 fn expose(network: &mut Network, of_kind: &str) {
     for subject in &mut network.topology.subjects {
         if subject.kind == of_kind {
@@ -50,8 +50,8 @@ fn it_names_nodes_as_their_certificates_do_and_whom_to_trust() {
                 .topology
                 .subjects
                 .iter()
-                .filter(|it| it.kind == of_kind)
-                .map(|it| it.name.clone())
+                .filter(|subject| subject.kind == of_kind)
+                .map(|subject| subject.name.clone())
                 .collect();
             all.sort();
             all
@@ -74,12 +74,12 @@ fn it_names_nodes_as_their_certificates_do_and_whom_to_trust() {
                 assert!(served.covers(host), "{name}: {host}");
                 assert_eq!(node["url"], format!("grpcs://{host}:{port}"));
                 let subjects = &network.topology.subjects;
-                let org = subjects.iter().find(|it| it.id == id).unwrap();
+                let org = subjects.iter().find(|subject| subject.id == id).unwrap();
                 let trusted = facts(org.parent.as_deref().unwrap());
                 assert_eq!(node["tlsCACerts"]["pem"], trusted["tlsCaCertificate"]);
             }
         }
-        // Its own CA server alone: those of others register nobody of it.
+        // The profile lists only the organization's own CA, because other CAs cannot register its users.
         let authorities = &profile["certificateAuthorities"];
         assert_eq!(keys(authorities), ["ca.org1"]);
         assert_eq!(authorities["ca.org1"]["url"], "https://ca.org1:7054");
@@ -88,7 +88,7 @@ fn it_names_nodes_as_their_certificates_do_and_whom_to_trust() {
     }
 }
 
-/// What is refused, and how that is mended.
+/// Runs the operation, expects it to fail, and returns the error message and hint.
 fn refused(network: &mut Network, ledger: &mut Ledger, org: &str, args: &Value) -> String {
     let ended = attempt(network, ledger, PROFILE, org, args);
     let fault = ended.unwrap_err();

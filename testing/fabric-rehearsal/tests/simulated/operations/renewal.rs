@@ -1,4 +1,4 @@
-//! `cert-renew`, and the rollout that follows it when all certificates have expired.
+//! Tests `cert-renew`, and the rollout that follows it when all certificates have expired.
 
 use fabric_service::role;
 
@@ -65,7 +65,10 @@ fn one_step_renews_everything_that_the_arguments_name() {
         "user/Admin@org1:cert",
         "server/basic.org1:tls-cert",
     ] {
-        assert!(items.iter().any(|it| it == item), "{item}: {items:?}");
+        assert!(
+            items.iter().any(|listed| listed == item),
+            "{item}: {items:?}"
+        );
     }
     let one = json!({"org": "org2", "only": ["peer0"]});
     assert_eq!(
@@ -150,7 +153,7 @@ fn a_network_recovers_after_all_certificates_have_expired() {
         }
         // The last two restarts have a quorum, and wait for a leader.
         assert!(warned.ends_with(&[true, false, false]), "{warned:?}");
-        // The channel keeps the expired certificates of its consenters, which is no error.
+        // The channel configuration keeps the consenters' expired certificates. That is not an error.
         run_operation(&mut network, &mut ledger, "bring-up", "chain", &none);
     }
 }

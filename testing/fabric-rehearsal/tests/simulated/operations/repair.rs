@@ -279,7 +279,7 @@ fn other_parties_sign_both_changes_of_the_consenters() {
 #[test]
 fn a_removed_orderer_that_comes_back_with_its_old_volume_joins_from_the_newest_config() {
     let (mut network, mut ledger) = brought_up(small());
-    // It is down during its removal, so it keeps a ledger in which it is a consenter.
+    // The orderer is down during its removal, so its ledger still lists it as a consenter.
     ledger.isolate(ORDERER1);
     ledger.stop(ORDERER1);
     run_operation(

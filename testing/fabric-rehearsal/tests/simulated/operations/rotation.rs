@@ -1,4 +1,4 @@
-//! The keys, plans and channel updates of `rotate`.
+//! Tests the keys, plans and channel updates of `rotate`.
 
 use fabric_identity::certificate::Certificate;
 use fabric_service::role;

@@ -13,7 +13,7 @@ const OF_ALPHA: [&str; 2] = ["org/orderer", "org/org1"];
 const BETAS_PEER: &str = "peer/peer0.org2";
 const BETAS_ORDERER: &str = "orderer/orderer0.ordb";
 
-/// Alpha has the orderers and org1, and beta has org2.
+/// Returns two parties: alpha owns the orderers and org1, and beta owns org2.
 fn parties(orderers: u32) -> (Network, Network, Ledger) {
     parties_with(Release::V2_5, Orderers::Raft, orderers)
 }
@@ -176,7 +176,7 @@ fn submit(alpha: &mut Network, ledger: &mut Ledger, pending: &Report) {
     .unwrap();
 }
 
-/// Adds an orderer of beta to alpha's ordering service.
+/// Adds one of beta's orderers to alpha's ordering service.
 fn shared_ordering(
     release: Release,
     consensus: Orderers,

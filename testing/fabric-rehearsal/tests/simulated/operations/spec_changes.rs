@@ -24,7 +24,7 @@ fn text(notes: &[Diagnostic]) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// A patch for the chaincode `basic`.
+/// Returns a spec patch for the chaincode `basic`.
 fn basic(mut entry: Value) -> Value {
     entry["name"] = json!("basic");
     entry["image"] = json!("registry.example/basic:1.0");

@@ -1,4 +1,4 @@
-//! The hook `test` commits exactly when applications can, and `health` agrees with it.
+//! Checks that the `test` hook commits a transaction if and only if applications can, and that `health` agrees.
 
 use chain_plugin_sdk::test_transaction::Commit;
 use chain_rehearsal::{Severity, TextAssertions as _};

@@ -1,4 +1,4 @@
-//! From one release to the next, and from Raft to BFT.
+//! Tests release upgrades and the migration from Raft to BFT.
 
 use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Failure, Http, Response};
@@ -9,7 +9,7 @@ use fabric_transaction::grpc::Method;
 
 use super::*;
 
-/// Replaces the programs of all nodes, as the host does for another release.
+/// Switches all nodes to `release`, as the host does when it replaces their images.
 pub fn replaced(network: &mut Network, ledger: &mut Ledger, release: Release) {
     release.name().clone_into(&mut network.topology.release);
     ledger.release = release;
@@ -42,7 +42,7 @@ fn channels_are_raised_when_all_nodes_run_the_release_and_not_before() {
     is_clean(&ledger, "upgraded");
 }
 
-/// Who does not answer may run any release.
+/// The release of a node that does not respond is unknown.
 #[test]
 fn a_node_that_does_not_tell_its_version_is_not_said_to_be_old() {
     let (mut network, mut ledger) = brought_up(alone());
@@ -119,7 +119,7 @@ fn raft_becomes_bft_with_the_same_consenters_and_leaves_maintenance() {
     is_clean(&ledger, "BFT");
 }
 
-/// The last orderer delivers no block, so nobody knows whether it has the newest.
+/// A ledger in which the last orderer delivers no blocks, so its height is unknown.
 struct Behind(Ledger);
 
 impl Responder for Behind {
@@ -142,7 +142,7 @@ impl Responder for Behind {
     }
 }
 
-/// One that started with BFT and an older block would wait for it by Raft, which nobody speaks any more.
+/// An orderer that restarts with BFT but lacks the migration block would wait for it over Raft, which no other orderer still runs.
 #[test]
 fn orderers_start_with_bft_when_each_has_the_block_that_says_so() {
     let spec = Spec::new(Release::V3_1, Orderers::Raft, &kinds(4, 1));

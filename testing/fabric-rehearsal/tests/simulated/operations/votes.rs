@@ -42,7 +42,7 @@ fn an_added_orderer_votes_until_orderer_remove_has_run() {
         );
         amended(&mut network, &mut ledger);
         let added = format!("orderer/orderer{founders}.orderer");
-        // The host asks about a node that a rollback or an amendment removes as a subject without a workload.
+        // If a rollback or an amendment removes a node, the host passes that node to the hook as a subject without a workload.
         let answers = |network: &Network, ledger: &mut Ledger| {
             let mut removing = network.clone();
             let mut subjects = removing.topology.subjects.iter_mut();

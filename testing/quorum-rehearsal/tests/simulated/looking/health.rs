@@ -1,4 +1,4 @@
-//! The hook `health`, and the operation that it names for a chain in long rounds.
+//! Tests the `health` hook, and the operation that it recommends for a chain that is stuck in long rounds.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ fn notes(network: &mut Network) -> (Vec<Diagnostic>, usize) {
     (report.notes, end.sent)
 }
 
-/// Each error as `code: message => hint`.
+/// Returns each error as `code: message => hint`.
 fn errors(network: &mut Network) -> Vec<String> {
     let notes = notes(network).0.into_iter();
     let errors = notes.filter(|note| note.severity == Severity::Error);
@@ -163,7 +163,7 @@ fn a_validator_without_a_node_is_an_error_unless_it_takes_part() {
     );
     open.external.insert(STRANGER.to_owned());
     (0..5).for_each(|_| open.sleep(1000));
-    // It proposes blocks, but no node lists its key among its peers.
+    // The validator proposes blocks, but no node lists its key as a peer.
     let codes = notes(&mut open).0.into_iter().map(|note| note.code);
     assert_eq!(codes.collect::<Vec<_>>(), ["no-connection"]);
 }

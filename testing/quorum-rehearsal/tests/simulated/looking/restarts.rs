@@ -19,7 +19,7 @@ fn hook(network: &mut Network, name: &'static str, node: &str) -> Result<Report,
     }
 }
 
-/// The warnings of the check, or its error, and the seconds that it took.
+/// Runs the health check, and returns its warnings or error, and its duration in seconds.
 fn gate(network: &mut Network) -> (Result<Vec<String>, String>, u64) {
     let start = network.now_ms;
     let report = hook(network, "catch-up", RESTARTED);
@@ -40,7 +40,7 @@ fn a_validator_with_all_blocks_passes_only_after_it_has_proposed_one() {
     assert!((7..12).contains(&seconds), "{seconds}");
 }
 
-/// The addresses of these validators have one order as bytes and another as checksummed text.
+/// The addresses of these validators sort differently as bytes than as checksummed text.
 #[test]
 fn a_validator_that_disagrees_on_the_proposer_order_stops_the_restarts() {
     let mut network = Network::voting("qbft", 4, 4);

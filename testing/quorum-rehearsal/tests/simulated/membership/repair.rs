@@ -1,4 +1,4 @@
-//! The hooks `repair` of Raft and of the client.
+//! Tests the `repair` hooks of the Raft and client plugins.
 
 use std::collections::BTreeMap;
 
