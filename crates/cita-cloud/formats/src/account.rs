@@ -1,7 +1,7 @@
-//! An SM2 account: the identity of a node, and of the super admin.
+//! SM2 accounts, which identify nodes and the super admin.
 //!
-//! The key is the scalar itself, 32 random bytes on the curve sm2p256v1; the address is derived
-//! from the uncompressed public key without its leading `04` (vector `identity`).
+//! The private key is a random 32-byte scalar on the curve sm2p256v1. The address is derived from the uncompressed public key without
+//! its `04` prefix (test vector `identity`).
 
 use core::fmt;
 
@@ -13,37 +13,32 @@ use zeroize::Zeroizing;
 use crate::address::Address;
 use crate::entropy::{EntropyError, EntropySource, draw};
 
-/// The order of sm2p256v1 minus one. A valid scalar on the curve, but SM2 signing divides by
-/// `1 + d`, so this key could never sign.
+/// The order of sm2p256v1 minus one. It is a valid scalar, but it cannot sign, because SM2 signing divides by `1 + d`.
 const ORDER_MINUS_ONE: [u8; 32] = [
     0xff, 0xff, 0xff, 0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
     0x72, 0x03, 0xdf, 0x6b, 0x21, 0xc6, 0x05, 0x2b, 0x53, 0xbb, 0xf4, 0x09, 0x39, 0xd5, 0x41, 0x22,
 ];
 
-/// A scalar that is no SM2 private key.
+/// The error for a scalar that is not a valid SM2 private key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("invalid SM2 private key: the scalar is zero or too large")]
 pub struct InvalidPrivateKey;
 
-/// An SM2 key pair. The private half is wiped on drop and never shown by `Debug`.
+/// An SM2 key pair. The private key is zeroized on drop and redacted in `Debug` output.
 pub struct Account {
     private: Zeroizing<[u8; 32]>,
     public: [u8; 64],
 }
 
 impl Account {
-    /// Makes an account from entropy: 32 bytes a draw, until they are a valid scalar.
+    /// Generates an account, drawing 32 bytes at a time until they form a valid scalar.
     ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for, or no valid scalar at all.
+    /// Fails if the source returns the wrong number of bytes or never yields a valid scalar.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         draw(entropy, |scalar| Self::from_private(scalar).ok())
     }
 
-    /// The account of a known scalar (32 bytes, big-endian).
-    ///
-    /// # Errors
-    /// When the scalar is zero, the curve's order minus one, or larger.
+    /// Creates an account from a 32-byte big-endian scalar. Fails if the scalar is zero, or at least the curve's order minus one.
     pub fn from_private(scalar: &[u8; 32]) -> Result<Self, InvalidPrivateKey> {
         if *scalar == ORDER_MINUS_ONE {
             return Err(InvalidPrivateKey);
@@ -60,19 +55,19 @@ impl Account {
         })
     }
 
-    /// The private scalar, 32 bytes big-endian.
+    /// Returns the private scalar as 32 big-endian bytes.
     #[must_use]
     pub fn private(&self) -> &[u8; 32] {
         &self.private
     }
 
-    /// The public key, 64 bytes: X || Y, the uncompressed point without its leading `04`.
+    /// Returns the public key as X || Y, which is the uncompressed point without its `04` prefix.
     #[must_use]
     pub const fn public(&self) -> &[u8; 64] {
         &self.public
     }
 
-    /// The address, `0x` and 40 hex digits when displayed.
+    /// Returns the address, which displays as `0x` and 40 hex digits.
     #[must_use]
     pub fn address(&self) -> Address {
         Address::of_sm2_public_key(&self.public)

@@ -1,8 +1,7 @@
-//! The address of an account: 20 bytes, written as `0x` and 40 lower-case hex digits.
+//! Account addresses: 20 bytes, written as `0x` and 40 lowercase hex digits.
 //!
-//! The services cut the first two characters off without looking at them and decode the rest as it
-//! stands, so an address without `0x` silently becomes another one and a trailing newline ends the
-//! controller. Only a parsed [`Address`] is ever rendered here.
+//! The services drop the first two characters unchecked and decode the rest without trimming. A missing `0x` therefore silently changes
+//! the address, and a trailing newline crashes the controller. To prevent both, this crate renders only parsed [`Address`] values.
 
 use core::fmt;
 use core::str::FromStr;
@@ -10,18 +9,19 @@ use core::str::FromStr;
 use sm3::{Digest, Sm3};
 use thiserror::Error;
 
-/// The address of an account, validator or super admin. `Display` gives the exact content of the
-/// file `node_address`: `0x` and 40 lower-case hex digits, no newline.
+/// The address of an account, validator or super admin.
+///
+/// `Display` writes the exact content of the `node_address` file: `0x` and 40 lowercase hex digits, without a newline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address([u8; 20]);
 
-/// A text that is no address.
+/// The error for a string that is not a valid address.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("address {0:?} is invalid: expected 0x followed by 40 hex digits")]
 pub struct AddressError(String);
 
 impl Address {
-    /// The address of an SM2 public key (64 bytes X || Y): the last 20 bytes of its SM3 hash.
+    /// Derives the address of an SM2 public key (X || Y) as the last 20 bytes of its SM3 hash.
     #[must_use]
     pub fn of_sm2_public_key(public: &[u8; 64]) -> Self {
         let hash: [u8; 32] = Sm3::digest(public).into();
@@ -30,7 +30,7 @@ impl Address {
         Self(address)
     }
 
-    /// The 20 bytes.
+    /// Returns the raw bytes of the address.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 20] {
         &self.0
@@ -40,7 +40,7 @@ impl Address {
 impl FromStr for Address {
     type Err = AddressError;
 
-    /// Reads `0x` and 40 hex digits of either case; white space around it is refused.
+    /// Parses `0x` and 40 hex digits of either case. Rejects surrounding whitespace.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let refused = || AddressError(text.to_owned());
         let digits = text.strip_prefix("0x").ok_or_else(refused)?;

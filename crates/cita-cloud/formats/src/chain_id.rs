@@ -1,4 +1,4 @@
-//! The chain id of `init_sys_config.toml`: 32 bytes, written as `0x` and 64 hex digits.
+//! The chain ID in `init_sys_config.toml`: 32 bytes, written as `0x` and 64 hex digits.
 
 use core::fmt;
 use core::str::FromStr;
@@ -6,30 +6,30 @@ use core::str::FromStr;
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
-/// A chain id; `Display` gives `0x` and 64 lower-case hex digits.
+/// A chain ID, which displays as `0x` and 64 lowercase hex digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ChainId([u8; 32]);
 
 impl ChainId {
-    /// The constant that the original tool writes for every chain: the number one. A transaction
-    /// names the id and nothing else of its chain, so prefer [`ChainId::of_name`] where nothing
-    /// asks for this value.
+    /// The chain ID 1, which `runner_k8s` writes for every chain.
+    ///
+    /// Only the ID ties a transaction to its chain, so prefer [`ChainId::of_name`] unless you need this exact value.
     pub const SEED: Self = Self(one());
 
-    /// SHA-256 of the chain's name, as the tool writes since 2021-04-16.
+    /// Derives the ID as the SHA-256 hash of the chain's name, as `runner_k8s` has done since 2021-04-16.
     #[must_use]
     pub fn of_name(chain_name: &str) -> Self {
         Self(Sha256::digest(chain_name).into())
     }
 
-    /// The 32 bytes.
+    /// Returns the raw bytes of the ID.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
 }
 
-/// A text that is no chain id.
+/// The error for a string that is not a valid chain ID.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("invalid chain ID {0:?}: expected 0x followed by 64 hex digits")]
 pub struct ChainIdError(String);
@@ -37,8 +37,7 @@ pub struct ChainIdError(String);
 impl FromStr for ChainId {
     type Err = ChainIdError;
 
-    /// Reads `0x` and 64 hex digits of either case. Without `0x` the controller would cut two digits
-    /// off and go on with another id.
+    /// Parses `0x` and 64 hex digits of either case. Without the prefix, the controller would drop two digits and use the wrong ID.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let refused = || ChainIdError(text.to_owned());
         let digits = text.strip_prefix("0x").ok_or_else(refused)?;
@@ -74,7 +73,7 @@ mod tests {
                 ChainId::of_name(name).to_string(),
                 text(&case, "runner_k8s_v5")
             );
-            // cloud-config, two generations later: not offered, but the hash must agree.
+            // This is the ID that `cloud-config` derives two generations later. `ChainId` does not offer it, but the hash must match.
             assert_eq!(
                 hex::encode(sm3::Sm3::digest(name)),
                 text(&case, "cloud_config")

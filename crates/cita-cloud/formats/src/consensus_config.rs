@@ -1,4 +1,4 @@
-//! `consensus-config.toml`: where the neighbours are, and which node this is.
+//! Renders `consensus-config.toml`, which holds the node's index and the ports of the services that consensus calls.
 
 use crate::service::Service;
 
@@ -9,8 +9,8 @@ pub struct ConsensusConfig {
     pub network_port: u16,
     /// gRPC port of the controller.
     pub controller_port: u16,
-    /// Index of the node, from 0 and without gaps: raft id is one more, node 0 is the hard-wired
-    /// first leader, and voters are the ids up to the number of validators.
+    /// The zero-based index of the node. Indexes must have no gaps, because the voters are the Raft IDs from 1 to the number of
+    /// validators. A node's Raft ID is its index plus one. Node 0 is hard-coded as the first leader.
     pub node_id: u32,
 }
 
@@ -18,7 +18,7 @@ impl ConsensusConfig {
     /// The name of the file.
     pub const FILE_NAME: &str = "consensus-config.toml";
 
-    /// The configuration of a node, with the fixed ports.
+    /// Creates the configuration of a node, with the standard ports.
     #[must_use]
     pub const fn new(node_id: u32) -> Self {
         Self {
@@ -28,7 +28,7 @@ impl ConsensusConfig {
         }
     }
 
-    /// The text of the file, byte for byte as the original writes it.
+    /// Renders the file, byte for byte as `runner_k8s` writes it.
     #[must_use]
     pub fn render(&self) -> String {
         format!(

@@ -1,27 +1,23 @@
-//! `controller-config.toml`: where the other five services are.
+//! Renders `controller-config.toml`, which holds the ports of the other five services.
 
 use thiserror::Error;
 
 use crate::service::Service;
 
-/// The only `block_delay_number` with which this generation makes blocks.
+/// The only `block_delay_number` with which this generation produces blocks.
 ///
-/// With any other value `d` the controller computes `height - d - 1`, which underflows for heights
-/// up to `d`: block 1 is never made, and a release build says nothing about it. Entered the source
-/// on 2021-03-30 and is still in v6.0.0.
+/// With any other value `d`, the controller computes `height - d - 1`, which underflows for heights up to `d`. Block 1 is then never
+/// produced, and a release build logs no error. The bug was introduced on 2021-03-30 and still exists in v6.0.0.
 pub const BLOCK_DELAY_NUMBER: u32 = 0;
 
-/// A chain with this delay would stay at height 0.
+/// The error for a block delay that would keep the chain at height 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error(
     "block delay number {0} would keep the chain at height 0: this controller requires {BLOCK_DELAY_NUMBER}"
 )]
 pub struct BlockDelayError(pub u32);
 
-/// Checks what a user asked for against [`BLOCK_DELAY_NUMBER`], which gives the reason.
-///
-/// # Errors
-/// For every number but 0.
+/// Rejects any block delay other than 0. See [`BLOCK_DELAY_NUMBER`] for the reason.
 pub const fn check_block_delay_number(number: u32) -> Result<(), BlockDelayError> {
     if number == BLOCK_DELAY_NUMBER {
         Ok(())
@@ -39,7 +35,7 @@ pub struct ControllerConfig {
     pub consensus_port: u16,
     /// gRPC port of the storage service.
     pub storage_port: u16,
-    /// gRPC port of the kms.
+    /// gRPC port of the KMS.
     pub kms_port: u16,
     /// gRPC port of the executor.
     pub executor_port: u16,
@@ -51,7 +47,7 @@ impl ControllerConfig {
     /// The name of the file.
     pub const FILE_NAME: &str = "controller-config.toml";
 
-    /// The text of the file, byte for byte as the original writes it.
+    /// Renders the file, byte for byte as `runner_k8s` writes it.
     #[must_use]
     pub fn render(&self) -> String {
         format!(
@@ -68,7 +64,7 @@ impl ControllerConfig {
 }
 
 impl Default for ControllerConfig {
-    /// The fixed ports and no delay.
+    /// Returns the standard ports and a block delay of 0.
     fn default() -> Self {
         Self {
             network_port: Service::Network.grpc_port(),

@@ -1,7 +1,7 @@
 //! The genesis block: `genesis.toml` and the hash of block 0.
 //!
-//! All nodes of a chain need the same two values: one millisecond of difference makes another chain.
-//! The hash formula was compared with a live node.
+//! All nodes of a chain need the same timestamp and previous hash. A difference of one millisecond results in a different chain.
+//! The hash formula was verified against a live node.
 
 use sm3::{Digest, Sm3};
 
@@ -10,9 +10,9 @@ use crate::protobuf::{BlockHeader, Message as _};
 /// The content of `genesis.toml`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Genesis {
-    /// When the chain was created, in milliseconds since 1970.
+    /// The Unix time at which the chain was created, in milliseconds.
     pub timestamp_ms: u64,
-    /// Hash of the block before; zeros.
+    /// The hash of the previous block, which is all zeros for a new chain.
     pub prevhash: [u8; 32],
 }
 
@@ -20,7 +20,7 @@ impl Genesis {
     /// The name of the file.
     pub const FILE_NAME: &str = "genesis.toml";
 
-    /// The genesis of a new chain.
+    /// Creates the genesis block of a new chain.
     #[must_use]
     pub const fn new(timestamp_ms: u64) -> Self {
         Self {
@@ -29,8 +29,8 @@ impl Genesis {
         }
     }
 
-    /// Reads the hash of the block before: `0x` and 64 hex digits. Without `0x` the controller would
-    /// cut two digits off, and the chain would be another one.
+    /// Parses a `prevhash` value: `0x` and 64 hex digits.
+    /// Without the prefix, the controller would drop two digits and start a different chain.
     #[must_use]
     pub fn parse_prevhash(text: &str) -> Option<[u8; 32]> {
         let mut hash = [0; 32];
@@ -38,13 +38,13 @@ impl Genesis {
         Some(hash)
     }
 
-    /// The hash of block 0 as it is written: `0x` and 64 hex digits.
+    /// Returns the hash of block 0 as `0x` and 64 hex digits.
     #[must_use]
     pub fn block_hash_text(&self) -> String {
         format!("0x{}", hex::encode(self.block_hash_sm()))
     }
 
-    /// The text of the file, byte for byte as the original writes it.
+    /// Renders the file, byte for byte as `runner_k8s` writes it.
     #[must_use]
     pub fn render(&self) -> String {
         format!(
@@ -54,7 +54,7 @@ impl Genesis {
         )
     }
 
-    /// The header of block 0 in protobuf. The transactions root and the proposer are 32 zero bytes.
+    /// Encodes the header of block 0 in protobuf. The transactions root and the proposer are 32 zero bytes.
     #[must_use]
     pub fn encoded_header(&self) -> Vec<u8> {
         let header = BlockHeader {
@@ -66,7 +66,7 @@ impl Genesis {
         header.encode_to_vec()
     }
 
-    /// The hash of block 0 in a chain of the sm family: SM3 of the header.
+    /// Returns the hash of block 0 for the `sm` crypto family, which is the SM3 hash of the header.
     #[must_use]
     pub fn block_hash_sm(&self) -> [u8; 32] {
         Sm3::digest(self.encoded_header()).into()
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn vector_golden_files() {
-        // The vectors of local clusters have a marker in place of the current time.
+        // The test vectors for local clusters contain a placeholder for the current time.
         let genesis = Genesis::new(1_618_560_000_000);
         for golden in golden_files(Genesis::FILE_NAME) {
             let expected = golden.text.replace("<now in ms>", "1618560000000");

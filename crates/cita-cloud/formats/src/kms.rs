@@ -1,11 +1,11 @@
-//! The password of a kms and what it protects: the private keys in `kms.db`.
+//! The KMS password, and the encryption of the private keys in `kms.db`.
 //!
-//! Family sm: SM3 and SM4 in CFB mode with 128-bit feedback. Family eth: Keccak-256 and AES-128 in
-//! counter mode, and `BLAKE2b` for the key of v4.0.0. The key comes from the password alone,
-//! so one password always gives one key and one initial vector, and nothing authenticates the
-//! result: a wrong generation decrypts to a wrong scalar without any error. [`Password::opens`]
-//! notices that. Source: `kms_sm` v4.0.0 and v5.0.0 (vector
-//! `kms_private_key_encryption`).
+//! The `sm` family uses SM3, and SM4 in CFB mode with 128-bit feedback. The `eth` family uses Keccak-256 and AES-128 in counter mode,
+//! and derives the key with `BLAKE2b` in v4.0.0.
+//!
+//! The key and the initialization vector depend only on the password, and the ciphertext is not authenticated. Decrypting with the
+//! wrong generation therefore silently yields a wrong scalar, which [`Password::opens`] detects.
+//! Source: `kms_sm` v4.0.0 and v5.0.0 (test vector `kms_private_key_encryption`).
 
 use core::fmt;
 
@@ -20,44 +20,42 @@ use zeroize::Zeroizing;
 use crate::account::Account;
 use crate::v6::Family;
 
-/// What the kms appends to the password before it hashes it.
+/// The salt that the KMS appends to the password before hashing.
 const SALT: &str = "Matthew 5-13";
 
-/// Which kms reads the database; the file is the same, the key that encrypts it is not.
+/// The KMS generation that reads the database. Generations share the file format but derive different encryption keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Generation {
-    /// `kms_sm` before 2021-05-06, v4.0.0 among them: the key is SM3 of the password.
+    /// `kms_sm` before 2021-05-06, including v4.0.0. The key is the SM3 hash of the password.
     V4,
-    /// `kms_sm` v5.0.0 to v6.4.x: the key is the stored hash itself.
+    /// `kms_sm` v5.0.0 to v6.4.x. The key is the stored password hash itself.
     V5,
 }
 
-/// A password that cannot be used.
+/// The reason why a password is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum PasswordError {
-    /// Nothing is left when white space at the end is removed.
+    /// The password is empty after trailing whitespace is removed.
     #[error("the KMS password is empty")]
     Empty,
-    /// It begins with white space.
+    /// The password starts with whitespace.
     #[error(
         "the KMS password begins with whitespace, which the KMS rejects as a password mismatch"
     )]
     LeadingWhitespace,
 }
 
-/// The password of a kms. Wiped on drop and never shown by `Debug`.
+/// A KMS password. It is zeroized on drop and redacted in `Debug` output.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password(Zeroizing<String>);
 
 impl Password {
-    /// Takes the text of a key file or an option.
+    /// Parses a password from a key file or an option.
     ///
-    /// White space at the end is removed, as the kms does: a file made with `echo` ends in a
-    /// newline. White space at the beginning is refused: the kms keeps it, so that a password that
-    /// is typed elsewhere without it does not match.
+    /// Trailing whitespace is removed, as the KMS does, because a file written with `echo` ends in a newline.
     ///
-    /// # Errors
-    /// When the password is empty or begins with white space.
+    /// Fails if the password is empty or starts with whitespace. The KMS keeps leading whitespace, so the same password typed without
+    /// it would not match.
     pub fn parse(text: &str) -> Result<Self, PasswordError> {
         let password = text.trim_end();
         if password.is_empty() {
@@ -69,13 +67,13 @@ impl Password {
         Ok(Self(Zeroizing::new(password.to_owned())))
     }
 
-    /// The password: what belongs in the `key_file` of the kms, without newline.
+    /// Returns the password, without a newline, as the content of the KMS's `key_file`.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The column `config.password`: SM3 of the password and the salt.
+    /// Returns the value of the `config.password` column: the SM3 hash of the password and the salt.
     #[must_use]
     pub fn stored_hash(&self) -> [u8; 32] {
         Sm3::new()
@@ -85,7 +83,7 @@ impl Password {
             .into()
     }
 
-    /// The column `account.privkey`: the private scalar, encrypted.
+    /// Encrypts a private scalar for the `account.privkey` column.
     #[must_use]
     pub fn encrypt(&self, generation: Generation, private: &[u8; 32]) -> [u8; 32] {
         let [key, iv] = halves(&self.derived(generation));
@@ -94,7 +92,7 @@ impl Password {
         bytes
     }
 
-    /// The private scalar of a column `account.privkey`.
+    /// Decrypts the private scalar in an `account.privkey` column.
     #[must_use]
     pub fn decrypt(&self, generation: Generation, encrypted: &[u8; 32]) -> Zeroizing<[u8; 32]> {
         let [key, iv] = halves(&self.derived(generation));
@@ -103,14 +101,14 @@ impl Password {
         bytes
     }
 
-    /// The column `config.password` of either family.
+    /// Like [`stored_hash`](Self::stored_hash), for either crypto family.
     #[must_use]
     pub fn stored_hash_of(&self, family: Family) -> [u8; 32] {
         let salted = Zeroizing::new([self.0.as_str(), SALT].concat());
         family.hash(salted.as_bytes())
     }
 
-    /// As [`encrypt`](Self::encrypt), for either family.
+    /// Like [`encrypt`](Self::encrypt), for either crypto family.
     #[must_use]
     pub fn encrypt_of(
         &self,
@@ -124,7 +122,7 @@ impl Password {
         }
     }
 
-    /// As [`decrypt`](Self::decrypt), for either family.
+    /// Like [`decrypt`](Self::decrypt), for either crypto family.
     #[must_use]
     pub fn decrypt_of(
         &self,
@@ -139,7 +137,7 @@ impl Password {
         }
     }
 
-    /// AES-128 in counter mode; the counter has all 128 bits of the initial vector.
+    /// Applies AES-128 in counter mode, using the whole 128-bit initialization vector as the counter.
     fn aes_ctr(&self, generation: Generation, bytes: &[u8; 32]) -> [u8; 32] {
         let mut derived = Zeroizing::new([0; 32]);
         match generation {
@@ -157,16 +155,15 @@ impl Password {
         output
     }
 
-    /// Whether an account of a `kms.db` decrypts, in this generation, to the key of its own public
-    /// half. The services never check: they sign with the wrong key (vector
-    /// `kms_cross_generation`).
+    /// Returns whether `encrypted` decrypts, under `generation`, to the private key that matches `public`.
+    /// The services never check this, and would sign with the wrong key (test vector `kms_cross_generation`).
     #[must_use]
     pub fn opens(&self, generation: Generation, encrypted: &[u8; 32], public: &[u8; 64]) -> bool {
         Account::from_private(&self.decrypt(generation, encrypted))
             .is_ok_and(|account| account.public() == public)
     }
 
-    /// 32 bytes: the SM4 key and the initial vector.
+    /// Derives the SM4 key and the initialization vector, 16 bytes each.
     fn derived(&self, generation: Generation) -> Zeroizing<[u8; 32]> {
         Zeroizing::new(match generation {
             Generation::V4 => Sm3::digest(self.0.as_bytes()).into(),
@@ -194,7 +191,7 @@ mod tests {
     use super::*;
     use crate::vectors::{bytes, cases, text};
 
-    /// Also the empty password of the vectors, which [`Password::parse`] refuses.
+    /// Creates a password without validation. The test vectors include an empty password, which [`Password::parse`] rejects.
     fn unchecked(password: &str) -> Password {
         Password(Zeroizing::new(password.to_owned()))
     }

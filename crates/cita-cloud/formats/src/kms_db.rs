@@ -1,8 +1,7 @@
-//! `kms.db`: the database from which a kms reads its password check and the keys of a node.
+//! Reads and writes `kms.db`, the database in which the KMS stores its password hash and a node's keys.
 //!
-//! Two tables, with the statements of `kms_sm` v4.0.0 itself, and one account, key id 1, as
-//! `kms create` leaves it in a new database. The kms goes on writing to the file when more accounts
-//! are made (vector `kms_db_schema`).
+//! A new database has two tables, defined by the same statements as in `kms_sm` v4.0.0, and one account with key ID 1, just as after
+//! `kms create`. The KMS writes to the file when it creates more accounts (test vector `kms_db_schema`).
 
 use thiserror::Error;
 
@@ -17,16 +16,16 @@ use crate::v6::Family;
 /// The name of the file.
 pub const FILE_NAME: &str = "kms.db";
 
-/// Key id of the account in a new database.
+/// The key ID of the account in a new database.
 pub const KEY_ID: i64 = 1;
 
-/// Content of the file `key_id`: no newline, which the controller would not trim.
+/// The content of the `key_id` file. It has no newline, because the controller would not trim it.
 pub const KEY_ID_FILE: &str = "1";
 
-/// What `kms create` puts in the column `description`.
+/// The value that `kms create` writes to the `description` column.
 const DESCRIPTION: &str = "create by cmd";
 
-/// The statements as `SQLite` keeps them: those of the program, without `if not exists`.
+/// The KMS's own statement in the form that `SQLite` stores, without `if not exists`.
 const CONFIG_SQL: &str = "CREATE TABLE config (
              id integer primary key,
              password BLOB,
@@ -39,10 +38,9 @@ const ACCOUNT_SQL: &str = "CREATE TABLE account (
              description TEXT
          )";
 
-/// The bytes of a new `kms.db` with one account. Same arguments, same bytes.
+/// Renders a new `kms.db` with one account. The output is deterministic.
 ///
-/// # Errors
-/// None in practice: rows of fixed size always fit. The type is that of the writer.
+/// This never fails in practice, because the fixed-size rows always fit on a page.
 pub fn render(
     password: &Password,
     generation: Generation,
@@ -57,11 +55,9 @@ pub fn render(
     )
 }
 
-/// As [`render`], for a key of either family. The family stands in the column `config_type`, and a
-/// kms of the other one refuses the file.
+/// Like [`render`], for a key of either crypto family.
 ///
-/// # Errors
-/// As [`render`].
+/// The `config_type` column records the family, and a KMS of the other family rejects the file.
 pub fn render_of(
     family: Family,
     password: &Password,
@@ -98,31 +94,29 @@ pub fn render_of(
     ])
 }
 
-/// A `kms.db` that cannot be taken over.
+/// The reason why an existing `kms.db` cannot be imported.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KmsDbError {
-    /// Other bytes, or a database of something else.
+    /// The file is not a `SQLite` database, or lacks the KMS tables.
     #[error("the file is not a KMS database")]
     NoDatabase,
-    /// It was made by a kms of another family.
+    /// A KMS of another crypto family created the database.
     #[error("the database uses the crypto family {0}, but this KMS uses {1}")]
     Family(String, Family),
-    /// The password is another one.
+    /// The password is wrong.
     #[error("the password does not open the database")]
     Password,
-    /// Each generation derives the key of the database otherwise.
+    /// Another KMS generation, which derives a different encryption key, created the database.
     #[error("the database is from another release, so this KMS would sign with the wrong key")]
     Generation,
-    /// There is no key with this number.
+    /// The database has no key with this ID.
     #[error("the database has no key {0}")]
     NoKey(i64),
 }
 
-/// Opens the key `key_id` in a `kms.db` that somebody made, as a kms of this family and generation
-/// would: the scalar, 32 bytes big-endian.
+/// Decrypts the key `key_id` in an existing `kms.db` and returns its 32-byte big-endian scalar.
 ///
-/// # Errors
-/// When that kms would refuse it, or would use another key than the one that was made.
+/// Fails if a KMS of this family and generation would reject the file or would decrypt the wrong key.
 pub fn open(
     file: &[u8],
     family: Family,
@@ -175,7 +169,7 @@ mod tests {
         render(&password(), Generation::V4, &account()).unwrap()
     }
 
-    /// A file of its own for each test, removed at its end.
+    /// A temporary file for one test, which is removed on drop.
     struct File(PathBuf);
 
     impl File {
@@ -208,7 +202,7 @@ mod tests {
             .unwrap()
     }
 
-    /// What the kms itself does: its statements, on a new file.
+    /// Creates a database by running the same SQL statements as the KMS.
     fn written_by_sqlite(file: &File) {
         let connection = Connection::open(&file.0).unwrap();
         for sql in [CONFIG_SQL, ACCOUNT_SQL] {
@@ -236,7 +230,7 @@ mod tests {
         let made = std::fs::read(&file.0).unwrap();
         let opened = |password: &str, generation, key| {
             let password = Password::parse(password).unwrap();
-            open(&made, Family::Sm, &password, generation, key).map(|it| *it)
+            open(&made, Family::Sm, &password, generation, key).map(|scalar| *scalar)
         };
         let private = *account().private();
         assert_eq!(opened("123456", Generation::V4, 1), Ok(private));
@@ -306,11 +300,11 @@ mod tests {
         let written = bytes();
         assert_eq!(written.len(), 3 * 4096);
         assert_eq!(expected.len(), written.len());
-        // The version of SQLite that wrote the file last.
+        // Ignore the version of SQLite that last wrote the file.
         expected[96..100].copy_from_slice(&written[96..100]);
         assert_eq!(expected[..100], written[..100], "header");
         assert_eq!(expected[4096..], written[4096..], "tables");
-        // Page 1: only free space may differ, where SQLite leaves what it wrote first.
+        // On page 1 only the free space may differ, because SQLite leaves stale data there.
         let start = usize::from(u16::from_be_bytes([written[105], written[106]]));
         let pointers_end = 100 + 8 + 2 * 2;
         assert_eq!(expected[100..pointers_end], written[100..pointers_end]);

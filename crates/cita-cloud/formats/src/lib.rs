@@ -1,13 +1,11 @@
 //! File formats of the CITA-Cloud v4.0.0 family, as pure functions.
 //!
-//! Nothing here reads a clock, a file or a random generator: entropy and time are handed in by the
-//! caller, and the same input always gives the same bytes. That makes every format testable against
-//! published vectors, natively, although the plugins that use it run as WebAssembly guests.
+//! This crate never reads a clock, a file or a random generator. The caller provides entropy and time, so the output is deterministic.
+//! Every format can therefore be tested natively against published test vectors, although the plugins run as WebAssembly guests.
 //!
-//! One module per noun: the account and its `kms.db`, the network key, the Syncthing identity and
-//! configuration, the genesis block, and one file for each configuration file of a service. "The
-//! original" in comments is `runner_k8s`, the tool of CITA-Cloud whose files are reproduced.
-//! "Vectors" are the entries of `tests/fixtures/cita-cloud/vectors.json`.
+//! Each module covers one format: the account and its `kms.db`, the network key, the Syncthing identity and configuration, the genesis
+//! block, and each service's configuration file. The output reproduces the files of `runner_k8s`, CITA-Cloud's original deployment
+//! tool. The test vectors are in `tests/fixtures/cita-cloud/vectors.json`.
 
 pub use plugin_entropy as entropy;
 

@@ -1,29 +1,29 @@
 //! `<service>-log4rs.yaml`: the log configuration of a service.
 //!
-//! A rolling file `logs/<service>-service.log` of 50 MB, five old ones kept compressed. The
-//! appender `stdout` is always declared but, as in the original, not used unless asked for; without
-//! it a service says next to nothing to `kubectl logs`.
+//! Each service logs to `logs/<service>-service.log`, which rotates at 50 MB and keeps five compressed archives.
+//! The `stdout` appender is always declared but, as in `runner_k8s`, used only on request. Without it, `kubectl logs` shows almost
+//! nothing.
 
 use crate::service::Service;
 
-/// The most detailed messages that are logged.
+/// The most verbose level that is logged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum LogLevel {
     /// Errors only.
     Error,
-    /// And warnings.
+    /// Errors and warnings.
     Warn,
-    /// And information; the original's level.
+    /// Errors, warnings and informational messages. `runner_k8s` uses this level.
     #[default]
     Info,
-    /// And debug messages.
+    /// All messages except traces.
     Debug,
-    /// Everything.
+    /// All messages.
     Trace,
 }
 
 impl LogLevel {
-    /// All levels, from the quietest.
+    /// All levels, from least to most verbose.
     pub const ALL: [Self; 5] = [
         Self::Error,
         Self::Warn,
@@ -32,7 +32,7 @@ impl LogLevel {
         Self::Trace,
     ];
 
-    /// The level as log4rs spells it.
+    /// Returns the name of the level in log4rs.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -45,13 +45,13 @@ impl LogLevel {
     }
 }
 
-/// The name of the file: `<service>-log4rs.yaml`.
+/// Returns the file name, `<service>-log4rs.yaml`.
 #[must_use]
 pub fn file_name(service: Service) -> String {
     format!("{}-log4rs.yaml", service.name())
 }
 
-/// The text of the file; with `stdout` the root logger writes to the container's output as well.
+/// Renders the file. If `stdout` is set, the root logger also writes to the container's standard output.
 #[must_use]
 pub fn render(service: Service, level: LogLevel, stdout: bool) -> String {
     let name = service.name();
@@ -93,7 +93,7 @@ mod tests {
         serde_yaml::from_str(&render(service, level, stdout)).unwrap()
     }
 
-    /// The golden form is given for network; others differ by the name in the two paths.
+    /// Returns the expected configuration of a service. The test vector covers only `network`; other services differ in two paths.
     fn golden(service: Service) -> Value {
         let golden = vector("golden_log4rs")["network"].to_string();
         let path = format!("logs/{}-service", service.name());

@@ -5,18 +5,19 @@ use core::fmt::Write as _;
 /// The peer-to-peer port (TCP) inside a pod.
 pub const P2P_PORT: u16 = 40000;
 
-/// Another node of the chain, as text: it stands in the files of all other nodes.
+/// A node's pre-rendered peer entry, which appears in the file of every other node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
-    /// As the original writes it.
+    /// The entry as a `[[peers]]` table, as `runner_k8s` writes it.
     table: String,
-    /// The same as one line of a list.
+    /// The entry as one line of an inline array.
     line: String,
 }
 
 impl Peer {
-    /// The node at a name or address, the key `ip` of the file, and a port (TCP). A name is looked
-    /// up once, at start, and only the first answer is used; one that does not resolve ends the service.
+    /// Creates the entry for a node at a host name or IP address and a TCP port.
+    ///
+    /// The service resolves a host name once at startup and uses only the first result. It exits if the name does not resolve.
     #[must_use]
     pub fn new(ip: &str, port: u16) -> Self {
         let mut name = String::new();
@@ -27,7 +28,7 @@ impl Peer {
         }
     }
 
-    /// Its line in [`NetworkConfig::render_lines`], without the end.
+    /// Returns the peer's line in [`NetworkConfig::render_lines`], without the newline.
     #[must_use]
     pub fn line(&self) -> &str {
         &self.line
@@ -37,11 +38,11 @@ impl Peer {
 /// The content of `network-config.toml`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkConfig<'a> {
-    /// Whether sessions are encrypted. v5.0.0 ends without this key; v4.0.0 has none, and encrypts.
+    /// Whether sessions are encrypted. v5.0.0 exits if this key is missing. v4.0.0 has no such key and always encrypts.
     pub enable_tls: Option<bool>,
     /// The port to listen on, normally [`P2P_PORT`].
     pub port: u16,
-    /// All OTHER nodes, in node order.
+    /// All nodes except this one, in node order.
     pub peers: Vec<&'a Peer>,
 }
 
@@ -49,8 +50,8 @@ impl NetworkConfig<'_> {
     /// The name of the file.
     pub const FILE_NAME: &'static str = "network-config.toml";
 
-    /// The text of the file, byte for byte as the original writes it. The key `peers` is there even
-    /// when the node is alone: without it the service ends with `missing field peers`.
+    /// Renders the file, byte for byte as `runner_k8s` writes it.
+    /// The `peers` key is present even if it is empty, because the service otherwise exits with `missing field peers`.
     #[must_use]
     pub fn render(&self) -> String {
         let mut text = self.head();
@@ -61,7 +62,7 @@ impl NetworkConfig<'_> {
         text
     }
 
-    /// The same values with one line for each peer, so that leaving a line out leaves that peer out.
+    /// Renders the same values with one line per peer, so that removing a line removes that peer.
     #[must_use]
     pub fn render_lines(&self) -> String {
         let mut text = self.head() + "peers = [\n";
@@ -77,7 +78,7 @@ impl NetworkConfig<'_> {
     }
 }
 
-/// Appends a TOML basic string, so that no name can end it early.
+/// Appends `value` as an escaped TOML basic string.
 fn push_basic_string(text: &mut String, value: &str) {
     text.push('"');
     for c in value.chars() {

@@ -1,8 +1,7 @@
-//! The network key: the secret of a node in `network_p2p`'s encrypted sessions.
+//! The network key, with which a node encrypts its `network_p2p` sessions.
 //!
-//! The file named by `network run -k`: `0x` and the 64 hex digits of a secp256k1 secret. Peers do
-//! not pin it. Without `0x` the first two digits would be cut off and the service ends with
-//! `SecretGenerationFailed`.
+//! `network run -k` reads the key from a file that holds `0x` and the 64 hex digits of a secp256k1 secret. Peers do not pin the key.
+//! Without the prefix, the service drops the first two digits and exits with `SecretGenerationFailed`.
 
 use core::fmt;
 
@@ -12,22 +11,21 @@ use zeroize::Zeroizing;
 
 use crate::entropy::{EntropyError, EntropySource, draw};
 
-/// A secp256k1 secret, wiped on drop and never shown by `Debug`.
+/// A secp256k1 secret. It is zeroized on drop and redacted in `Debug` output.
 pub struct NetworkKey(SecretKey);
 
 impl NetworkKey {
-    /// Makes a key from entropy: 32 bytes a draw, until they are a valid secret.
+    /// Generates a key, drawing 32 bytes at a time until they form a valid secret.
     ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for, or no valid secret at all.
+    /// Fails if the source returns the wrong number of bytes or never yields a valid secret.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         draw(entropy, |secret: &[u8; 32]| {
             SecretKey::from_slice(secret).ok().map(Self)
         })
     }
 
-    /// Reads a key file that is there already: `0x` and 64 hex digits. None when it is something else, which the service would
-    /// not start with.
+    /// Parses an existing key file: `0x` and 64 hex digits. Returns `None` for any other content, with which the service would not
+    /// start.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let mut secret = Zeroizing::new([0; 32]);
@@ -36,7 +34,7 @@ impl NetworkKey {
         SecretKey::from_slice(secret.as_slice()).ok().map(Self)
     }
 
-    /// The content of the key file, without newline.
+    /// Renders the key file, without a newline.
     #[must_use]
     pub fn render(&self) -> Zeroizing<String> {
         let secret = Zeroizing::new(self.0.to_bytes());
@@ -44,8 +42,8 @@ impl NetworkKey {
         Zeroizing::new(["0x", digits.as_str()].concat())
     }
 
-    /// The public key by which other nodes see this one in a session: the compressed point, 66 hex
-    /// digits. No service reads it; it tells sessions apart, and shows that the secret exists.
+    /// Returns the public key that other nodes see in a session, as a compressed point of 66 hex digits.
+    /// No service reads this value. It identifies sessions and shows that the secret exists.
     #[must_use]
     pub fn public_key(&self) -> String {
         hex::encode(self.0.public_key().to_sec1_point(true).as_bytes())
@@ -62,7 +60,7 @@ impl fmt::Debug for NetworkKey {
 mod tests {
     use super::*;
 
-    /// The order of secp256k1; a secret is below it and not zero.
+    /// The order of secp256k1. A valid secret is nonzero and less than the order.
     const ORDER: [u8; 32] = [
         0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
         0xfe, 0xba, 0xae, 0xdc, 0xe6, 0xaf, 0x48, 0xa0, 0x3b, 0xbf, 0xd2, 0x5e, 0x8c, 0xd0, 0x36,

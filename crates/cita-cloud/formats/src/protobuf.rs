@@ -7,7 +7,7 @@ pub use prost::Message;
 /// The height of a block.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct BlockNumber {
-    /// The height.
+    /// The block height.
     #[prost(uint64, tag = "1")]
     pub block_number: u64,
 }
@@ -15,7 +15,7 @@ pub struct BlockNumber {
 /// The hash of a block or transaction.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Hash {
-    /// The hash.
+    /// The raw bytes of the hash.
     #[prost(bytes = "vec", tag = "1")]
     pub hash: Vec<u8>,
 }
@@ -40,10 +40,10 @@ pub struct BlockHeader {
 /// A block without the content of its transactions.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct CompactBlock {
-    /// The header.
+    /// The block header.
     #[prost(message, optional, tag = "2")]
     pub header: Option<BlockHeader>,
-    /// The transactions.
+    /// The block's transactions.
     #[prost(message, optional, tag = "3")]
     pub body: Option<CompactBlockBody>,
 }
@@ -51,7 +51,7 @@ pub struct CompactBlock {
 /// The transactions of a [`CompactBlock`].
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct CompactBlockBody {
-    /// Their hashes, in order.
+    /// The transaction hashes, in order.
     #[prost(bytes = "vec", repeated, tag = "1")]
     pub tx_hashes: Vec<Vec<u8>>,
 }
@@ -59,7 +59,7 @@ pub struct CompactBlockBody {
 /// The settings of a chain, as `GetSystemConfig` returns them.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct SystemConfig {
-    /// The version of transactions.
+    /// The transaction format version.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// The chain ID that transactions must contain.
@@ -132,7 +132,7 @@ impl SystemConfig {
 /// A change of one setting. The super admin signs the hash of its encoding.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct UtxoTransaction {
-    /// The version of transactions.
+    /// The transaction format version.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// The hash of the last transaction that changed the setting.
@@ -141,7 +141,7 @@ pub struct UtxoTransaction {
     /// The new value.
     #[prost(bytes = "vec", tag = "3")]
     pub output: Vec<u8>,
-    /// The number of the setting.
+    /// The lock ID, which identifies the setting.
     #[prost(uint64, tag = "4")]
     pub lock_id: u64,
 }
@@ -149,7 +149,7 @@ pub struct UtxoTransaction {
 /// A signature and its signer.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Witness {
-    /// The signature.
+    /// The signature of the transaction hash.
     #[prost(bytes = "vec", tag = "1")]
     pub signature: Vec<u8>,
     /// The address of the signer.
@@ -160,7 +160,7 @@ pub struct Witness {
 /// A signed change of one setting.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct UnverifiedUtxoTransaction {
-    /// The change.
+    /// The change that the witnesses signed.
     #[prost(message, optional, tag = "1")]
     pub transaction: Option<UtxoTransaction>,
     /// The hash of the encoded change.
@@ -174,7 +174,7 @@ pub struct UnverifiedUtxoTransaction {
 /// An application's transaction, without data. The sender signs the hash of its encoding.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Transaction {
-    /// The version of transactions.
+    /// The transaction format version.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// The address of the recipient.
@@ -200,7 +200,7 @@ pub struct Transaction {
 /// A signed transaction of an application.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct UnverifiedTransaction {
-    /// The transaction.
+    /// The transaction that the witness signed.
     #[prost(message, optional, tag = "1")]
     pub transaction: Option<Transaction>,
     /// The hash of the encoded transaction.

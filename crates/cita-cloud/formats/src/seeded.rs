@@ -1,14 +1,15 @@
-//! Random bytes out of a seed, for what is made where no host gives entropy: SHA-256 over the seed and a counter.
+//! Derives pseudorandom bytes from a seed, for calls in which the host provides no entropy. Each block is SHA-256 of the seed and a
+//! counter.
 
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-/// A source that gives the same bytes for the same seed. The seed has 32 random bytes and is used once.
+/// Returns a deterministic entropy source. `seed` must have at least 32 random bytes and must be used only once.
 pub fn source(seed: &[u8]) -> impl FnMut(u32) -> Vec<u8> + use<> {
     let seed = Zeroizing::new(seed.to_vec());
     let mut counter = 0_u64;
     move |length| {
-        // A short seed would make a weak key: whoever draws is told that there is nothing.
+        // A short seed would produce a weak key. Return no bytes, so that the caller fails.
         if seed.len() < 32 {
             return Vec::new();
         }

@@ -1,24 +1,24 @@
-//! The six microservices of a node and what is fixed about each: its name and its gRPC port.
+//! The six microservices of a node, with their fixed names and gRPC ports.
 
-/// One of the six services; a chain has exactly one of each in every node.
+/// A microservice. Every node runs exactly one of each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Service {
-    /// Peer-to-peer messages.
+    /// Exchanges peer-to-peer messages.
     Network,
-    /// Order of blocks.
+    /// Orders blocks.
     Consensus,
-    /// Execution of transactions.
+    /// Executes transactions.
     Executor,
-    /// The database.
+    /// Stores the chain's data.
     Storage,
-    /// The chain itself and its RPC.
+    /// Manages the chain and serves its RPC API.
     Controller,
-    /// Hashing, keys and signatures.
+    /// Provides hashing, keys and signatures.
     Kms,
 }
 
 impl Service {
-    /// All six, in the order of the original's container list.
+    /// All six services, in the order in which `runner_k8s` lists their containers.
     pub const ALL: [Self; 6] = [
         Self::Network,
         Self::Consensus,
@@ -28,7 +28,7 @@ impl Service {
         Self::Kms,
     ];
 
-    /// The name, which is also the name of its binary, container and files.
+    /// Returns the service's name, which also names its binary, container and files.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -41,7 +41,7 @@ impl Service {
         }
     }
 
-    /// The gRPC port (TCP) on which the other services of the node expect it.
+    /// Returns the TCP port on which the node's other services expect this service's gRPC API.
     #[must_use]
     pub const fn grpc_port(self) -> u16 {
         match self {

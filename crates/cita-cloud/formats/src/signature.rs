@@ -1,8 +1,7 @@
-//! Signatures of transactions, as the kms of a chain makes and checks them.
+//! Transaction signatures, in the format that a chain's KMS creates and verifies.
 //!
-//! sm: SM2 with the usual identifier, r || s || public key, 128 bytes. eth: r || s || recovery id,
-//! 65 bytes. What is signed is the hash of the transaction. Nonces are those of RFC 6979, so the
-//! same hash always has the same signature.
+//! The `sm` family uses SM2 with the default identifier and encodes r || s || public key (128 bytes). The `eth` family encodes r || s
+//! || recovery ID (65 bytes). Both sign the transaction hash. Nonces follow RFC 6979, so signatures are deterministic.
 
 use k256::ecdsa::SigningKey as EthKey;
 use k256::elliptic_curve::sec1::ToSec1Point;
@@ -12,10 +11,10 @@ use sm2::dsa::signature::Signer as _;
 use crate::account::Account;
 use crate::v6::Family;
 
-/// The identifier with which every SM2 signature of CITA-Cloud is made.
+/// The distinguishing identifier that CITA-Cloud uses for all SM2 signatures.
 const SM2_ID: &str = "1234567812345678";
 
-/// Signs the hash of a transaction with a scalar (32 bytes, big-endian); none when that is no key.
+/// Signs a transaction hash with a 32-byte big-endian scalar. Returns `None` if the scalar is not a valid key.
 #[must_use]
 pub fn sign(family: Family, private: &[u8; 32], hash: &[u8; 32]) -> Option<Vec<u8>> {
     match family {
@@ -37,7 +36,7 @@ pub fn sign(family: Family, private: &[u8; 32], hash: &[u8; 32]) -> Option<Vec<u
     }
 }
 
-/// The public key of a scalar, X || Y; none when that is no key.
+/// Returns the public key of a scalar as X || Y, or `None` if the scalar is not a valid key.
 #[must_use]
 pub fn public_key(family: Family, private: &[u8; 32]) -> Option<[u8; 64]> {
     match family {
@@ -45,19 +44,19 @@ pub fn public_key(family: Family, private: &[u8; 32]) -> Option<[u8; 64]> {
         Family::Eth => {
             let key = k256::SecretKey::from_slice(private).ok()?;
             let point = key.public_key().to_sec1_point(false);
-            // Without the 04 that marks an uncompressed point.
+            // Drop the `04` prefix that marks an uncompressed point.
             point.as_bytes().last_chunk().copied()
         }
     }
 }
 
-/// The address of a scalar; none when that is no key.
+/// Returns the address of a scalar, or `None` if the scalar is not a valid key.
 #[must_use]
 pub fn address(family: Family, private: &[u8; 32]) -> Option<[u8; 20]> {
     Some(address_of_public(family, &public_key(family, private)?))
 }
 
-/// The address of a public key.
+/// Returns the address of a public key.
 #[must_use]
 pub fn address_of_public(family: Family, public: &[u8; 64]) -> [u8; 20] {
     family

@@ -1,8 +1,7 @@
-//! A writer of small `SQLite` 3 database files, and a reader of them.
+//! Reads and writes small `SQLite` 3 database files.
 //!
-//! Every table is one leaf page of 4096 bytes, which is all that a fresh `kms.db` needs. The result
-//! is a complete database that `SQLite` opens, checks and goes on writing to. Same tables, same
-//! bytes.
+//! The writer puts each table on one 4096-byte leaf page, which is enough for a new `kms.db`. Its output is deterministic, and is a
+//! complete database that `SQLite` can open, verify and modify.
 //! Format: <https://www.sqlite.org/fileformat2.html>.
 //!
 //! This is hand-written because `rusqlite` needs a C compiler for WebAssembly, which the plugin build does not use.
@@ -16,49 +15,47 @@ pub use read::rows;
 pub use record::Value;
 use record::{record, varint};
 
-/// Bytes of a page.
+/// The page size in bytes.
 const PAGE_SIZE: u16 = 4096;
-/// A longer record would have to spill to an overflow page: usable size minus 35.
+/// The longest record that needs no overflow page: the usable page size minus 35.
 const MAX_LOCAL_PAYLOAD: usize = 4096 - 35;
-/// Page type of a leaf of a table b-tree.
+/// The page type of a table b-tree leaf.
 const TABLE_LEAF: u8 = 0x0d;
-/// Version in the header as writer of the file, only informative: of the time of kms v4.0.0.
+/// The `SQLite` version recorded in the header. It is only informational, and dates from KMS v4.0.0.
 const SQLITE_VERSION: u32 = 3_033_000;
 
 /// A table and its rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Table {
-    /// Name, unique in the database and the one in `sql`.
+    /// The table name. It must be unique in the database and match the name in `sql`.
     pub name: String,
-    /// The statement that makes the table, beginning with `CREATE TABLE` as `SQLite` stores it.
+    /// The `CREATE TABLE` statement, in the form that `SQLite` stores.
     pub sql: String,
-    /// Row id and the values of all columns in order; row ids ascend.
+    /// The ID and column values of each row, in ascending order of row ID.
     pub rows: Vec<(i64, Vec<Value>)>,
 }
 
-/// Tables that cannot be written.
+/// The reason why tables cannot be written.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum SqliteError {
-    /// Rows, or the definitions of the tables, need more than one page.
+    /// The rows of a table, or the table definitions, need more than one page.
     #[error("table {table} does not fit on one page of {PAGE_SIZE} bytes")]
     PageFull {
-        /// Name of the table, `sqlite_schema` for the definitions.
+        /// The table name, or `sqlite_schema` for the table definitions.
         table: String,
     },
-    /// Row ids must ascend strictly.
+    /// The row IDs are not strictly ascending.
     #[error("row {row} of table {table} is out of order")]
     RowOrder { table: String, row: i64 },
-    /// A row must have a value.
+    /// A row has no columns.
     #[error("row {row} of table {table} has no columns")]
     EmptyRow { table: String, row: i64 },
 }
 
-/// The bytes of a database with these tables: one page for the schema and one for each table.
+/// Encodes a database with one page for the schema and one page for each table.
 ///
-/// # Errors
-/// When a table or the schema does not fit on one page, a row has no columns, or row ids do not
-/// ascend.
+/// Fails if a table or the schema does not fit on one page, a row has no columns, or the row IDs are not ascending.
 pub fn database(tables: &[Table]) -> Result<Vec<u8>, SqliteError> {
     let schema = Table {
         name: "sqlite_schema".to_owned(),
@@ -75,7 +72,7 @@ pub fn database(tables: &[Table]) -> Result<Vec<u8>, SqliteError> {
     Ok(file)
 }
 
-/// Columns of `sqlite_schema`: type, name, `tbl_name`, rootpage, sql.
+/// Returns a table's row in `sqlite_schema`, whose columns are `type`, `name`, `tbl_name`, `rootpage` and `sql`.
 fn schema_row(table: &Table, root_page: i64) -> Vec<Value> {
     vec![
         Value::Text("table".to_owned()),
@@ -86,8 +83,7 @@ fn schema_row(table: &Table, root_page: i64) -> Vec<Value> {
     ]
 }
 
-/// The 100 bytes before the first page's own header. The counters are those of a database in which
-/// every table and every row was a transaction of its own, as the kms does it.
+/// Encodes the 100-byte file header. Its counters assume a separate transaction for each table and row, which is how the KMS writes.
 fn header(tables: &[Table]) -> Vec<u8> {
     let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
     let rows: usize = tables.iter().map(|table| table.rows.len()).sum();
@@ -119,8 +115,8 @@ fn header(tables: &[Table]) -> Vec<u8> {
     header
 }
 
-/// A table leaf page: `before`, the page header, cell pointers, free space, and the cells from the
-/// end of the page downwards, as `SQLite` itself lays them out.
+/// Encodes a table leaf page in `SQLite`'s own layout: `before`, the page header, the cell pointers, free space, and the cells, which
+/// are placed backward from the end of the page.
 fn leaf_page(before: &[u8], table: &Table) -> Result<Vec<u8>, SqliteError> {
     let full = || SqliteError::PageFull {
         table: table.name.clone(),
@@ -153,7 +149,7 @@ fn leaf_page(before: &[u8], table: &Table) -> Result<Vec<u8>, SqliteError> {
     Ok(page)
 }
 
-/// The cells of a table, in the order of its rows: payload length, row id, record.
+/// Encodes one cell per row. A cell holds the payload length, the row ID and the record.
 fn cells(table: &Table) -> Result<Vec<Vec<u8>>, SqliteError> {
     let mut cells = Vec::with_capacity(table.rows.len());
     let mut previous = None;
@@ -283,7 +279,7 @@ mod tests {
 
     #[test]
     fn a_full_page_is_written_and_one_byte_more_refused() {
-        // 8 bytes of page header; per row 2 of pointer, 2 of length, 1 of id, 4 of record header.
+        // The page header takes 8 bytes. Each row takes 2 for its pointer, 2 for its length, 1 for its ID and 4 for its record header.
         let rows = |last: usize| {
             let row = |id, n| (id, vec![Value::Null, Value::Blob(vec![1; n])]);
             table(vec![row(1, 2000), row(2, last)])

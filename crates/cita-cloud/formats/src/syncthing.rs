@@ -1,7 +1,7 @@
-//! Syncthing, the file exchange between the nodes of a chain: who a node is, and `config.xml`.
+//! Device identities and `config.xml` for Syncthing, which synchronizes files between the nodes of a chain.
 //!
-//! Without the exchange of blocks, proposals and transactions the chain stops after one or two more
-//! blocks. The configuration is that of Syncthing 1.x; 2.x has another command line.
+//! Nodes exchange blocks, proposals and transactions through Syncthing. Without it, the chain halts after one or two more blocks.
+//! The configuration targets Syncthing 1.x, because 2.x has a different command line.
 
 pub mod config;
 pub mod device_id;

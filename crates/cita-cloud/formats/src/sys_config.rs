@@ -1,20 +1,20 @@
-//! `init_sys_config.toml`: the system configuration that the genesis of a chain starts with.
+//! Renders `init_sys_config.toml`, the system configuration of a chain at genesis.
 
 use crate::address::Address;
 use crate::chain_id::ChainId;
 
-/// The content of `init_sys_config.toml`; the same for every node of a chain.
+/// The content of `init_sys_config.toml`, which is the same on every node of a chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SysConfig {
-    /// Version of the system configuration, 0 at first.
+    /// The version of the system configuration, initially 0.
     pub version: u32,
-    /// Chain id.
+    /// The chain ID.
     pub chain_id: ChainId,
-    /// Super admin, who may change this configuration later.
+    /// The super admin, who may change this configuration later.
     pub admin: Address,
     /// Seconds between blocks. The service rounds up by at most one second.
     pub block_interval: u32,
-    /// The nodes that vote, in node order.
+    /// The validators, in node order.
     pub validators: Vec<Address>,
 }
 
@@ -22,11 +22,10 @@ impl SysConfig {
     /// The name of the file.
     pub const FILE_NAME: &str = "init_sys_config.toml";
 
-    /// Seconds between blocks that the original writes.
+    /// The block interval that `runner_k8s` writes, in seconds.
     pub const BLOCK_INTERVAL: u32 = 6;
 
-    /// The text of the file, byte for byte as the original writes it: its TOML writer puts a space
-    /// before each element of a list and a comma after each.
+    /// Renders the file, byte for byte as `runner_k8s` writes it, with a space before and a comma after each array element.
     #[must_use]
     pub fn render(&self) -> String {
         let mut validators = String::new();

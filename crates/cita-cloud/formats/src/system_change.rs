@@ -1,8 +1,7 @@
-//! Changes of a chain's settings, which the super admin signs: for v5.0.0 and later.
+//! Transactions with which the super admin changes a chain's settings, in v5.0.0 and later.
 //!
-//! Each setting has a number, its lock, and the hash of the transaction that changed it last: a
-//! change names both, so that of two that were made at once the second is refused. Checked against
-//! the controller and `cloud-cli` of CITA-Cloud.
+//! A change includes the setting's lock ID and the hash of the last transaction that changed the setting, so the second of two
+//! concurrent changes is rejected. The format was verified against CITA-Cloud's controller and `cloud-cli`.
 
 use crate::protobuf::{
     Message as _, RawTransaction, SystemConfig, UnverifiedUtxoTransaction, UtxoTransaction, Witness,
@@ -10,21 +9,21 @@ use crate::protobuf::{
 use crate::signature::sign;
 use crate::v6::Family;
 
-/// What is to change.
+/// A new value for one setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     /// The address of the super admin.
     Admin(Vec<u8>),
     /// Seconds between blocks.
     BlockInterval(u32),
-    /// All who vote from then on.
+    /// The complete new list of validators.
     Validators(Vec<Vec<u8>>),
-    /// Whether the chain takes no other transactions.
+    /// Whether the chain rejects all transactions except the super admin's changes.
     EmergencyBrake(bool),
 }
 
 impl Change {
-    /// Whether the settings are so already.
+    /// Returns whether `config` already has this value.
     #[must_use]
     pub fn is_made(&self, config: &SystemConfig) -> bool {
         match self {
@@ -45,19 +44,19 @@ impl Change {
         }
     }
 
-    /// The new value as the controller reads it.
+    /// Encodes the new value in the controller's format.
     fn output(&self) -> Vec<u8> {
         match self {
             Self::BlockInterval(seconds) => seconds.to_be_bytes().to_vec(),
             Self::Validators(all) => all.concat(),
             Self::Admin(address) => address.clone(),
-            // Any byte is on, and none is off.
+            // Any non-empty value means on, and an empty value means off.
             Self::EmergencyBrake(on) => vec![0; usize::from(*on)],
         }
     }
 
-    /// The signed transaction, a `RawTransaction`; none when the scalar is no key. `admin` is the
-    /// address of the key.
+    /// Signs the change and encodes it as a `RawTransaction`. `admin` is the address of the key.
+    /// Returns `None` if `private` is not a valid key.
     #[must_use]
     pub fn transaction(
         &self,
@@ -97,7 +96,7 @@ impl Change {
 mod tests {
     use super::*;
 
-    /// The settings of a new chain with three validators. The hashes of the last changes are 33 zeros.
+    /// Returns the settings of a new chain with three validators. The hashes of the last changes are 33 zero bytes.
     fn config() -> SystemConfig {
         SystemConfig {
             admin: vec![2; 20],

@@ -1,7 +1,7 @@
-//! What is different in generation 6.7: accounts without a kms, and two families of cryptography.
+//! The formats that differ in release 6.7: accounts without a KMS, and two crypto families.
 //!
-//! Addresses are written without `0x` here, as `cloud-config` writes them, the tool of CITA-Cloud
-//! whose files are reproduced. Genesis and block header are those of the older generations.
+//! The output reproduces the files of CITA-Cloud's `cloud-config` tool, so addresses have no `0x` prefix.
+//! The genesis block and block header are the same as in older releases.
 
 pub mod account;
 pub mod family;

@@ -1,33 +1,33 @@
-//! The published vectors (`tests/fixtures/cita-cloud/vectors.json`), for the tests of this crate.
+//! Loads the published test vectors from `tests/fixtures/cita-cloud/vectors.json`.
 
 use serde_json::Value;
 
 const VECTORS: &str = include_str!("../../../../tests/fixtures/cita-cloud/vectors.json");
 
-/// The value under one top-level key.
+/// Returns the value of a top-level key.
 pub fn vector(key: &str) -> Value {
     let all: Value = serde_json::from_str(VECTORS).unwrap();
     all[key].clone()
 }
 
-/// The list `cases` under one top-level key.
+/// Returns the `cases` array under a top-level key.
 pub fn cases(key: &str) -> Vec<Value> {
     vector(key)["cases"].as_array().unwrap().clone()
 }
 
-/// A string member.
+/// Returns a string field.
 pub fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value[key].as_str().unwrap()
 }
 
-/// A member in hex, with or without `0x`, of exactly `N` bytes.
+/// Decodes a hex field of exactly `N` bytes, with an optional `0x` prefix.
 pub fn bytes<const N: usize>(value: &Value, key: &str) -> [u8; N] {
     let hexed = text(value, key);
     let digits = hexed.strip_prefix("0x").unwrap_or(hexed);
     hex::decode(digits).unwrap().try_into().unwrap()
 }
 
-/// One file that the original tool wrote for a node: where, and its exact text.
+/// A file that `runner_k8s` wrote for one node of a scenario.
 pub struct GoldenFile {
     pub scenario: String,
     pub node: usize,
@@ -35,7 +35,7 @@ pub struct GoldenFile {
     pub text: String,
 }
 
-/// Every golden file called `name`, in all scenarios and nodes.
+/// Returns every golden file named `name`, across all scenarios and nodes.
 pub fn golden_files(name: &str) -> Vec<GoldenFile> {
     let scenarios = vector("golden_seed_runner_k8s")["scenarios"].clone();
     let mut found = Vec::new();

@@ -1,8 +1,8 @@
-//! Operations that change a chain by a transaction of its super admin: who votes, how often blocks are made, and the emergency
-//! brake. For v5.0.0 and later, whose controllers check who signs.
+//! Operations that change the validators, the block interval or the emergency brake through a super admin transaction.
+//! They require v5.0.0 or later, whose controllers verify the signer.
 //!
-//! A plugin that keeps accounts offers them: its key signs, and never leaves the sandbox. A user who has the key in a file gives
-//! that (`--file`). An operation looks first, so one that was interrupted may be typed again.
+//! A plugin that stores account keys provides these operations, so the signing key never leaves the sandbox. Users can also pass a key
+//! with `--file`. Each operation checks the current settings first, so it is safe to rerun after an interruption.
 
 mod quorum;
 pub mod rotation;
@@ -26,37 +26,37 @@ use crate::query::system_config;
 use crate::{ChainInfo, SUPER_ADMIN, recorded_validators, rpc, v6};
 use chain_plugin_sdk::descriptor::Changes;
 
-/// Gives a node a vote.
+/// The operation that adds a validator.
 pub const ADD_VALIDATOR: &str = "add-validator";
-/// Takes a vote away.
+/// The operation that removes a validator.
 pub const REMOVE_VALIDATOR: &str = "remove-validator";
-/// Sets the seconds between blocks.
+/// The operation that sets the block interval, in seconds.
 pub const SET_BLOCK_INTERVAL: &str = "set-block-interval";
-/// Stops and starts all other transactions.
+/// The operation that blocks or unblocks all other transactions.
 pub const EMERGENCY_BRAKE: &str = "emergency-brake";
 
-/// How many nodes are tried until one answers.
+/// The maximum number of nodes to try until one responds.
 const MAX_ASKED_NODES: usize = 4;
 
-/// Milliseconds that a node may take to answer.
+/// The time limit for a node's response, in milliseconds.
 const REQUEST_TIMEOUT_MS: u32 = 5_000;
 
-/// Milliseconds between two looks at the settings.
+/// The interval at which the settings are polled, in milliseconds.
 const PAUSE_MS: u32 = 1_000;
 
-/// Milliseconds until a change has to be in a block, unless [`LIMIT_BLOCKS`] take longer.
+/// How long to wait for a change to be committed, in milliseconds, unless [`LIMIT_BLOCKS`] blocks take longer.
 const LIMIT_MS: u64 = 120_000;
 
-/// Blocks until a change has to be in one: the next may have been proposed before it came.
+/// How many blocks to wait for a change. The next block may have been proposed before the change arrived.
 const LIMIT_BLOCKS: u64 = 3;
 
 /// The key of a super admin.
 pub struct Signer {
-    /// Which curve and hash the chain uses.
+    /// The chain's crypto family.
     pub family: Family,
-    /// The scalar.
+    /// The private scalar.
     pub private: [u8; 32],
-    /// The address that follows from it.
+    /// The address derived from the scalar.
     pub address: [u8; 20],
 }
 
@@ -67,10 +67,9 @@ impl std::fmt::Debug for Signer {
 }
 
 impl Signer {
-    /// The key in the file that the user gave, or else the kept item `key` about the super admin's account.
+    /// Loads the key from the user's file or, if there is no file, from the super admin's stored item `key`.
     ///
-    /// # Errors
-    /// There is neither, or it is no key.
+    /// Fails if neither exists or the key is invalid.
     pub fn of(
         what: &Request,
         host: &dyn Host,
@@ -111,7 +110,7 @@ impl Signer {
     }
 }
 
-/// The operations, for the descriptor of a plugin that keeps the item `key` about the super admin's account.
+/// Returns the operations for the descriptor of a plugin that stores the super admin's key in the item `key`.
 #[must_use]
 pub fn operations(key: &str) -> Vec<Operation> {
     let operation = |name: &str, summary: &str, argument: &str, schema: Value| {
@@ -158,7 +157,7 @@ pub fn operations(key: &str) -> Vec<Operation> {
     ]
 }
 
-/// The arguments of all of them.
+/// The combined arguments of all admin operations.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Arguments {
@@ -168,7 +167,7 @@ struct Arguments {
     on: bool,
 }
 
-/// What a user asks for.
+/// The update that the user requested.
 #[derive(Debug)]
 enum Update {
     Add(Vec<u8>),
@@ -177,7 +176,7 @@ enum Update {
 }
 
 impl Update {
-    /// The change that it takes, as the settings are.
+    /// Converts the update to a change of the current settings.
     fn change(&self, config: &SystemConfig) -> Result<Change, Diagnostics> {
         let mut validators = config.validators.clone();
         match self {
@@ -197,7 +196,7 @@ impl Update {
                 }
             }
             Self::Remove(address) => {
-                validators.retain(|it| it != address);
+                validators.retain(|validator| validator != address);
                 if validators.is_empty() {
                     let message =
                         "cannot remove the last validator: the chain would halt permanently";
@@ -209,12 +208,12 @@ impl Update {
     }
 }
 
-/// A run of one of them.
+/// A running admin operation.
 #[derive(Debug)]
 pub struct AdminOperation(pub(crate) AsyncOperation);
 
 impl AdminOperation {
-    /// One that has nothing to wait for.
+    /// Creates an operation that finishes immediately with `report`.
     #[must_use]
     pub fn made(report: Report) -> Self {
         Self(AsyncOperation::new(0, |_| async move { Ok(report) }))
@@ -222,8 +221,7 @@ impl AdminOperation {
 
     /// Starts the operation. `signer` returns the super admin's key.
     ///
-    /// # Errors
-    /// The release does not check who signs, or the validator is unknown.
+    /// Fails if the release does not verify the signer, or if the validator is unknown.
     pub fn start(
         all: Topology,
         what: &Request,
@@ -248,7 +246,9 @@ impl AdminOperation {
         let validator = |node: &str| validator_address(&nodes.topology, host, node);
         let address = || {
             let given = &arguments.validator;
-            let node = nodes.all().find(|it| it.name == *given || it.id == *given);
+            let node = nodes
+                .all()
+                .find(|node| node.name == *given || node.id == *given);
             let text = node.map_or_else(|| Some(given.clone()), |node| validator(&node.id));
             text.and_then(|text| unhex(&text)).ok_or_else(|| {
                 let message =
@@ -299,13 +299,13 @@ impl AdminOperation {
         )))
     }
 
-    /// The next turn.
+    /// Advances the operation with the outcomes of the previous turn.
     pub fn next(&mut self, outcomes: Vec<Outcome>) -> Turn {
         self.0.next(outcomes)
     }
 }
 
-/// Records the validators unless the records have them already. The change itself is final, so a failure is only a warning.
+/// Stores the validator list, unless it equals `recorded`. The change is already committed, so a failure is only a warning.
 async fn record(
     runner: &StepRunner,
     config: &SystemConfig,
@@ -409,7 +409,11 @@ fn step(node: &str, says: &str, act: chain_plugin_sdk::Act) -> Step {
 }
 
 fn report(text: &str, config: &SystemConfig) -> Report {
-    let validators: Vec<String> = config.validators.iter().map(|it| hex(it)).collect();
+    let validators: Vec<String> = config
+        .validators
+        .iter()
+        .map(|address| hex(address))
+        .collect();
     Report {
         text: format!(
             "{text}: {} validators, a block every {} s{}",
@@ -436,7 +440,7 @@ fn hex(bytes: &[u8]) -> String {
     format!("0x{}", chain_info::hex(bytes))
 }
 
-/// Bytes of an address in hex, with or without `0x`; none when it is no address.
+/// Decodes a hex address with an optional `0x` prefix. Returns `None` if the address is invalid.
 fn unhex(text: &str) -> Option<Vec<u8>> {
     let digits = text.strip_prefix("0x").unwrap_or(text).as_bytes();
     if ![40, 96].contains(&digits.len()) {
@@ -445,7 +449,7 @@ fn unhex(text: &str) -> Option<Vec<u8>> {
     let digit = |byte: u8| {
         char::from(byte)
             .to_digit(16)
-            .and_then(|it| u8::try_from(it).ok())
+            .and_then(|value| u8::try_from(value).ok())
     };
     digits
         .chunks(2)

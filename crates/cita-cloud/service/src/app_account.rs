@@ -28,7 +28,7 @@ const KEY: &str = "app_key";
 /// The public item of the chain with the address: 40 hex digits.
 const ADDRESS: &str = "app_address";
 
-/// An account that `--user` can name, and the kept items that hold it.
+/// An account that `--user` can name, and the stored items that hold it.
 struct User {
     name: &'static str,
     subject: &'static str,
@@ -50,7 +50,7 @@ const ADMIN: User = User {
     key: ADMIN_KEY,
 };
 
-/// The permissions for the variables of the hook `connect`. A derived plugin inherits them.
+/// Returns the permissions for the environment variables of the `connect` hook. A derived plugin inherits them.
 #[must_use]
 pub fn permissions() -> Vec<String> {
     ["ADDRESS", "CRYPTO", "PRIVATE_KEY"]
@@ -58,7 +58,7 @@ pub fn permissions() -> Vec<String> {
         .into()
 }
 
-/// The entries for the descriptor's `kept`.
+/// Returns the entries for the descriptor's `kept` field.
 #[must_use]
 pub fn kept() -> [KeptSpec; 2] {
     [(KEY, true), (ADDRESS, false)].map(|(name, secret)| KeptSpec {
@@ -69,7 +69,7 @@ pub fn kept() -> [KeptSpec; 2] {
     })
 }
 
-/// The entry for the descriptor's `operations`.
+/// Returns the entry for the descriptor's `operations` field.
 #[must_use]
 pub fn operation() -> Operation {
     Operation {
@@ -79,10 +79,9 @@ pub fn operation() -> Operation {
     }
 }
 
-/// The `provision` call for the chain. Generates the account only for a new chain, so that existing chains get no new Secret.
+/// Handles the `provision` call for the chain. Generates the account only for a new chain, so that existing chains get no new Secret.
 ///
-/// # Errors
-/// The host provides no entropy.
+/// Fails if the host provides no entropy.
 pub fn provision(at: &CallContext<'_>, family: Family) -> Result<Provisioned, Diagnostics> {
     let mut provisioned = recorded_validators::provision(at);
     let genesis = at.host.kept(&Ref {
@@ -108,8 +107,7 @@ pub fn provision(at: &CallContext<'_>, family: Family) -> Result<Provisioned, Di
 
 /// Returns the crypto family and the account.
 ///
-/// # Errors
-/// The user names an account that the chain does not have, or whose key is not stored.
+/// Fails if the user names an account that does not exist or whose key is not stored.
 pub fn describe(request: &Request, host: &dyn Host, family: Family) -> Result<Report, Diagnostics> {
     let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
     let hex_item = |user: &User, name: &str| {

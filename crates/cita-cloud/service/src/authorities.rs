@@ -1,24 +1,21 @@
-//! The validators of the genesis, when the user names them: the stack's option `authorities`.
+//! The stack's `authorities` option, with which the user lists the genesis validators.
 //!
-//! Several parties found a chain together by naming the same addresses in the same order, each with accounts of its own. Raft of
-//! v4.0.0 then counts the validators by their places in the list, so that all parties agree without asking each other.
+//! To found a chain together, several parties list the same addresses in the same order, and each party holds its own keys.
+//! In v4.0.0, Raft numbers the validators by their position in the list, so all parties agree on the numbers without coordination.
 
 use chain_plugin_sdk::{Diagnostics, Topology, error};
 use cita_cloud_formats::address::Address;
 use serde::Deserialize;
 
-/// Where the option stands in the user's file.
+/// The path of the option in the spec, for error messages.
 const PATH: &str = "/options/authorities";
 
-/// The addresses, in their order.
+/// The ordered list of genesis validator addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Authorities(Vec<Address>);
 
 impl Authorities {
-    /// Reads a list with commas between the addresses.
-    ///
-    /// # Errors
-    /// One of them is no address, or stands there twice.
+    /// Parses a comma-separated list of addresses. Fails if an address is invalid or duplicated.
     pub fn parse(text: &str) -> Result<Self, Diagnostics> {
         let refuse = |message: String| vec![error("authorities", PATH, message)];
         let mut all = Vec::new();
@@ -36,10 +33,7 @@ impl Authorities {
         Ok(Self(all))
     }
 
-    /// Those of a chain; none when the user names none.
-    ///
-    /// # Errors
-    /// As [`parse`](Self::parse).
+    /// Parses the chain's `authorities` option, or returns `None` if it is not set. Fails in the same cases as [`parse`](Self::parse).
     pub fn of(topology: &Topology) -> Result<Option<Self>, Diagnostics> {
         #[derive(Default, Deserialize)]
         #[serde(default)]
@@ -57,17 +51,17 @@ impl Authorities {
         given.map(|text| Self::parse(&text)).transpose()
     }
 
-    /// The addresses.
+    /// Returns the addresses in order.
     #[must_use]
     pub fn addresses(&self) -> &[Address] {
         &self.0
     }
 
-    /// The place of an address in the list, from 0.
+    /// Returns the zero-based position of an address in the list.
     #[must_use]
     pub fn place(&self, address: &str) -> Option<u32> {
         let address: Address = address.parse().ok()?;
-        let place = self.0.iter().position(|it| *it == address)?;
+        let place = self.0.iter().position(|listed| *listed == address)?;
         u32::try_from(place).ok()
     }
 }

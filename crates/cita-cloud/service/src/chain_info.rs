@@ -1,4 +1,4 @@
-//! What operations know about a chain without asking its nodes.
+//! Information about a chain that operations can get without querying its nodes.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +10,14 @@ use crate::v6::facts::ServiceFacts;
 use crate::v6::voters::{Needs, rule};
 use crate::{Authorities, KmsFacts, Nodes, v6};
 
-/// Bytes of a validator address that a block header contains. Addresses of `consensus_overlord` are longer.
+/// The number of bytes of a validator address that a block header contains. `consensus_overlord` addresses are longer.
 const PROPOSER_BYTES: usize = 20;
 
 /// Milliseconds that a Raft election may take: release 6.7 times out after 10 to 20 seconds, and checks its role every 3.
 const ELECTION_MS: u64 = 25_000;
 
-/// Block intervals that one block may take where validators propose in turn. With `consensus_overlord`, the turn of a validator
-/// that is down takes four.
+/// How many block intervals one block may take when validators propose in turn.
+/// With `consensus_overlord`, the turn of a validator that is down takes four intervals.
 const INTERVALS_IN_TURN: u64 = 6;
 
 /// The longest block interval, in seconds, for which operations wait for a new block.
@@ -26,12 +26,12 @@ pub const MAX_WATCHED_INTERVAL: u64 = 60;
 /// The nodes of a chain, their validator addresses, and the rules of its consensus.
 #[derive(Debug)]
 pub struct ChainInfo {
-    /// The nodes.
+    /// The nodes of the chain.
     pub nodes: Nodes,
     /// Whether the consensus is Raft. Any other consensus is treated as a BFT consensus.
     pub is_raft: bool,
     rule: Needs,
-    /// Node ids by the hex digits that identify them as proposers.
+    /// The node IDs, by hex proposer address.
     by_address: BTreeMap<String, String>,
 }
 
@@ -53,53 +53,53 @@ impl ChainInfo {
         }
     }
 
-    /// Whether the chain is of release 6.7.
+    /// Returns whether the chain runs release 6.7.
     #[must_use]
     pub fn is_current(&self) -> bool {
         self.nodes.topology.release == v6::RELEASE
     }
 
-    /// Whether other parties run some of the validators, or will once they have joined.
+    /// Returns whether other parties run some of the validators, or will once they have joined.
     #[must_use]
     pub fn has_other_parties(&self) -> bool {
         self.nodes.all().any(|node| node.foreign)
             || matches!(Authorities::of(&self.nodes.topology), Ok(Some(_)))
     }
 
-    /// The node that has a validator address or a proposer address.
+    /// Returns the node with this validator address or proposer address.
     #[must_use]
     pub fn node_at(&self, address: &[u8]) -> Option<&Subject> {
         let id = self.by_address.get(&hex(address.get(..PROPOSER_BYTES)?))?;
         self.nodes.subject(id).ok()
     }
 
-    /// Whether a node is in a list of validators.
+    /// Returns whether a node is in a list of validators.
     #[must_use]
     pub fn is_validator(&self, node: &str, validators: &[Vec<u8>]) -> bool {
         let mut voters = validators.iter().filter_map(|voter| self.node_at(voter));
         voters.any(|voter| voter.id == node)
     }
 
-    /// The name of a node, for messages.
+    /// Returns the name of a node, for messages.
     #[must_use]
     pub fn name<'a>(&'a self, id: &'a str) -> &'a str {
         self.nodes.subject(id).map_or(id, |node| &node.name)
     }
 
-    /// The names of nodes, separated by commas.
+    /// Returns the names of nodes, separated by commas.
     #[must_use]
     pub fn names(&self, ids: &[String]) -> String {
         let names: Vec<&str> = ids.iter().map(|id| self.name(id)).collect();
         names.join(", ")
     }
 
-    /// How many of the validators must run.
+    /// Returns the number of validators that must be running.
     #[must_use]
     pub fn quorum(&self, validators: usize) -> usize {
         (self.rule)(validators).of(validators)
     }
 
-    /// Milliseconds without a block after which the chain counts as halted. They allow for one election or round change.
+    /// Returns the milliseconds without a block after which the chain counts as halted. This allows for one election or round change.
     #[must_use]
     pub fn block_timeout_ms(&self, interval_seconds: u64) -> u64 {
         let intervals = if self.is_raft { 1 } else { INTERVALS_IN_TURN };
@@ -108,14 +108,14 @@ impl ChainInfo {
             .saturating_add(ELECTION_MS)
     }
 
-    /// A command for this chain; see [`command`].
+    /// Formats a command for this chain. See [`command`].
     #[must_use]
     pub fn command(&self, arguments: &str) -> String {
         command(&self.nodes, arguments)
     }
 }
 
-/// A command that the user can paste: `kubectl chain ARGUMENTS --chain CHAIN -n NAMESPACE`.
+/// Formats a command that the user can paste: `kubectl chain ARGUMENTS --chain CHAIN -n NAMESPACE`.
 #[must_use]
 pub fn command(nodes: &Nodes, arguments: &str) -> String {
     let chain = &nodes.topology.chain;
@@ -125,7 +125,7 @@ pub fn command(nodes: &Nodes, arguments: &str) -> String {
     )
 }
 
-/// ` -n NAMESPACE`, or nothing for a chain that has no namespace yet.
+/// Returns ` -n NAMESPACE`, or an empty string for a chain that has no namespace yet.
 #[must_use]
 pub fn namespace_flag(nodes: &Nodes) -> String {
     match nodes.chain() {
@@ -134,13 +134,13 @@ pub fn namespace_flag(nodes: &Nodes) -> String {
     }
 }
 
-/// Whether the chain's consensus plugin is `consensus_raft`.
+/// Returns whether the chain's consensus plugin is `consensus_raft`.
 #[must_use]
 pub fn is_raft(topology: &Topology) -> bool {
     uses(topology, "consensus_raft")
 }
 
-/// Whether the chain has a service with this plugin.
+/// Returns whether any service of the chain uses the plugin `name`.
 pub(crate) fn uses(topology: &Topology, name: &str) -> bool {
     #[derive(Default, Deserialize)]
     #[serde(default)]
@@ -152,7 +152,7 @@ pub(crate) fn uses(topology: &Topology, name: &str) -> bool {
     plugins.any(|plugin| plugin == name)
 }
 
-/// The address that a node votes with, in lowercase hex without `0x`.
+/// Returns the address that a node votes with, in lowercase hex without `0x`.
 #[must_use]
 pub fn validator_address(topology: &Topology, host: &dyn Host, node: &str) -> Option<String> {
     let facts = |role: &str| Some(host.facts(node, role).into_iter().next()?.1);
@@ -166,7 +166,7 @@ pub fn validator_address(topology: &Topology, host: &dyn Host, node: &str) -> Op
     Some(address.trim_start_matches("0x").to_ascii_lowercase())
 }
 
-/// Bytes in lowercase hex without `0x`.
+/// Encodes bytes in lowercase hex without `0x`.
 #[must_use]
 pub fn hex(bytes: &[u8]) -> String {
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);

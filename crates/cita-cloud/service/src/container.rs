@@ -1,4 +1,4 @@
-//! One service of a node as a container: image, start, ports, probes, and the node's folder.
+//! Renders the container of a node's service: its image, command, ports, probes and data folder.
 
 use chain_plugin_sdk::descriptor::{Image, Phase, Port};
 use chain_plugin_sdk::{CallContext, Diagnostics, RenderedBuilder, schema};
@@ -11,27 +11,27 @@ use crate::paths::DATA;
 use crate::run::{self, Run};
 use crate::{RELEASE, STACK, log};
 
-/// The volume on which it lies; the stack declares it.
+/// The volume that holds the node's data folder. The stack declares it.
 pub const VOLUME: &str = "data";
 
 /// A service's container.
 #[derive(Debug, Clone)]
 pub struct ServiceContainer {
-    /// Which service; gives container name and files.
+    /// The service, which determines the names of the container and its files.
     pub service: Service,
-    /// How it is started.
+    /// How the service is started.
     pub run: Run,
-    /// The ports on which it listens.
+    /// The ports on which the service listens.
     pub ports: Vec<Port>,
 }
 
 impl ServiceContainer {
-    /// The container with the node's folder, the run script and the log configuration. It is ready while it listens.
+    /// Renders the container with the node's folder, the run script and the log configuration. It is ready while its gRPC port is open.
     pub fn rendered(&self, at: &CallContext<'_>) -> Result<RenderedBuilder, Diagnostics> {
         self.rendered_from(at, &at.image(self.service.name()))
     }
 
-    /// As [`rendered`](Self::rendered), with another image.
+    /// Like [`rendered`](Self::rendered), with a custom image.
     pub fn rendered_from(
         &self,
         at: &CallContext<'_>,
@@ -41,7 +41,7 @@ impl ServiceContainer {
         self.rendered_with(at, image, &ready)
     }
 
-    /// As [`rendered`](Self::rendered), with another image and another readiness probe.
+    /// Like [`rendered`](Self::rendered), with a custom image and readiness probe.
     pub fn rendered_with(
         &self,
         at: &CallContext<'_>,
@@ -68,15 +68,17 @@ impl ServiceContainer {
     }
 }
 
-/// The command of a probe that connects from inside the container, since most services listen on the loopback interface only.
+/// Returns a probe command that connects to `port` from inside the container, because most services listen only on loopback.
 #[must_use]
 pub fn listens(port: u16) -> [String; 3] {
     let connect = format!("</dev/tcp/127.0.0.1/{port}");
     ["bash".to_owned(), "-c".to_owned(), connect]
 }
 
-/// A probe that runs a command in the container. There is no liveness probe: a service that hangs should be examined by a
-/// person, and `run.sh` restarts those that are known not to recover.
+/// Returns a probe that runs `command` in the container.
+///
+/// The containers have no liveness probe. An operator should examine a hung service, and `run.sh` restarts the services that are known
+/// not to recover.
 #[must_use]
 pub fn probe(command: &[String], period: u32, failures: u32) -> Value {
     json!({
@@ -87,13 +89,13 @@ pub fn probe(command: &[String], period: u32, failures: u32) -> Value {
     })
 }
 
-/// The port of a service's gRPC inside the pod.
+/// Returns the declaration of a service's gRPC port inside the pod.
 #[must_use]
 pub fn grpc(service: Service, name: &str, reach: &str, purpose: &str) -> Port {
     port(name, service.grpc_port(), reach, purpose)
 }
 
-/// The part of a descriptor that all services share.
+/// Returns a descriptor with the fields that all services share.
 #[must_use]
 pub fn descriptor(
     service: Service,

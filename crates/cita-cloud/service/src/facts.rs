@@ -1,7 +1,7 @@
-//! The facts by which the services of a node know of each other, and their JSON schemas.
+//! The facts that a node's services publish to each other, and their JSON schemas.
 //!
-//! They tell what a service offers, not how one implementation is configured. A service that depends on another reads the
-//! port here, so that another implementation may listen on another one.
+//! Facts describe a service's interface, not the configuration of one implementation. For example, a service reads its dependency's
+//! port from the facts, so another implementation can listen on a different port.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Provisioned};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -11,63 +11,63 @@ use serde_json::{Value, json};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Grpc {
-    /// The port.
+    /// The port number.
     pub grpc_port: u16,
 }
 
-/// What the network says about a node.
+/// The network service's facts about a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkFacts {
     /// gRPC port inside the pod.
     pub grpc_port: u16,
-    /// Port on which other nodes reach it.
+    /// The port on which other nodes connect to this node.
     pub p2p_port: u16,
-    /// Public key of its sessions in hex, if it has one.
+    /// The node's public session key in hex, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_key: Option<String>,
 }
 
-/// What the kms says about a node or an account.
+/// The KMS's facts about a node or an account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct KmsFacts {
-    /// `0x` and 40 hex digits.
+    /// The address, as `0x` and 40 hex digits.
     pub address: String,
-    /// Number of the key in the kms.
+    /// The ID of the key in the KMS.
     pub key_id: u64,
-    /// gRPC port inside the pod; an account has none.
+    /// The gRPC port inside the pod, or `None` for an account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grpc_port: Option<u16>,
 }
 
-/// What the controller says about the chain.
+/// The controller's facts about the chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ChainFacts {
-    /// `0x` and 64 hex digits.
+    /// The chain ID, as `0x` and 64 hex digits.
     pub chain_id: String,
     /// Seconds between blocks.
     pub block_interval: u32,
     /// Hash of block 0: `0x` and 64 hex digits.
     pub genesis_hash: String,
-    /// How many validators the genesis names; absent for a chain that an earlier version of the plugin created.
+    /// The number of genesis validators. It is absent if an earlier version of the plugin created the chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub validators: Option<usize>,
-    /// The release that made keys, genesis and blocks, and that no other can go on with; v4.0.0 when absent.
+    /// The release that created the keys, genesis and blocks. No other release can use them. If absent, the release is v4.0.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
 }
 
-/// What the stack says about a node.
+/// The stack's facts about a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SyncFacts {
-    /// Id of the node's file exchange.
+    /// The node's Syncthing device ID.
     pub device_id: String,
 }
 
-/// The result of a provision call that has facts and no new items to keep.
+/// Returns a `provision` result that publishes `facts` and stores no new items.
 pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     Provisioned {
         keep: Vec::new(),
@@ -76,18 +76,18 @@ pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     }
 }
 
-/// Facts as JSON with sorted keys.
+/// Serializes facts as JSON with sorted keys.
 pub fn text<T: Serialize>(facts: &T) -> String {
-    // Through a value, whose maps are sorted.
+    // Convert to a `Value` first, because its maps are sorted.
     serde_json::to_value(facts).unwrap_or_default().to_string()
 }
 
-/// The gRPC port of the service in `role` about the node of this call.
+/// Returns the gRPC port of the `role` service on the current node.
 pub fn grpc_port(at: &CallContext<'_>, role: &str) -> Result<u16, Diagnostics> {
     of::<Grpc>(at, role).map(|facts| facts.grpc_port)
 }
 
-/// What the service in `role` says about the node of this call.
+/// Returns the facts that the `role` service published about the current node.
 pub fn of<T: DeserializeOwned>(at: &CallContext<'_>, role: &str) -> Result<T, Diagnostics> {
     at.fact(&at.call.subject, role)
 }
@@ -100,7 +100,7 @@ fn count(description: &str) -> Value {
     json!({"type": "integer", "minimum": 1, "description": description})
 }
 
-/// The schema of the consensus's fact `quorum`.
+/// Returns the schema of the consensus service's `quorum` fact.
 pub(crate) fn quorum() -> Value {
     json!({
         "enum": ["majority", "two-thirds", "more-than-two-thirds"],
@@ -108,13 +108,13 @@ pub(crate) fn quorum() -> Value {
     })
 }
 
-/// `0x` and so many hex digits.
+/// Returns the schema of a string that consists of `0x` and `digits` hex digits.
 fn hex(digits: u8, description: &str) -> Value {
     let pattern = format!("^0x[0-9a-f]{{{digits}}}$");
     json!({"type": "string", "pattern": pattern, "description": description})
 }
 
-/// JSON schema of a role's facts about a kind of subject; null when it has none. Further properties are allowed.
+/// Returns the JSON schema of a role's facts about a kind of subject, or null if there are no such facts. It allows extra properties.
 pub fn schema(role: &str, kind: &str) -> Value {
     let grpc_port = || port("gRPC port inside the pod");
     let address = || hex(40, "account address: 0x followed by 40 hex digits");
@@ -158,7 +158,7 @@ pub fn schema(role: &str, kind: &str) -> Value {
     json!({"type": "object", "properties": properties, "required": required})
 }
 
-/// Whether a node may wait for the next block to be ready: it comes within a minute.
+/// Returns whether the block interval is at most a minute, so that a node's readiness can wait for the next block.
 #[must_use]
 pub fn has_blocks_often(at: &CallContext<'_>) -> bool {
     let chain: Option<ChainFacts> = at.fact(crate::CHAIN, "controller").ok();

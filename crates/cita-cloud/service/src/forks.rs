@@ -17,7 +17,7 @@ pub struct Branch {
     pub validators: usize,
 }
 
-/// The branches of a forked chain, ordered by validator count and then by height, greatest first. Empty if all nodes agree.
+/// Returns the branches of a forked chain, in descending order of validator count and then height. Empty if all nodes agree.
 ///
 /// A node that has only blocks from before the fork belongs to no branch, and neither does a node that returns no hash.
 pub async fn branches(
@@ -65,7 +65,7 @@ pub async fn branches(
     branches
 }
 
-/// Whether two nodes have the same block at a height. `None` if one of them returns no hash.
+/// Returns whether two nodes have the same block at a height, or `None` if either returns no hash.
 async fn agree(runner: &StepRunner, first: &str, second: &str, height: u64) -> Option<bool> {
     if first == second {
         return Some(true);

@@ -15,7 +15,7 @@ use crate::{ChainInfo, query};
 /// The name of the operation.
 pub const NAME: &str = "catch-up";
 
-/// How many other nodes are asked for their height.
+/// The maximum number of other nodes to query for their height.
 const MAX_ASKED_NODES: usize = 4;
 
 /// Milliseconds that the node gets to fetch the blocks that it missed.
@@ -80,7 +80,8 @@ async fn run(runner: &StepRunner, chain: &ChainInfo, node: &str) -> Result<Repor
     }
 }
 
-/// Polls a node until it has the block `target`, and returns its height. After the timeout without a new block, returns the node's state.
+/// Polls a node until it has the block `target`, and returns its height.
+/// Fails with a description of the node's state if no new block arrives within the timeout.
 async fn wait_for_block(
     runner: &StepRunner,
     node: &str,

@@ -1,4 +1,4 @@
-//! A gRPC call as the bytes that go over the wire: HTTP/2 without TLS, so that a shell can send it.
+//! Encodes a gRPC call as raw plaintext HTTP/2 bytes, so that a shell script can send it.
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
@@ -6,7 +6,7 @@ const SETTINGS: u8 = 4;
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 
-/// A call of `path` (`/package.Service/Method`) with a message in protobuf.
+/// Encodes a call to `path` (`/package.Service/Method`) with a protobuf message.
 pub fn call(path: &str, message: &[u8]) -> Vec<u8> {
     let mut all = opening(path);
     let mut grpc = vec![0];
@@ -16,11 +16,11 @@ pub fn call(path: &str, message: &[u8]) -> Vec<u8> {
     all
 }
 
-/// What a call begins with: all but the frame with the message.
+/// Encodes the start of a call: everything except the frame that carries the message.
 pub fn opening(path: &str) -> Vec<u8> {
     let mut all = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
     all.extend(frame(SETTINGS, 0, 0, &[]));
-    // POST and http are entries 3 and 6 of the static table; path, authority and content-type have names there.
+    // In the HPACK static table, entries 3 and 6 are `POST` and `http`. The table also has the names of the next three headers.
     let mut headers = vec![0x83, 0x86];
     headers.extend(header(&[0x04], path));
     headers.extend(header(&[0x01], "127.0.0.1"));
@@ -30,14 +30,14 @@ pub fn opening(path: &str) -> Vec<u8> {
     all
 }
 
-/// Bytes as a format of the shell's `printf`.
+/// Escapes bytes as a format string for the shell's `printf`.
 pub fn printable(bytes: &[u8]) -> String {
     let digit = |bits: u8| char::from(b'0' + (bits & 7));
     let octal = |byte: &u8| ['\\', digit(byte >> 6), digit(byte >> 3), digit(*byte)];
     bytes.iter().flat_map(octal).collect()
 }
 
-/// A frame of HTTP/2: three bytes of length, kind, flags, stream.
+/// Encodes an HTTP/2 frame: a 3-byte length, the type, the flags, the stream ID and the payload.
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap_or(0).to_be_bytes();
     let mut all: Vec<u8> = length.into_iter().skip(1).collect();
@@ -47,7 +47,7 @@ fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     all
 }
 
-/// A header that is not added to a table: its name, then its value, shorter than 127 bytes.
+/// Encodes an HPACK literal header without indexing. `name` is already encoded, and `value` must be shorter than 127 bytes.
 fn header(name: &[u8], value: &str) -> Vec<u8> {
     let mut all = name.to_vec();
     all.push(u8::try_from(value.len()).unwrap_or(0));

@@ -23,10 +23,7 @@ const OUTAGES: [&str; 2] = ["no-quorum", "halted"];
 
 const ASK_OTHERS: &str = "ask the other parties to start their nodes; if the nodes are running, exchange new bundles, and check the firewalls";
 
-/// Starts the hook.
-///
-/// # Errors
-/// The arguments are invalid.
+/// Starts the hook. Fails if the arguments are invalid.
 pub fn start(
     topology: Topology,
     request: &Request,
@@ -54,10 +51,7 @@ pub fn start(
     }))
 }
 
-/// The ids of this party's nodes that a `health` hook may send steps to.
-///
-/// # Errors
-/// The arguments are invalid.
+/// Returns the IDs of this party's nodes to which a `health` hook may send steps. Fails if the arguments are invalid.
 pub fn running_nodes(chain: &ChainInfo, request: &Request) -> Result<Vec<String>, Diagnostics> {
     let arguments: Arguments =
         serde_json::from_str(&request.args).map_err(fault::at("args", "/running"))?;
@@ -65,7 +59,7 @@ pub fn running_nodes(chain: &ChainInfo, request: &Request) -> Result<Vec<String>
     Ok(ids.filter(|id| arguments.is_running(id)).collect())
 }
 
-/// The report of a `health` hook. Its text is `healthy` if there are no notes.
+/// Builds the report of a `health` hook. Its text is `healthy` if there are no notes.
 #[must_use]
 pub fn report(healthy: &str, notes: Vec<Diagnostic>) -> Report {
     let errors = notes.iter().filter(|note| note.severity == Severity::Error);
@@ -141,7 +135,7 @@ impl Check<'_> {
         notes
     }
 
-    /// The oldest release cannot add validators.
+    /// Reports the nodes that are not validators. It skips v4.0.0, which cannot add validators.
     fn non_voters(&self) -> Vec<Diagnostic> {
         let (chain, validators) = (self.chain, &self.config.validators);
         if chain.nodes.topology.release == RELEASE {
@@ -159,7 +153,7 @@ impl Check<'_> {
         )
     }
 
-    /// An address without a node may belong to another party, so chains of several parties are not checked.
+    /// Reports the validator addresses that match no node. It skips multi-party chains, where they may belong to another party.
     fn validators_without_nodes(&self) -> Vec<Diagnostic> {
         if self.chain.has_other_parties() {
             return Vec::new();
@@ -180,7 +174,7 @@ impl Check<'_> {
         missing.map(note).collect()
     }
 
-    /// The super admin sets the brake on purpose, often for maintenance, so it must not fail a `--wait`.
+    /// Reports an engaged emergency brake. The super admin sets it on purpose, often for maintenance, so it must not fail a `--wait`.
     fn emergency_brake(&self) -> Option<Diagnostic> {
         self.config.emergency_brake.then(|| {
             let message = "the emergency brake is on: the chain accepts only the super admin's configuration changes";
@@ -189,7 +183,7 @@ impl Check<'_> {
         })
     }
 
-    /// The ids of the nodes that are not on the main branch, and an error for each of them.
+    /// Returns the IDs of the nodes that are not on the main branch, and an error for each.
     async fn forked_nodes(&self) -> (Vec<String>, Vec<Diagnostic>) {
         let validators = &self.config.validators;
         let branches = forks::branches(self.runner, self.chain, self.heights, validators).await;
@@ -200,7 +194,7 @@ impl Check<'_> {
         let note = |node: &String| {
             let name = self.chain.name(node);
             let message = format!("{name} has forked: it disagrees with {main} on a block hash");
-            // Older releases share block files, so a running node keeps spreading its own.
+            // Older releases share block files, so a running node keeps spreading its forked blocks.
             let verb = if self.chain.is_current() {
                 "repair"
             } else {
@@ -212,10 +206,12 @@ impl Check<'_> {
         (forked, notes)
     }
 
-    /// An error if so many validators are stopped that waiting for a block is pointless.
+    /// Returns an error if so many validators are stopped that waiting for a block is pointless.
     fn lost_quorum(&self) -> Option<Diagnostic> {
         let validators = &self.config.validators;
-        let nodes = validators.iter().filter_map(|it| self.chain.node_at(it));
+        let nodes = validators
+            .iter()
+            .filter_map(|address| self.chain.node_at(address));
         let mut stopped: Vec<String> = nodes
             .filter(|node| !node.foreign && !self.running.contains(&node.id))
             .map(|node| node.id.clone())
@@ -237,7 +233,7 @@ impl Check<'_> {
         })
     }
 
-    /// The IDs of the other parties' validators that are in one of these states.
+    /// Returns the IDs of the other parties' validators that are in one of these states.
     fn other_validators(&self, states: &[Liveness]) -> Vec<String> {
         let members = self
             .others
@@ -299,7 +295,7 @@ impl Check<'_> {
                 );
                 return error("halted", "", message).hint(ASK_OTHERS);
             }
-            // A node of the oldest release is ready only after a block, so a rolling restart would stall at its first node.
+            // A v4.0.0 node is ready only after a new block, so a rolling restart would stall at the first node.
             let hint = if self.chain.nodes.topology.release == RELEASE {
                 let commands = ["stop --all --wait", "start --all"];
                 commands.map(|words| self.chain.command(words)).join(" && ")
@@ -310,7 +306,7 @@ impl Check<'_> {
         };
         let is_running = self.running.contains(first);
         let mut remedy = vec![if is_running { "restart" } else { "start" }];
-        // One command names them all, because its health check may need the quorum that they break together.
+        // Name all these nodes in one command, because its health check may need a quorum that requires all of them.
         let alike = silent
             .iter()
             .filter(|id| self.running.contains(*id) == is_running);

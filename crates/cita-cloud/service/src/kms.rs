@@ -1,9 +1,10 @@
-//! What `kms_sm` and `kms_eth` share: the account of a node in `kms.db`, under a password, for v4.0.0 and v5.0.0.
+//! Code shared by `kms_sm` and `kms_eth`, which store a node's account in a password-protected `kms.db` (v4.0.0 and v5.0.0).
 //!
-//! Keeps `kms.db` and `key_file` (the password) as secrets, `key_id` and `node_address` as public items, about nodes and
-//! accounts alike. The two generations derive the key of the database differently, and each would silently sign with a wrong
-//! key from the other's: so an account is made for the release of its chain, which never changes, and one that a user brings is
-//! opened before it is taken.
+//! For both nodes and accounts, `kms.db` and `key_file` (the password) are stored as secrets, and `key_id` and `node_address` as public
+//! items.
+//!
+//! The two releases derive the encryption key differently, and each would silently sign with a wrong key from the other's database. An
+//! account is therefore generated for its chain's release, which never changes, and an imported database is verified first.
 
 pub(crate) mod account;
 
@@ -30,27 +31,27 @@ const SERVICE: Service = Service::Kms;
 
 /// A copy of the super admin's key (64 hex digits), so that its operations read no other account's key.
 pub const ADMIN_KEY: &str = "admin_key";
-/// The password, as the kms reads it.
+/// The file from which the KMS reads its password.
 pub const KEY_FILE: &str = "key_file";
-/// Number of the node's key in the database.
+/// The file with the ID of the node's key in the database.
 pub const KEY_ID: &str = "key_id";
-/// Address of the node.
+/// The file with the node's address.
 pub const NODE_ADDRESS: &str = "node_address";
 
-/// A kms, as its plugin describes it.
+/// The properties that distinguish one KMS plugin from another.
 #[derive(Debug)]
 pub struct Kind {
     /// Name of the plugin.
     pub name: &'static str,
-    /// One line about it.
+    /// A one-line description of the plugin.
     pub summary: &'static str,
-    /// Its curve and hash.
+    /// The crypto family of the KMS.
     pub family: Family,
-    /// Its images.
+    /// The default container images.
     pub images: Images,
 }
 
-/// A session of such a plugin.
+/// A session of a KMS plugin.
 #[derive(Debug)]
 pub struct Kms {
     kind: &'static Kind,
@@ -58,7 +59,7 @@ pub struct Kms {
     release: Release,
 }
 
-/// How the kms of a release derives the key of its database.
+/// Returns the key derivation that a release's KMS uses.
 const fn generation(release: Release) -> Generation {
     match release {
         Release::V4 => Generation::V4,
@@ -70,7 +71,7 @@ fn port() -> Port {
     container::grpc(SERVICE, "kms", "pod", "grpc")
 }
 
-/// The descriptor.
+/// Returns the descriptor of a KMS plugin.
 #[must_use]
 pub fn descriptor(kind: &Kind) -> Descriptor {
     let kinds = || vec!["account".to_owned(), "node".to_owned()];
@@ -87,7 +88,7 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
     let mut descriptor = Descriptor {
         options: container::options(schema::of::<account::Options>()),
         kept: vec![
-            // For a consensus that signs votes itself.
+            // Shared with consensus services that sign their votes themselves.
             shared(kms_db::FILE_NAME),
             shared(KEY_FILE),
             kept(KEY_ID, false),
@@ -122,7 +123,7 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
     descriptor.kept.extend(app_account::kept());
     let provisioned = [kinds(), vec![CHAIN.to_owned()]].concat();
     descriptor.on.insert(Phase::Provision, provisioned);
-    // At info this generation logs the hash of its password, and whoever may view a namespace reads logs.
+    // At level `info`, this KMS logs its password hash, and anyone who can view the namespace can read the logs.
     if let Some(level) = descriptor
         .options
         .pointer_mut("/properties/logLevel/default")
@@ -152,7 +153,7 @@ impl Kms {
         }
     }
 
-    /// Makes the account of a subject once, and tells its address.
+    /// Creates the subject's account if it does not exist yet, and publishes the address.
     pub fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         if at.call.subject == CHAIN {
             return app_account::provision(at, self.kind.family);
@@ -164,7 +165,7 @@ impl Kms {
                 .unwrap_or_else(|| kms_db::KEY_ID_FILE.to_owned());
             (Vec::new(), address, key_id)
         } else {
-            // v4.0.0 does not check who signs.
+            // v4.0.0 does not verify the signer, so it needs no copy of the super admin's key.
             let keeps_key = is_account && self.release != Release::V4;
             account::create(at, self.kind.family, generation(self.release), keeps_key)?
         };
@@ -183,11 +184,11 @@ impl Kms {
         })
     }
 
-    /// The container of a node, with its database and its password.
+    /// Renders a node's KMS container, with its database and password.
     pub fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let container = ServiceContainer {
             service: SERVICE,
-            // The copy on the volume is as readable as the mounted Secret; only the kms may read and write it.
+            // The copy on the volume inherits the mounted Secret's file mode. Restrict it to the KMS user.
             run: Run::new("kms", &["kms", "run", "-p", "50005", "-k", "/kms/key_file"])
                 .folder("logs")
                 .file(kms_db::FILE_NAME)
@@ -214,7 +215,7 @@ impl Kms {
     }
 }
 
-/// Begins an operation of the super admin, whose account the plugin keeps, makes an account, or runs a hook.
+/// Starts a super admin operation, `account-create`, or a hook.
 pub fn operation(
     all: Topology,
     what: &Request,

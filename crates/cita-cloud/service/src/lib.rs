@@ -1,8 +1,8 @@
-//! What the plugins of the CITA-Cloud v4.0.0 services share.
+//! Code shared by the CITA-Cloud service plugins.
 //!
-//! Every service is one container of a node's pod. It runs in the node's folder `/data`, starts after the services that it
-//! depends on and is restarted with them (`run`), tells the others its port (`facts`), and has a log configuration (`log`).
-//! Nothing here depends on one implementation of a service.
+//! In v4.0.0, each service is one container in a node's pod and runs in the node's folder, `/data`. It starts after its dependencies
+//! and restarts with them (`run`), publishes its port (`facts`), and has a log configuration (`log`).
+//! Nothing in this crate depends on a particular implementation of a service.
 
 pub mod admin;
 pub mod app_account;
@@ -51,8 +51,8 @@ pub const RELEASE: &str = "v4.0.0";
 /// Name of the stack.
 pub const STACK: &str = "cita-cloud";
 
-/// The role under which the stack plugin itself is found.
+/// The role of the stack plugin itself.
 pub const STACK_ROLE: &str = "stack";
 
-/// Id of the super admin's account, when the chain has one of its own.
+/// The subject ID of the super admin's account, if the chain manages that account.
 pub const SUPER_ADMIN: &str = "account/super-admin";

@@ -1,4 +1,4 @@
-//! What a service logs: the option `logLevel`, and the log4rs file that writes to the container's output as well.
+//! The `logLevel` option, and the log4rs file that makes a service also log to the container's output.
 
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, RenderedBuilder, error};
 use cita_cloud_formats::log4rs::{self, LogLevel};
@@ -8,15 +8,15 @@ use serde_json::{Value, json};
 
 use crate::paths::{DATA, join_path};
 
-/// The option, as it arrives.
+/// The logging options of a service.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub struct LogOptions {
-    /// Name of the level; the original's when absent.
+    /// The name of the log level. The default is `info`.
     #[serde(default, rename = "logLevel")]
     pub level: Option<String>,
 }
 
-/// Schema of the option.
+/// Returns the JSON schema of the `logLevel` option.
 pub fn schema() -> Value {
     let names: Vec<&str> = LogLevel::ALL.iter().map(|level| level.name()).collect();
     json!({

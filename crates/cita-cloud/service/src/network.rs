@@ -1,5 +1,4 @@
-//! One view of the whole network: which nodes take part. Quorum checks, health checks and changes of the
-//! validators use it.
+//! Determines which nodes of the whole network are active, for quorum checks, health checks and validator changes.
 //!
 //! Only the releases before 6.7 support several parties. Their controllers and network services report just a peer count, so the
 //! names and heights come from Syncthing, which carries the blocks.
@@ -21,7 +20,7 @@ use crate::{ChainInfo, STACK_ROLE, forks};
 /// The name of the port of Syncthing's REST API.
 pub const SYNC_API_PORT: &str = "sync-api";
 
-/// The roles whose operations use the view. They need access to that port, and to the network service.
+/// The roles whose operations use this module. They need access to [`SYNC_API_PORT`] and to the network service.
 pub const OBSERVERS: [&str; 3] = [STACK_ROLE, "consensus", "kms"];
 
 /// How many nodes are asked for their connections.
@@ -71,7 +70,7 @@ pub(crate) async fn observe_own(
     heights.retain(|id, _| !forked.contains(&id));
     let newest = query::highest(&heights).map_or(0, |(_, height)| height);
     let lags = |height: u64| newest.saturating_sub(height) > MAX_LAG;
-    // A node that has merely answered first has these blocks by now.
+    // Query the lagging nodes again. A node that merely responded earlier than the others has the blocks by now.
     let suspects = heights.iter().filter(|(_, height)| lags(**height));
     let later = query::heights(runner, suspects.map(|(id, _)| id)).await;
     heights.extend(later);

@@ -1,7 +1,7 @@
-//! The operation `account-create`: an account that is made before its chain, in a folder as the original tools leave it.
+//! The `account-create` operation, which generates an account before its chain exists.
 //!
-//! Before 6.7 that is what `create_account.py` makes with the kms of a release, and from 6.7 on what `cloud-config new-account`
-//! makes. The options of a node take the files as they are.
+//! The output folder has the same layout as with CITA-Cloud's own tools: `create_account.py` before 6.7, and `cloud-config new-account`
+//! in 6.7 and later. A node's options accept the files unchanged.
 
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
@@ -19,7 +19,7 @@ use crate::{Release, kms, v6};
 /// The name of the operation.
 pub const NAME: &str = "account-create";
 
-/// Random bytes of a password that the user does not set.
+/// The number of random bytes in a generated password.
 const PASSWORD_BYTES: u32 = 24;
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -31,7 +31,7 @@ struct Arguments {
     family: Option<String>,
 }
 
-/// The entry for the descriptor.
+/// Returns the operation's entry for the plugin descriptor.
 #[must_use]
 pub fn operation() -> Operation {
     Operation {
@@ -43,10 +43,9 @@ pub fn operation() -> Operation {
     }
 }
 
-/// Makes an account for the release of `all`. `usual` is the family when the user names none.
+/// Generates an account for the release in `all`. `usual` is the default crypto family.
 ///
-/// # Errors
-/// The password is none, or the seed too short.
+/// Fails if the password is invalid or the seed is too short.
 pub fn create(all: &Topology, what: &Request, usual: Family) -> Result<Report, Diagnostics> {
     let refuse = |code: &str, path: &str, why: String| vec![error(code, path, why)];
     let arguments: Arguments =
@@ -100,12 +99,12 @@ pub fn create(all: &Topology, what: &Request, usual: Family) -> Result<Report, D
         (kms::KEY_ID, kms_db::KEY_ID_FILE.as_bytes().to_vec()),
         (kms::NODE_ADDRESS, address.clone().into_bytes()),
     ];
-    // The line that `kms create` ends with, which scripts read.
+    // Print the same last line as `kms create`, because scripts parse it.
     let text = format!("key_id:{},address:{address}", kms_db::KEY_ID_FILE);
     Ok(report(&address, text, files))
 }
 
-/// A report with files in a folder.
+/// Builds a report whose output files are in `folder`.
 fn report<const N: usize>(folder: &str, text: String, files: [(&str, Vec<u8>); N]) -> Report {
     let file = |(name, bytes): (&str, Vec<u8>)| Blob {
         name: format!("{folder}/{name}"),

@@ -1,9 +1,9 @@
-//! Where files are in the container of a service.
+//! File paths in a service's container.
 
-/// The node's folder in the container of every service; their working directory.
+/// The mount path of the node's folder, which is also the working directory of every service.
 pub const DATA: &str = "/data";
 
-/// The path of a file in a folder.
+/// Joins a folder and a file name with `/`.
 #[must_use]
 pub fn join_path(folder: &str, name: &str) -> String {
     format!("{folder}/{name}")

@@ -1,8 +1,8 @@
-//! The peers of each node of v4.0.0 and v5.0.0: all other nodes.
+//! Renders the peer lists for v4.0.0 and v5.0.0, in which every node dials all other nodes.
 //!
-//! Nodes of one namespace dial the same addresses, so they share one list of all nodes: a file about the chain. The run script
-//! copies it, without the node itself, before each start of the service. So the list is never older than the container: one that
-//! names a node which has been removed ends the service, since that name does not resolve.
+//! Nodes in the same namespace dial the same addresses, so they share one chain-level file that lists all nodes. Before each start of
+//! the service, the run script copies that file and omits the node's own entry. The copy must be current, because the service exits if
+//! the list contains a removed node, whose name no longer resolves.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -16,19 +16,19 @@ use serde_json::Value;
 
 use crate::{CHAIN, Nodes, ServiceContainer};
 
-/// Name of the port between nodes, in endpoints.
+/// The endpoint name of the peer-to-peer port.
 pub const PORT: &str = "network";
 
-/// The list for the nodes in the chain's own namespace.
+/// The file name of the peer list for the primary namespace.
 const LIST: &str = "peers.toml";
 
-/// Where a node's list is mounted.
+/// The mount path of a node's peer list.
 const LIST_PATH: &str = "/etc/cita-cloud/peers.toml";
 
 /// A cluster and a namespace.
 type Site = (String, String);
 
-/// The subjects about which a plugin with these peers is called.
+/// Returns the subject kinds for which a network plugin that uses [`Peers`] is called, by phase.
 #[must_use]
 pub fn phases() -> BTreeMap<Phase, Vec<String>> {
     let (chain, node) = (CHAIN.to_owned(), "node".to_owned());
@@ -39,21 +39,21 @@ pub fn phases() -> BTreeMap<Phase, Vec<String>> {
     .into()
 }
 
-/// The nodes of a chain, as they dial each other.
+/// The addresses at which the nodes of a chain dial each other.
 #[derive(Debug)]
 pub struct Peers {
-    /// The nodes.
+    /// The nodes of the chain.
     pub nodes: Nodes,
     /// See [`NetworkConfig::enable_tls`].
     enable_tls: Option<bool>,
-    /// Whether this plugin is that of the chain. One that only single nodes have is not called about the chain.
+    /// Whether this is the chain-wide network plugin. A plugin that only some nodes use is not called for the chain subject.
     is_of_chain: bool,
-    /// All nodes, by the site from which they are dialled.
+    /// The peer entries of all nodes, by the site that dials them.
     lists: BTreeMap<Site, OnceCell<Result<Vec<Peer>, Diagnostics>>>,
 }
 
 impl Peers {
-    /// For the plugin of this name. No list is made before it is needed: `provision` needs none.
+    /// Creates the peer lists for `plugin`. Each list is built lazily, because `provision` needs none.
     #[must_use]
     pub fn new(plugin: &str, nodes: Nodes, enable_tls: Option<bool>) -> Self {
         let extra: Value = serde_json::from_str(&nodes.topology.extra).unwrap_or_default();
@@ -68,17 +68,17 @@ impl Peers {
         }
     }
 
-    /// What is rendered about the chain: the list of each site.
+    /// Renders the chain-level files: one peer list per site.
     pub fn of_chain(&self) -> Result<RenderedBuilder, Diagnostics> {
         let mut builder = RenderedBuilder::new();
         for site in self.lists.keys() {
-            let list = self.config(self.dialled_from(site)?.iter());
+            let list = self.config(self.dialed_from(site)?.iter());
             builder = builder.file(&self.list_name(site)?, list.render_lines());
         }
         Ok(builder)
     }
 
-    /// What is rendered about a node: the container of the service with its peers.
+    /// Renders a node's network container with its peer list.
     pub fn of_node(
         &self,
         at: &CallContext<'_>,
@@ -87,14 +87,14 @@ impl Peers {
     ) -> Result<RenderedBuilder, Diagnostics> {
         let this = self.nodes.subject(&at.call.subject)?;
         let site = site(this);
-        let all = self.dialled_from(&site)?;
+        let all = self.dialed_from(&site)?;
         // A node without new blocks may need a peer that is only in the new list.
         let run = container
             .run
             .follow(LIST_PATH, NetworkConfig::FILE_NAME)
             .idle("blocks");
         container.run = run.without(self.peer(this, this)?.line());
-        // For the node's folder, as the original writes it.
+        // Also render the node's own file, as `runner_k8s` writes it to the node's folder.
         let others = self.nodes.all().zip(all);
         let others = others.filter(|(other, _)| !std::ptr::eq(*other, this));
         let own = self.config(others.map(|(_, peer)| peer)).render();
@@ -126,7 +126,7 @@ impl Peers {
         Ok(format!("peers_{}_{}.toml", of.0, of.1))
     }
 
-    fn dialled_from(&self, from: &Site) -> Result<&[Peer], Diagnostics> {
+    fn dialed_from(&self, from: &Site) -> Result<&[Peer], Diagnostics> {
         let nobody = || vec![error("subject", "", format!("no node found in {}", from.1))];
         let all = self.lists.get(from).ok_or_else(nobody)?.get_or_init(|| {
             let this = self.nodes.own().find(|node| site(node) == *from);
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
     use crate::Run;
 
-    /// The peers of the plugin `mine`, in a chain whose network is `of_chain`.
+    /// Returns the peers of the plugin `mine`, in a chain whose chain-wide network plugin is `of_chain`.
     fn peers(of_chain: &str) -> Peers {
         let nodes = [
             ("chain", CHAIN),
@@ -230,7 +230,10 @@ mod tests {
                 );
                 let pod: Value = serde_json::from_str(&rendered.fragments[0].body).unwrap();
                 let command = pod["spec"]["containers"][0]["command"].as_array().unwrap();
-                let without = command.iter().skip_while(|it| *it != "--without").nth(1);
+                let without = command
+                    .iter()
+                    .skip_while(|word| *word != "--without")
+                    .nth(1);
                 let own = format!("{}\n", without.unwrap().as_str().unwrap());
                 assert_eq!(list.replace(&own, ""), expected.render_lines());
             }

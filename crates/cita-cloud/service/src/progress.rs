@@ -21,7 +21,7 @@ const STUCK_TIMEOUT_MS: u64 = 15_000;
 /// Milliseconds of clock skew that are tolerated when a block's timestamp is compared with the local clock.
 const CLOCK_SKEW_MS: u64 = 60_000;
 
-/// Whether the chain produces blocks. `heights` are the heights that the nodes reported just now.
+/// Returns whether the chain produces blocks. `heights` are the heights that the nodes reported just now.
 ///
 /// CITA-Cloud produces a block in every interval, even without transactions. So the function waits for a block that no node had
 /// before. If the interval is too long for that, it checks the age of the newest block.
@@ -53,7 +53,7 @@ pub async fn is_advancing(
     false
 }
 
-/// The nodes that lag behind `newest` and fetch no block, with their heights. Returns at once if no node lags.
+/// Returns the nodes that lag behind `newest` and fetch no block, with their heights. Returns immediately if no node lags.
 pub async fn stuck_nodes(runner: &StepRunner, heights: &Heights, newest: u64) -> Heights {
     let mut stuck = heights.clone();
     stuck.retain(|_, height| newest.saturating_sub(*height) > MAX_LAG);

@@ -11,7 +11,7 @@ use plugin_pods::operation::step;
 
 use crate::rpc;
 
-/// Milliseconds that a node may take to answer.
+/// The time limit for a node's response, in milliseconds.
 pub(crate) const REQUEST_TIMEOUT_MS: u32 = 4000;
 
 /// Block heights by node id.
@@ -45,43 +45,37 @@ async fn query_block<M: Message + Default>(
     M::decode(rpc::answer(&outcome).ok()?).ok()
 }
 
-/// The height of a node's chain. The controller answers with or without a quorum.
-///
-/// # Errors
-/// Why the node gave no height.
+/// Queries a node's block height. The controller responds even without a quorum.
 pub async fn height(runner: &StepRunner, node: &str) -> Result<u64, String> {
     rpc::block_number(&send(runner, node, rpc::GET_BLOCK_NUMBER, &[]).await)
 }
 
-/// The heights of the nodes that answer.
+/// Returns the heights of the nodes that respond.
 pub async fn heights<'a>(runner: &StepRunner, nodes: impl Iterator<Item = &'a String>) -> Heights {
     let requests =
         nodes.map(|node| async move { Some((node.clone(), height(runner, node).await.ok()?)) });
     join_all(requests).await.into_iter().flatten().collect()
 }
 
-/// The node with the greatest height, and that height.
+/// Returns the node with the greatest height, and that height.
 #[must_use]
 pub fn highest(heights: &Heights) -> Option<(&str, u64)> {
     let (node, height) = heights.iter().max_by_key(|(_, height)| **height)?;
     Some((node, *height))
 }
 
-/// The chain's settings, as of the node's newest block.
-///
-/// # Errors
-/// Why the node gave no settings.
+/// Queries the chain's settings as of the node's newest block.
 pub async fn system_config(runner: &StepRunner, node: &str) -> Result<SystemConfig, String> {
     rpc::system_config(&send(runner, node, rpc::GET_SYSTEM_CONFIG, &[]).await)
 }
 
-/// The hash of a block, or `None` if the node does not answer or does not have the block.
+/// Returns the hash of a block, or `None` if the node does not respond or does not have the block.
 pub async fn block_hash(runner: &StepRunner, node: &str, height: u64) -> Option<Vec<u8>> {
     let Hash { hash } = query_block(runner, node, rpc::GET_BLOCK_HASH, height).await?;
     (!hash.is_empty()).then_some(hash)
 }
 
-/// The header of a block. Its fields are empty if the node does not answer.
+/// Returns the header of a block. Its fields are empty if the node does not respond.
 pub async fn header(runner: &StepRunner, node: &str, height: u64) -> Header {
     let block: Option<CompactBlock> = query_block(runner, node, rpc::GET_BLOCK, height).await;
     let block = block.unwrap_or_default();
@@ -93,13 +87,13 @@ pub async fn header(runner: &StepRunner, node: &str, height: u64) -> Header {
     }
 }
 
-/// Milliseconds since a block was proposed. The result includes any clock skew between this computer and the proposer.
+/// Returns the milliseconds since a block was proposed, including any clock skew between this computer and the proposer.
 pub async fn block_age_ms(runner: &StepRunner, node: &str, height: u64) -> Option<u64> {
     let time_ms = header(runner, node, height).await.time_ms?;
     Some(runner.now_ms().saturating_sub(time_ms))
 }
 
-/// The number that the network service reports as its peer count. `network_zenoh` includes the node itself.
+/// Returns the peer count that the network service reports. `network_zenoh` includes the node itself.
 pub async fn peer_count(runner: &StepRunner, node: &str) -> Option<usize> {
     let act = rpc::call_at(rpc::NETWORK_PORT, rpc::GET_NETWORK_STATUS, &[]);
     let outcome = runner.act(step(node, "", REQUEST_TIMEOUT_MS, act)).await;

@@ -40,7 +40,7 @@ done
 echo 'the consensus process is not running' >&2
 exit 1"#;
 
-/// The hooks `health` and `before-restart`, for the descriptor.
+/// Returns the descriptor entries for the `health` and `before-restart` hooks.
 #[must_use]
 pub fn operations() -> [Operation; 2] {
     let health = Operation {
@@ -58,10 +58,10 @@ pub fn operations() -> [Operation; 2] {
     [health, leader]
 }
 
-/// Starts the hook `health`. The stack's own check sees only a stuck node, which a restart usually fixes.
+/// Starts the `health` hook, which detects lost Raft logs. The stack's own check would report only a stuck node, which a restart
+/// usually fixes.
 ///
-/// # Errors
-/// The arguments are invalid.
+/// Fails if the arguments are invalid.
 pub fn check_logs(
     topology: Topology,
     request: &Request,
@@ -85,8 +85,8 @@ pub fn check_logs(
     }))
 }
 
-/// Whether the node's consensus container ended with the panic of a lost log. In older releases, `run.sh` restarts the process
-/// inside its container, so the log also contains panics that are over; they are not checked.
+/// Returns whether the node's consensus container exited with the panic that indicates a lost Raft log.
+/// Older releases are not checked: `run.sh` restarts the process inside its container, so their output also contains old panics.
 pub async fn has_lost_log(runner: &StepRunner, chain: &ChainInfo, node: &str) -> bool {
     if !chain.is_current() {
         return false;
@@ -126,7 +126,7 @@ pub fn restart_order(topology: Topology, request: &Request, host: &dyn Host) -> 
     })
 }
 
-/// The id of the node that proposed the block at `height`, according to `node`. Only the leader proposes blocks.
+/// Returns the ID of the node that proposed the block at `height`, according to `node`. Only the leader proposes blocks.
 pub async fn leader(
     runner: &StepRunner,
     chain: &ChainInfo,
@@ -137,7 +137,7 @@ pub async fn leader(
     Some(chain.node_at(&header.proposer)?.id.clone())
 }
 
-/// Runs a shell script in the working directory of a node's consensus container. The error is the reason for a failure.
+/// Runs a shell script in the working directory of a node's consensus container.
 pub(crate) async fn run_script(
     runner: &StepRunner,
     node: &str,
@@ -160,8 +160,7 @@ pub(crate) async fn run_script(
 
 /// Restarts the leader's consensus process, which forces an election. The leader's other services keep running.
 ///
-/// # Errors
-/// The process was not signaled, for example because the leader belongs to another party.
+/// Fails if the process cannot be signaled, for example because the leader belongs to another party.
 pub async fn force_election(
     runner: &StepRunner,
     chain: &ChainInfo,

@@ -1,9 +1,11 @@
-//! The numbers by which the raft of v4.0.0 knows the nodes of a chain.
+//! Assigns the numbers by which Raft in v4.0.0 identifies the nodes of a chain.
 //!
-//! As many as the genesis has validators vote, from 0 on; number 0 makes the first block by itself. So the party that founds a
-//! chain counts its nodes from 0. The nodes of a party that joins later have no vote, and need numbers that nobody else has.
-//! Nobody counts over all parties: each takes a block of numbers far above, by the moment in which it joined. The stack gives
-//! them to its nodes as ordinals, which the host never changes and never gives twice.
+//! With N genesis validators, the numbers 0 to N-1 vote, and number 0 produces the first block alone. The founding party therefore
+//! numbers its nodes from 0.
+//!
+//! The nodes of a party that joins later do not vote, but still need unique numbers. No counter spans all parties, so each party takes
+//! a block of high numbers, chosen by the time at which it joined. The stack assigns these numbers as node ordinals, which the host
+//! never changes or reuses.
 
 use std::collections::BTreeMap;
 
@@ -11,38 +13,35 @@ use chain_plugin_sdk::{Diagnostics, Subject};
 
 use crate::Nodes;
 
-/// The first number, and ordinal, of nodes that were not counted from 0.
+/// The lowest number, and ordinal, for the nodes of a party that joined later.
 pub const FIRST_JOINED: u32 = 1_000_000;
 
-/// Numbers in a block.
+/// The size of a party's block of numbers.
 const BLOCK: u32 = 1_000;
 
-/// How many blocks there are. Two parties that join within the same millisecond of half an hour would have one.
+/// The number of blocks. Two parties collide only if their join times in milliseconds are equal modulo this value (about half an hour).
 const BLOCKS: u64 = 2_000_000;
 
-/// The first number of a party that joins at this time, in milliseconds since 1970.
+/// Returns the first number in the block of a party that joins at `now_ms` (Unix time).
 #[must_use]
 pub fn first_of_party(now_ms: u64) -> u32 {
     let block = u32::try_from(now_ms % BLOCKS).unwrap_or_default();
     FIRST_JOINED + block * BLOCK
 }
 
-/// Whether a node has a number from such a block.
+/// Returns whether a node's number comes from the block of a party that joined later.
 #[must_use]
 pub fn is_joined(node: &Subject) -> bool {
     node.ordinal >= FIRST_JOINED
 }
 
-/// The place of such a node in the block of its party, from 0.
+/// Returns a joined node's zero-based position in its party's block.
 #[must_use]
 pub const fn place_in_block(node: &Subject) -> u32 {
     node.ordinal % BLOCK
 }
 
-/// The number of one of this party's nodes.
-///
-/// # Errors
-/// There is no such node.
+/// Returns the Raft number of one of this party's nodes. Fails if the node does not exist.
 pub fn of_node(nodes: &Nodes, id: &str) -> Result<u32, Diagnostics> {
     let node = nodes.subject(id)?;
     if is_joined(node) {
@@ -51,11 +50,11 @@ pub fn of_node(nodes: &Nodes, id: &str) -> Result<u32, Diagnostics> {
     nodes.number(id)
 }
 
-/// The ids of the nodes that are counted from 0, in their order.
+/// Returns the IDs of the nodes that are numbered from 0, in order.
 #[must_use]
 pub fn counted(nodes: &Nodes) -> Vec<String> {
-    let ids = |all: Vec<&Subject>| all.into_iter().map(|it| it.id.clone()).collect();
-    // A party that joined by an earlier version of the stack has counted its own from 0 as well, and keeps to it.
+    let ids = |all: Vec<&Subject>| all.into_iter().map(|node| node.id.clone()).collect();
+    // A party that joined with an earlier version of the stack also numbered its nodes from 0, and keeps those numbers.
     if !nodes.own().any(is_joined) {
         return ids(nodes.all().collect());
     }
@@ -70,7 +69,7 @@ pub fn counted(nodes: &Nodes) -> Vec<String> {
     ids(founder.unwrap_or_default())
 }
 
-/// The party to which a node belongs: `beta` of `node/beta/node0`; "" for this one.
+/// Returns the party that owns a node, such as `beta` for `node/beta/node0`, or an empty string for the local party.
 fn party(node: &Subject) -> &str {
     if !node.foreign {
         return "";
@@ -84,7 +83,7 @@ mod tests {
 
     use super::*;
 
-    /// Own nodes with these ordinals, and foreign ones; those below [`FIRST_JOINED`] that are foreign are founders.
+    /// Creates local and foreign nodes with these ordinals. Foreign nodes below [`FIRST_JOINED`] are founders.
     fn nodes(own: &[u32], foreign: &[(&str, u32)]) -> Nodes {
         let mut topology = TestHost::topology(&[("chain", "chain")]);
         let born_ms = topology.subjects[0].born_ms;

@@ -23,30 +23,27 @@ struct Record {
     validators: Option<Vec<String>>,
 }
 
-/// What a consensus plugin must declare to [`read`] the list of the signer in `role`.
+/// Returns the need that a consensus plugin must declare to [`read`] the list of the signer in `role`.
 #[must_use]
 pub fn facts_need(role: &str) -> Need {
     need(Phase::Operate, role, Phase::Provision, CHAIN, true)
 }
 
-/// The signer's `provision` call for the chain.
+/// Handles the signer's `provision` call for the chain.
 #[must_use]
 pub fn provision(at: &CallContext<'_>) -> Provisioned {
     let state = at.host.state(CHAIN).unwrap_or_default();
     facts::provisioned(&serde_json::from_str::<Record>(&state).unwrap_or_default())
 }
 
-/// The list that the signer in `role` has published, if any.
+/// Returns the list that the signer in `role` has published, if any.
 #[must_use]
 pub fn read(host: &dyn Host, role: &str) -> Option<Vec<String>> {
     let (_, text) = host.facts(CHAIN, role).into_iter().next()?;
     serde_json::from_str::<Record>(&text).ok()?.validators
 }
 
-/// Remembers the list and applies the chain, which publishes the list and updates the disruption budget.
-///
-/// # Errors
-/// Why a step failed.
+/// Saves the list and applies the chain, which publishes the list and updates the disruption budget.
 pub async fn write(runner: &StepRunner, validators: Vec<String>) -> Result<(), String> {
     let state = facts::text(&Record {
         validators: Some(validators),

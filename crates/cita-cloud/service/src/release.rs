@@ -1,27 +1,27 @@
-//! The releases whose services read a file each: v4.0.0, and v5.0.0, which checks who changes a chain.
+//! The releases in which each service has a separate configuration file: v4.0.0, and v5.0.0, which verifies who changes a chain.
 //!
-//! Both have the same services and nearly the same files, so one plugin serves both, each with its own image.
+//! Both releases have the same services and almost the same files, so each plugin supports both, with one image per release.
 
 use chain_plugin_sdk::descriptor::Image;
 use chain_plugin_sdk::{CallContext, Topology};
 
 use crate::RELEASE;
 
-/// One of them.
+/// A CITA-Cloud release before 6.7.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Release {
-    /// v4.0.0.
+    /// Release v4.0.0.
     #[default]
     V4,
-    /// v5.0.0.
+    /// Release v5.0.0.
     V5,
 }
 
 impl Release {
-    /// Both.
+    /// All releases before 6.7.
     pub const ALL: [Self; 2] = [Self::V4, Self::V5];
 
-    /// Its name.
+    /// Returns the name of the release, such as `v5.0.0`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -30,7 +30,7 @@ impl Release {
         }
     }
 
-    /// The release of a chain.
+    /// Returns the release of a chain.
     #[must_use]
     pub fn of(topology: &Topology) -> Self {
         if topology.release == Self::V5.name() {
@@ -40,26 +40,26 @@ impl Release {
         }
     }
 
-    /// The `series` of a plugin for both.
+    /// Returns the descriptor's `series` for a plugin that supports both releases.
     #[must_use]
     pub fn series() -> Vec<String> {
-        Self::ALL.map(|it| it.name().to_owned()).into()
+        Self::ALL.map(|release| release.name().to_owned()).into()
     }
 }
 
 /// The default images of a service.
 #[derive(Debug, Clone, Copy)]
 pub struct Images {
-    /// The name of its container.
+    /// The name of the service's container.
     pub container: &'static str,
-    /// That of v4.0.0, which arrives under the name of the container.
+    /// The image for v4.0.0, which is declared under the container's name.
     pub v4: &'static str,
-    /// That of v5.0.0.
+    /// The image for v5.0.0.
     pub v5: &'static str,
 }
 
 impl Images {
-    /// For the descriptor.
+    /// Returns the images for the plugin descriptor.
     #[must_use]
     pub fn declared(&self) -> Vec<Image> {
         let image = |name: String, default: &str| Image {
@@ -76,7 +76,7 @@ impl Images {
         format!("{}-{}", self.container, Release::V5.name())
     }
 
-    /// The image for a chain of `release`: the user's is for every release.
+    /// Returns the image for `release`. An image that the user set applies to every release.
     #[must_use]
     pub fn chosen(&self, at: &CallContext<'_>, release: Release) -> String {
         let given = at.image(self.container);
@@ -107,7 +107,7 @@ mod tests {
             let mut given: Vec<(String, String)> = images
                 .declared()
                 .into_iter()
-                .map(|it| (it.name, format!("{prefix}{}", it.default)))
+                .map(|image| (image.name, format!("{prefix}{}", image.default)))
                 .collect();
             if let Some(own) = own {
                 given[0].1 = own.to_owned();

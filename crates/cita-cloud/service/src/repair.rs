@@ -24,7 +24,7 @@ pub const NAME: &str = "repair-node";
 /// Milliseconds that stopping a node, discarding its data, or starting it may take.
 const STEP_TIMEOUT_MS: u32 = 10 * 60 * 1000;
 
-/// The hook, for the descriptor of a consensus plugin. Only Raft needs to know about lost volumes.
+/// Returns the hook's entry for the descriptor of a consensus plugin. Only Raft needs to know about lost volumes.
 #[must_use]
 pub fn operation(is_raft: bool) -> Operation {
     let summary = "rejoin a node that lost its volume, has forked, or is stuck";
@@ -35,7 +35,7 @@ pub fn operation(is_raft: bool) -> Operation {
     operation
 }
 
-/// A repair that was started and has not finished. A stopped node cannot be diagnosed, so the repair remembers this first.
+/// An unfinished repair. It is saved before the node stops, because a stopped node cannot be diagnosed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Pending {
@@ -50,14 +50,14 @@ struct State {
     repair: Option<Pending>,
 }
 
-/// What a node needs.
+/// The repair actions that a node needs.
 #[derive(Debug, Default)]
 struct Diagnosis {
     /// Whether the node's data is discarded.
     discards: bool,
     /// Whether only the node's state is discarded, so that the node executes its blocks again.
     replays: bool,
-    /// The number of Raft voters, if the node has replaced them with a cluster of its own.
+    /// The number of Raft voters to restore, if the node has started a separate Raft cluster.
     voters: Option<usize>,
     /// The id of the Raft leader, if an election is needed.
     leader: Option<String>,
@@ -72,10 +72,7 @@ struct Repair {
     pending: Option<Pending>,
 }
 
-/// Starts the hook.
-///
-/// # Errors
-/// The arguments are invalid.
+/// Starts the hook. Fails if the arguments are invalid.
 pub fn start(
     topology: Topology,
     request: &Request,
@@ -152,8 +149,12 @@ impl Repair {
             diagnosis.voters = Some(validators.len());
         }
         let branches = forks::branches(runner, chain, &heights, &validators).await;
-        let own = branches.iter().find(|it| it.nodes.contains(&self.node));
-        let rival = branches.iter().find(|it| !it.nodes.contains(&self.node));
+        let own = branches
+            .iter()
+            .find(|branch| branch.nodes.contains(&self.node));
+        let rival = branches
+            .iter()
+            .find(|branch| !branch.nodes.contains(&self.node));
         // In a tie, the user chooses the branch to give up by naming its node.
         let is_forked = own
             .zip(rival)
@@ -186,7 +187,7 @@ impl Repair {
         Ok(diagnosis)
     }
 
-    /// What discarding a forked node's data loses. `others` are the nodes whose blocks it fetches instead.
+    /// Describes what is lost by discarding a forked node's data. `others` are the nodes whose blocks it fetches instead.
     fn fork_loss(&self, others: &Heights) -> Result<String, Diagnostics> {
         let name = self.chain.name(&self.node);
         if !self.chain.is_current() {
@@ -203,7 +204,7 @@ impl Repair {
         ))
     }
 
-    /// Without another node there is nothing to compare with, and nothing to fetch blocks from.
+    /// Diagnoses the node when no other node responds, so there is nothing to compare with or fetch blocks from.
     fn without_other_nodes(&self) -> Result<Diagnosis, Diagnostics> {
         let mut diagnosis = Diagnosis::default();
         if !self.has_lost_volume && self.pending.is_none() {
@@ -223,7 +224,7 @@ impl Repair {
         Ok(diagnosis)
     }
 
-    /// Whether the node fetches no blocks although `source` has newer ones.
+    /// Returns whether the node fetches no blocks although `source` has newer blocks.
     async fn is_stuck(&self, heights: &Heights, source: Option<(&str, u64)>) -> bool {
         let (Some(height), Some((_, newest))) = (heights.get(&self.node), source) else {
             return false;
@@ -273,7 +274,8 @@ impl Repair {
             || self.pending.is_some()
     }
 
-    /// The node stays stopped until the old leader has ended. Otherwise it could acknowledge its old log to the new leader.
+    /// Executes the repair. The node stays stopped until the old leader has exited, or it could acknowledge its old log to the new
+    /// leader.
     async fn carry_out(&self, diagnosis: &Diagnosis) -> Result<(), Diagnostics> {
         if !self.has_work(diagnosis) {
             return Ok(());

@@ -1,16 +1,16 @@
-//! Calls of a running node by operations: gRPC as a step of the contract, and what comes back.
+//! Encodes gRPC calls to a running node as operation steps, and decodes the responses.
 
 use chain_plugin_sdk::{Act, Http, Outcome};
 use cita_cloud_formats::protobuf::{BlockNumber, Message as _, SystemConfig};
 use serde_json::Value;
 
-/// The port of the controller, by its name.
+/// The name of the controller's gRPC port.
 pub const PORT: &str = "rpc";
 
-/// The height of a node's chain: a `Flag`, then a `BlockNumber`.
+/// The height of a node's chain: takes a `Flag`, returns a `BlockNumber`.
 pub const GET_BLOCK_NUMBER: &str = "/controller.RPCService/GetBlockNumber";
 
-/// The block at a height: a `BlockNumber`, then a `CompactBlock`.
+/// The block at a height: takes a `BlockNumber`, returns a `CompactBlock`.
 pub const GET_BLOCK: &str = "/controller.RPCService/GetBlockByNumber";
 
 /// The hash of the block at a height: takes a `BlockNumber`, returns a `Hash`.
@@ -22,26 +22,26 @@ pub const NETWORK_PORT: &str = "network-grpc";
 /// The peer count, from the network service: takes `Empty`, returns a `NetworkStatusResponse`.
 pub const GET_NETWORK_STATUS: &str = "/network.NetworkService/GetNetworkStatus";
 
-/// The settings that the super admin changes: `Empty`, then a `SystemConfig`.
+/// The chain's settings: takes `Empty`, returns a `SystemConfig`.
 pub const GET_SYSTEM_CONFIG: &str = "/controller.RPCService/GetSystemConfig";
 
-/// Takes a transaction: a `RawTransaction`, then its hash.
+/// Submits a transaction: takes a `RawTransaction`, returns its hash.
 pub const SEND_RAW_TRANSACTION: &str = "/controller.RPCService/SendRawTransaction";
 
 /// The block of a transaction: takes a `Hash`, returns a `BlockNumber`. Fails while the transaction is in the pool.
 pub const GET_TRANSACTION_BLOCK: &str = "/controller.RPCService/GetTransactionBlockNumber";
 
-/// A call of `method` with a message in protobuf, on the controller of the step's subject.
+/// Builds a step that calls `method` with a protobuf message on the controller of the step's subject.
 #[must_use]
 pub fn call(method: &str, message: &[u8]) -> Act {
     call_at(PORT, method, message)
 }
 
-/// The same for the service that listens at the port of this name.
+/// Like [`call`], for the service at the named port.
 #[must_use]
 pub fn call_at(port: &str, method: &str, message: &[u8]) -> Act {
     let header = |name: &str, value: &str| (name.to_owned(), value.to_owned());
-    // Not compressed, then the length.
+    // A gRPC frame starts with the compression flag (0) and the message length.
     let mut body = vec![0];
     body.extend(u32::try_from(message.len()).unwrap_or(0).to_be_bytes());
     body.extend_from_slice(message);
@@ -59,18 +59,14 @@ pub fn call_at(port: &str, method: &str, message: &[u8]) -> Act {
     })
 }
 
-/// The message in an answer.
+/// Extracts the message from the controller's response.
 ///
-/// # Errors
-/// Why there is none, in words that follow a colon: the node does not answer, or refuses.
+/// Fails if the node did not respond or rejected the call. The error text is worded to follow a colon.
 pub fn answer(outcome: &Outcome) -> Result<&[u8], String> {
     answer_of("controller", outcome)
 }
 
-/// The message in the answer of a service, which errors call `who`.
-///
-/// # Errors
-/// As for [`answer`].
+/// Like [`answer`], for any service. Error messages call the service `who`.
 pub fn answer_of<'a>(who: &str, outcome: &'a Outcome) -> Result<&'a [u8], String> {
     let response = outcome
         .answer
@@ -96,17 +92,15 @@ pub fn answer_of<'a>(who: &str, outcome: &'a Outcome) -> Result<&'a [u8], String
 
 /// Decodes the settings in a response to [`GET_SYSTEM_CONFIG`].
 ///
-/// # Errors
-/// As for [`answer`], or if the message is malformed.
+/// Fails in the same cases as [`answer`], or if the message is malformed.
 pub fn system_config(outcome: &Outcome) -> Result<SystemConfig, String> {
     SystemConfig::read(answer(outcome)?)
         .ok_or_else(|| "cannot parse the controller's response".to_owned())
 }
 
-/// The height in an answer to [`GET_BLOCK_NUMBER`].
+/// Decodes the height in a response to [`GET_BLOCK_NUMBER`].
 ///
-/// # Errors
-/// As for [`answer`].
+/// Fails in the same cases as [`answer`], or if the message is not a block number.
 pub fn block_number(outcome: &Outcome) -> Result<u64, String> {
     let message = answer(outcome)?;
     match BlockNumber::decode(message) {
@@ -116,7 +110,7 @@ pub fn block_number(outcome: &Outcome) -> Result<u64, String> {
     }
 }
 
-/// The message in a frame.
+/// Extracts the message from an uncompressed gRPC frame.
 fn message(frame: &[u8]) -> Option<&[u8]> {
     let (head, message) = frame.split_first_chunk::<5>()?;
     let [0, length @ ..] = head else { return None };

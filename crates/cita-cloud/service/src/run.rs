@@ -1,8 +1,7 @@
-//! The command of a service's container: the run script, which starts the service after those that it depends on, and restarts
-//! it with them.
+//! Builds the command of a service's container. The run script starts the service after its dependencies and restarts it with them.
 //!
-//! The script is a file that the stack renders once for the chain and every service mounts. It explains itself why it is
-//! needed. Each method of [`Run`] is named after the script's option that it sets.
+//! The stack renders the script once per chain, and every service mounts it. The comments in `run.sh` explain why it is needed.
+//! Each method of [`Run`] is named after the script option that it sets.
 
 use chain_plugin_sdk::{Change, Delivery, RenderedBuilder, reference};
 
@@ -11,16 +10,16 @@ use crate::{CHAIN, STACK_ROLE};
 /// The text of the script.
 pub const SCRIPT: &str = include_str!("run.sh");
 
-/// Name of the file under which the stack renders it, about the chain.
+/// The name of the chain-level file to which the stack renders the script.
 pub const FILE: &str = "run.sh";
 
-/// Where it appears in every container.
+/// The mount path of the script in every container.
 pub const PATH: &str = "/opt/cita-cloud/run.sh";
 
-/// The volume in memory through which the scripts of a pod know of each other; the stack declares it.
+/// The in-memory volume through which the scripts in a pod coordinate. The stack declares it.
 pub const VOLUME: &str = "run";
 
-/// Where that volume is mounted.
+/// The mount path of [`VOLUME`].
 pub const VOLUME_PATH: &str = "/run/chain";
 
 /// The command line of the run script for one service.
@@ -48,7 +47,7 @@ impl Run {
         self.argument("--after", format!("{name}:{port}"))
     }
 
-    /// Waits with the start until a folder exists.
+    /// Delays the start until `folder` exists.
     #[must_use]
     pub fn folder(self, folder: &str) -> Self {
         self.argument("--folder", folder.to_owned())
@@ -60,7 +59,7 @@ impl Run {
         self.argument("--file", file.to_owned())
     }
 
-    /// Makes a file readable and writable for its owner only, before the start.
+    /// Makes a file readable and writable only by its owner before the service starts.
     #[must_use]
     pub fn private(self, file: &str) -> Self {
         self.argument("--private", file.to_owned())
@@ -78,33 +77,34 @@ impl Run {
         self.argument("--follow", format!("{from}:{file}"))
     }
 
-    /// Leaves a line out of the files that are copied.
+    /// Omits `line` from the files that [`Run::follow`] copies.
     #[must_use]
     pub fn without(self, line: &str) -> Self {
         self.argument("--without", line.to_owned())
     }
 
-    /// Keeps a file, to which the service appends without end, below 50 MB.
+    /// Limits the size of a file to 50 MB, for logs that the service never rotates.
     #[must_use]
     pub fn trim(self, file: &str) -> Self {
         self.argument("--trim", file.to_owned())
     }
 
-    /// Restarts the service when its log contains `words`, a pattern of grep without blanks: it has failed inside, although its
-    /// process still runs.
+    /// Restarts the service when its log matches `words`, a `grep` pattern without spaces.
+    /// Use it for internal failures after which the process keeps running.
     #[must_use]
     pub fn dead(self, log: &str, words: &str) -> Self {
         self.argument("--dead", format!("{log}:{words}"))
     }
 
-    /// Restarts the service when it repeats itself: its log has both of two messages four times, followed by the same word each
-    /// time and by no other. The messages are patterns of sed without blanks. The log is that of [`Run::dead`] if both are set.
+    /// Restarts the service when it is stuck in a loop: its log has each of the two messages four times, always followed by the same
+    /// word.
+    /// The messages are `sed` patterns without spaces. If [`Run::dead`] is also set, both use its log.
     #[must_use]
     pub fn stuck(self, log: &str, first: &str, second: &str) -> Self {
         self.argument("--stuck", format!("{log}:{first}:{second}"))
     }
 
-    /// Runs a script in bash beside the service, for as long as that runs.
+    /// Runs a Bash script in the background for as long as the service runs.
     #[must_use]
     pub fn beside(self, script: &str) -> Self {
         self.argument("--beside", script.to_owned())
@@ -115,7 +115,7 @@ impl Run {
         self
     }
 
-    /// The container's command.
+    /// Returns the container's command.
     #[must_use]
     pub fn command(&self) -> Vec<String> {
         let head = ["sh", PATH, "--name", &self.name].map(str::to_owned);

@@ -66,7 +66,7 @@ pub struct Network {
     pub nodes: Vec<Node>,
     /// The number of nodes that belong to this party. The later nodes belong to another party.
     pub own: usize,
-    /// Node indices. An index without a node is a validator without a node.
+    /// The node indexes of the validators. An index may refer to a node that does not exist.
     pub validators: Vec<usize>,
     pub interval: u64,
     pub emergency_brake: bool,
@@ -87,7 +87,7 @@ fn address(index: usize) -> Vec<u8> {
 }
 
 impl Network {
-    /// A healthy Raft chain of release 6.7 at block 100, led by node0.
+    /// Creates a healthy 6.7 Raft chain at block 100, led by node0.
     pub fn new(nodes: usize) -> Self {
         let node = Node {
             height: 100,
@@ -142,10 +142,13 @@ impl Network {
         }
     }
 
-    /// Lets time pass. A lagging node fetches ten blocks each time.
+    /// Advances the simulated time. A lagging node fetches ten blocks per call.
     pub fn advance(&mut self, ms: u64) {
         self.now_ms += ms;
-        let voters = self.validators.iter().filter_map(|it| self.nodes.get(*it));
+        let voters = self
+            .validators
+            .iter()
+            .filter_map(|index| self.nodes.get(*index));
         let working = voters.filter(|node| node.fault.is_none() && !node.has_lost_log);
         let all = self.validators.len();
         let needed = if self.is_raft() { all / 2 } else { all * 2 / 3 } + 1;
@@ -165,7 +168,7 @@ impl Network {
         }
     }
 
-    /// The ids of the nodes that have a pod.
+    /// Returns the IDs of the nodes that have a pod.
     pub fn running(&self) -> Vec<String> {
         let nodes = self.nodes.iter().enumerate();
         let running = nodes.filter(|(_, node)| node.fault != Some(Fault::Stopped));
@@ -174,7 +177,7 @@ impl Network {
             .collect()
     }
 
-    /// Runs an operation about a subject to its end.
+    /// Runs an operation on a subject to completion.
     pub fn run(
         &mut self,
         start: Start,
@@ -182,7 +185,7 @@ impl Network {
         args: &Value,
     ) -> Result<Report, Diagnostics> {
         let ids: Vec<String> = (0..self.nodes.len())
-            .map(|it| format!("node/node{it}"))
+            .map(|index| format!("node/node{index}"))
             .collect();
         let mut subjects = vec![("chain", "chain")];
         subjects.extend(ids.iter().map(|id| ("node", id.as_str())));

@@ -7,12 +7,12 @@ use serde::Deserialize;
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct StackOptions {
-    /// Address of the super admin, if the user has one.
+    /// The address of the super admin, if the user provides one.
     pub super_admin: Option<String>,
 }
 
 impl StackOptions {
-    /// The options of the stack in a topology.
+    /// Parses the stack's options from a topology.
     pub fn of(topology: &Topology) -> Result<Self, Diagnostics> {
         #[derive(Default, Deserialize)]
         #[serde(default)]

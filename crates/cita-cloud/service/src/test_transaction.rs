@@ -25,16 +25,13 @@ const LIFETIME: u64 = 80;
 const QUOTA: u64 = 21_000;
 const POLL_INTERVAL_MS: u32 = 100;
 
-/// The entry for the descriptor.
+/// Returns the operation's entry for the plugin descriptor.
 #[must_use]
 pub fn operation() -> Operation {
     plugin_pods::descriptor::test("commit a test transaction")
 }
 
-/// Starts the hook.
-///
-/// # Errors
-/// The arguments are invalid.
+/// Starts the hook. Fails if the arguments are invalid.
 pub fn start(
     topology: Topology,
     request: &Request,

@@ -1,9 +1,10 @@
-//! What the plugins of generation 6.7 share.
+//! Code shared by the plugins for release 6.7.
 //!
-//! Its services read one file, `config.toml`, each its own sections. Every plugin tells its sections as facts, and the stack
-//! renders the file. Secrets, and what all nodes of a chain have in common, are in no file of a node: a service that needs them
-//! has them put in when its container starts (`config.sh`). So a key is in its vault alone, no command has to read one to
-//! render a node again, and another peer restarts nobody.
+//! All services read their sections from a single `config.toml`. Each plugin publishes its sections as facts, and the stack renders the
+//! file.
+//!
+//! The rendered file contains neither secrets nor chain-wide data. `config.sh` inserts them when the container that needs them starts.
+//! As a result, keys exist only in their Secret, rendering a node never reads a key, and adding a peer restarts no node.
 
 pub mod config_toml;
 pub mod container;
@@ -19,27 +20,27 @@ pub use generations::Generations;
 /// The release of the stack.
 pub const RELEASE: &str = "6.7";
 
-/// The latest tag that all services of the generation have.
+/// The latest image tag that exists for all 6.7 services.
 pub const TAG: &str = "v6.7.3";
 
-/// Where the services' CI puts their images, and where the quick start of CITA-Cloud takes them from since that tag.
+/// The registry to which the services' CI pushes images. CITA-Cloud's quick start has used it since [`TAG`].
 pub const REPOSITORY: &str = "registry.devops.rivtower.com/cita-cloud";
 
-/// Seconds without a block after which a controller calls itself unhealthy, unless it is told another number.
+/// The default number of seconds without a block after which a controller reports itself unhealthy.
 pub const HEALTHY_SECONDS: u32 = 300;
 
 /// The roles whose sections are in `config.toml`, in the order in which `cloud-config` writes them.
 pub const CONFIGURED_ROLES: [&str; 5] =
     ["network", "consensus", "executor", "storage", "controller"];
 
-/// Files of a node's account, by the names that `cloud-config` gives them.
+/// The names of a node's account and configuration files, as in `cloud-config`.
 pub mod file {
-    /// 64 hex digits, secret; kept by the role `crypto`.
+    /// The secret key, as 64 hex digits. The `crypto` role stores it.
     pub const PRIVATE_KEY: &str = "private_key";
-    /// 40 hex digits; kept by the role `crypto`.
+    /// The node's address, as 40 hex digits. The `crypto` role stores it.
     pub const NODE_ADDRESS: &str = "node_address";
-    /// By which the node votes; given by the role `consensus`.
+    /// The address with which the node votes. The `consensus` role provides it.
     pub const VALIDATOR_ADDRESS: &str = "validator_address";
-    /// The sections of all services; rendered by the stack.
+    /// The configuration of all services. The stack renders it.
     pub const CONFIG: &str = "config.toml";
 }

@@ -1,4 +1,4 @@
-//! The script that puts a `config.toml` together, on small files.
+//! Tests the script that assembles `config.toml`, using small files.
 #![allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,

@@ -1,4 +1,4 @@
-//! The run script itself, on small services: it waits, it ends with what it depends on, it passes signals on.
+//! Tests the run script with small stand-in services: waiting for dependencies, restarting with them, and forwarding signals.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use cita_cloud_service::run::SCRIPT;
 
-/// Longer than anything here takes on a busy machine.
+/// A timeout that is long enough for any step on a busy machine.
 const LIMIT: Duration = Duration::from_mins(1);
 
 struct Pod {
@@ -42,13 +42,13 @@ impl Pod {
         self.folder.path().join(name)
     }
 
-    /// Whether a service has ended while its script lives on, to start it anew.
+    /// Returns whether a service has exited while its script keeps running to restart it.
     fn is_down(&self, name: &str) -> bool {
         let token = fs::read_to_string(self.path("run").join(name)).unwrap_or_default();
         token.split(' ').nth(1) == Some("-")
     }
 
-    /// Waits until a service has started so often: each start adds a line to the file of its name.
+    /// Waits until a service has started `count` times. Each start appends a line to the file named after the service.
     fn starts(&self, name: &str, count: usize) {
         let file = self.path("data").join(name);
         until("a start", || {
@@ -57,7 +57,7 @@ impl Pod {
         });
     }
 
-    /// Starts the script in the data folder with arguments and a command for the shell.
+    /// Starts the script in the data folder. `service` is the shell command to run as the service.
     fn start(&self, name: &str, arguments: &[&str], service: &str) -> Service {
         let errors = self.path(&format!("{name}.err"));
         let child = Command::new(self.shell[0])
@@ -96,7 +96,7 @@ impl Service {
         );
     }
 
-    /// A signal to the script and to all that it started.
+    /// Sends a signal to the script's whole process group.
     fn signal_all(&self, signal: &str) {
         let group = format!("-{}", self.child.id());
         let mut kill = Command::new("kill");
@@ -108,7 +108,7 @@ impl Service {
         );
     }
 
-    /// As when the kernel kills all of a container: nobody is told anything.
+    /// Sends `SIGKILL` to the whole process group, as when the kernel kills a container.
     fn kill(&mut self) {
         let group = format!("-{}", self.child.id());
         let _ = Command::new("kill")
@@ -126,12 +126,12 @@ impl Service {
         fs::read_to_string(&self.errors).unwrap()
     }
 
-    /// Waits until it says something.
+    /// Waits until the script's output contains `words`.
     fn says(&self, words: &str) {
         until(words, || self.said().contains(words).then_some(()));
     }
 
-    /// Whether its container has not ended.
+    /// Returns whether the script is still running.
     fn lives(&mut self) -> bool {
         self.child.try_wait().unwrap().is_none()
     }
@@ -147,7 +147,7 @@ fn until<T>(what: &str, found: impl FnMut() -> Option<T>) -> T {
     until_every(Duration::from_millis(50), what, found)
 }
 
-/// Looks more often, where the time itself is what is tested.
+/// Like [`until`], but polls more often, for tests that measure time.
 fn until_soon<T>(what: &str, found: impl FnMut() -> Option<T>) -> T {
     until_every(Duration::from_millis(2), what, found)
 }
@@ -167,19 +167,19 @@ fn there(path: &Path) {
     until(&path.display().to_string(), || path.exists().then_some(()));
 }
 
-/// A port, and who listens on it.
+/// Listens on a free port, and returns the listener and the port.
 fn listener() -> (TcpListener, u16) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     (listener, port)
 }
 
-/// A service that goes on until it is told to end, and leaves a file when it starts.
+/// Returns the command of a service that appends a line to `file` at startup and then runs until it is stopped.
 fn lasting(file: &str) -> String {
     format!("echo started >>{file}; exec sleep 300")
 }
 
-/// Side by side, since most of a test is waiting. A thread has the name of its shell, which a failure shows.
+/// Runs a test in every installed shell in parallel, since the tests mostly wait. Each thread is named after its shell, for failures.
 fn in_every_shell(test: impl Fn(Pod) + Sync) {
     let test = &test;
     thread::scope(|scope| {
@@ -221,7 +221,7 @@ fn it_starts_when_its_prerequisite_runs_and_listens_and_its_folders_are_there() 
 }
 
 #[test]
-fn timed_a_prerequisite_that_ends_takes_its_dependants_with_it_at_once() {
+fn timed_a_prerequisite_that_ends_takes_its_dependents_with_it_at_once() {
     in_every_shell(|pod| {
         let (_socket, port) = listener();
         let after = format!("executor:{port}");
@@ -237,9 +237,9 @@ fn timed_a_prerequisite_that_ends_takes_its_dependants_with_it_at_once() {
     });
 }
 
-/// The kubelet lets a container that ends often wait, up to five minutes.
+/// Restarts must happen inside the container, because the kubelet delays a container that exits often by up to five minutes.
 #[test]
-fn a_dependant_starts_anew_in_its_container_however_often_the_others_die() {
+fn a_dependent_starts_anew_in_its_container_however_often_the_others_die() {
     in_every_shell(|pod| {
         let (_socket, port) = listener();
         let after = format!("storage:{port}");
@@ -257,7 +257,7 @@ fn a_dependant_starts_anew_in_its_container_however_often_the_others_die() {
 }
 
 #[test]
-fn a_service_that_worked_and_died_starts_anew_in_its_container_and_its_dependants_with_it() {
+fn a_service_that_worked_and_died_starts_anew_in_its_container_and_its_dependents_with_it() {
     in_every_shell(|pod| {
         let (_socket, port) = listener();
         let after = format!("storage:{port}");
@@ -278,7 +278,7 @@ fn timed_a_pod_that_is_stopped_ends_in_the_order_of_its_services() {
         let after = |name: &str| format!("{name}:{port}");
         let (network, consensus, executor) =
             (after("network"), after("consensus"), after("executor"));
-        // Ends half a second after it is told to.
+        // This service exits half a second after SIGTERM.
         let slow = |name: &str| {
             format!(
                 "trap 'sleep 0.5; echo {name} >>order; exit 0' TERM; echo up >{name}; while :; do sleep 0.1; done"
@@ -299,7 +299,7 @@ fn timed_a_pod_that_is_stopped_ends_in_the_order_of_its_services() {
             all.push(pod.start(name, &arguments, &slow(name)));
             there(&pod.path(&format!("data/{name}")));
         }
-        // Waits for what never comes, and so holds nobody up.
+        // This service waits for a dependency that never starts, so it must not delay the shutdown of the others.
         let waiting = pod.start(
             "waiting",
             &["--after", &executor, "--after", "kms:1"],
@@ -337,7 +337,7 @@ fn a_prerequisite_that_was_killed_and_came_back_is_not_the_same() {
         let mut network = pod.start("network", &[], "exec sleep 300");
         let consensus = pod.start("consensus", &["--after", &after], &lasting("consensus"));
         pod.starts("consensus", 1);
-        // It stands still, so that it sees nothing but what is there when it goes on.
+        // Suspend the dependent service, so that it misses the restart and sees only the final state.
         consensus.signal_all("-STOP");
         network.kill();
         let _again = pod.start("network", &[], "exec sleep 300");
@@ -351,15 +351,15 @@ fn a_prerequisite_that_was_killed_and_came_back_is_not_the_same() {
 }
 
 #[test]
-fn timed_a_prerequisite_whose_container_is_killed_takes_its_dependants_with_it_at_once() {
+fn timed_a_prerequisite_whose_container_is_killed_takes_its_dependents_with_it_at_once() {
     in_every_shell(|pod| {
-        // The port stays open, as the one of a service that lingers: only the death of the process is there to be seen.
+        // Keep the port open, like a lingering service, so that only the process's death can be detected.
         let (_socket, port) = listener();
         let after = format!("executor:{port}");
         let mut fastest = Duration::MAX;
         let _controller = pod.start("controller", &["--after", &after], &lasting("up"));
         for (round, pause) in (1..).zip([0, 150, 300, 450, 600]) {
-            // What the executor started must not count as the executor.
+            // A child process of the executor must not be mistaken for the executor.
             let mut executor = pod.start("executor", &[], "sleep 300 & exec sleep 300");
             pod.starts("up", round);
             thread::sleep(Duration::from_millis(pause));
@@ -367,7 +367,7 @@ fn timed_a_prerequisite_whose_container_is_killed_takes_its_dependants_with_it_a
             if round % 2 == 1 {
                 executor.kill();
             } else {
-                // The script alone, before what it runs.
+                // Kill only the script, while its service is still running.
                 executor.signal("-KILL");
             }
             until_soon("the end of the controller", || {
@@ -387,7 +387,7 @@ fn one_that_was_killed_is_waited_for_though_its_port_is_open() {
         let executor = pod.start("executor", &[], "exec sleep 300");
         there(&pod.path("run/executor"));
         executor.signal_all("-KILL");
-        // Nobody has waited for it yet, so its process is still listed.
+        // The process has not been reaped yet, so it is still listed in `/proc`.
         let words = format!("/proc/{}/cmdline", executor.child.id());
         until("its death", || {
             fs::read(&words).unwrap().is_empty().then_some(())
@@ -407,7 +407,7 @@ fn one_that_is_killed_before_its_pipe_is_opened_is_missed_all_the_same() {
         let after = format!("executor:{port}");
         let mut executor = pod.start("executor", &[], "exec sleep 300");
         there(&pod.path("run/executor"));
-        // A pipe that never ends, as one is that has no writer yet.
+        // Hold the pipe open so that it never reaches EOF, like a pipe that has no writer yet.
         let pipe = pod.path("run/executor.alive.1");
         let _writer = fs::File::options()
             .read(true)
@@ -519,15 +519,15 @@ fn a_file_that_is_followed_starts_its_service_anew_in_its_container() {
     in_every_shell(|pod| {
         let from = pod.path("config.xml");
         let follow = format!("{}:config/config.xml", from.display());
-        // At once, as the kubelet does: nobody ever reads half of it.
+        // Replace the file atomically, as the kubelet does.
         let change = |text: &str| {
             fs::write(pod.path("new"), text).unwrap();
             fs::rename(pod.path("new"), &from).unwrap();
         };
         fs::create_dir(pod.path("data/config")).unwrap();
         change("three devices");
-        // It writes its own file anew, as the real one does when it migrates it.
-        // Its line is one write, so that a line is whole as soon as it is seen.
+        // The service overwrites its configuration, as Syncthing does during migration.
+        // It writes each line in a single call, so the test never sees a partial line.
         let service = r#"echo "$(cat config/config.xml)" >>seen; echo migrated >config/config.xml; exec sleep 300"#;
         let mut exchange = pod.start("syncthing", &["--follow", &follow], service);
         let seen = || fs::read_to_string(pod.path("data/seen")).unwrap_or_default();
@@ -537,7 +537,7 @@ fn a_file_that_is_followed_starts_its_service_anew_in_its_container() {
             });
         };
         lines(1);
-        // Longer than it takes to look twice.
+        // Wait for more than two polling intervals.
         thread::sleep(Duration::from_secs(2));
         assert_eq!(seen(), "three devices\n");
         change("four devices");
@@ -629,7 +629,7 @@ fn a_log_without_end_is_cut() {
         assert!(cut());
         let older = log.with_extension("log.1");
         assert_eq!(fs::metadata(&older).unwrap().len(), 50 << 20);
-        // The service writes on where it was, behind a hole: that is no reason to cut again.
+        // The service keeps writing at its old offset, which leaves a sparse file. That must not trigger another truncation.
         let mut writer = fs::File::options().write(true).open(&log).unwrap();
         writer.seek(SeekFrom::Start(60 << 20)).unwrap();
         writer.write_all(b"goes on\n").unwrap();
@@ -670,7 +670,7 @@ fn a_leader_that_has_one_block_committed_for_ever_is_ended() {
     let offers = |hash| ("propose, hash", hash);
     let commits = |hash| ("commiting proposal, entry", hash);
     let round = |hash| [offers(hash), commits(hash)];
-    // One whose offers are refused, one that follows, and one that goes on.
+    // These services are not stuck: one has its proposals rejected, one is a follower, and one makes progress.
     let well = [
         ("refused", log(&[offers("0c"); 9])),
         ("follows", log(&[commits("0c"); 9])),
@@ -687,7 +687,7 @@ fn a_leader_that_has_one_block_committed_for_ever_is_ended() {
             let service = format!("cat {name} >>{name}.log; exec sleep 600");
             others.push(pod.start(name, &["--stuck", &stuck], &service));
         }
-        // A round that an earlier start wrote does not count.
+        // A round that was logged before this start does not count.
         fs::write(pod.path("data/raft.log"), log(&round("0c"))).unwrap();
         let three = [round("0a"), round("0c"), round("0c"), round("0c")].concat();
         fs::write(pod.path("data/three"), log(&three)).unwrap();

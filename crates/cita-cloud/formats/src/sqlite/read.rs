@@ -1,4 +1,4 @@
-//! Reads the rows of a table, of a small database that another program wrote.
+//! Reads the rows of a table from a small database that another program wrote.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,11 @@ use super::Value;
 const INTERIOR: u8 = 0x05;
 const LEAF: u8 = 0x0d;
 
-/// Deeper trees have more rows than anything that is read here.
+/// The maximum b-tree depth. The databases that this module reads are much smaller.
 const MAX_DEPTH: u8 = 4;
 
-/// The rows of a table, each with its id; none when the bytes are no database, have no such table,
-/// or rows that are longer than a page.
+/// Returns the rows of a table, each with its ID.
+/// Returns `None` if `file` is not a database, the table is missing, or a row is longer than a page.
 #[must_use]
 pub fn rows(file: &[u8], table: &str) -> Option<Vec<(i64, Vec<Value>)>> {
     if !file.starts_with(b"SQLite format 3\0") {
@@ -58,14 +58,14 @@ struct Database<'a> {
 }
 
 impl Database<'_> {
-    /// Adds the rows below a page, which are numbered from 1.
+    /// Appends the rows of the subtree at `page` to `rows`. Pages are numbered from 1.
     fn collect(&mut self, page: usize, depth: u8, rows: &mut Vec<(i64, Vec<Value>)>) -> Option<()> {
         if depth > MAX_DEPTH || !self.visited.insert(page) {
             return None;
         }
         let start = page.checked_sub(1)?.checked_mul(self.page_size)?;
         let bytes = self.file.get(start..start.checked_add(self.page_size)?)?;
-        // The first page begins with the header of the file.
+        // The first page starts with the 100-byte file header.
         let head = if page == 1 { 100 } else { 0 };
         let kind = *bytes.get(head)?;
         let count = usize::from(u16_at(bytes, head + 3)?);
@@ -105,7 +105,7 @@ fn u16_at(bytes: &[u8], at: usize) -> Option<u16> {
     Some(u16::from_be_bytes(*bytes.get(at..)?.first_chunk()?))
 }
 
-/// The values of a record.
+/// Decodes the values of a record.
 fn record(bytes: &[u8]) -> Option<Vec<Value>> {
     let mut types = bytes;
     let header = usize::try_from(varint(&mut types)?).ok()?;
@@ -137,7 +137,7 @@ fn record(bytes: &[u8]) -> Option<Vec<Value>> {
     Some(values)
 }
 
-/// A big-endian integer of any length, with its sign.
+/// Decodes a signed big-endian integer of any length.
 fn integer(bytes: &[u8]) -> i64 {
     let negative = bytes.first().is_some_and(|byte| byte & 0x80 != 0);
     let begin = if negative { -1 } else { 0 };
@@ -146,7 +146,7 @@ fn integer(bytes: &[u8]) -> i64 {
         .fold(begin, |all: i64, byte| (all << 8) | i64::from(*byte))
 }
 
-/// A number of seven bits a byte, taken from the front; a ninth byte has eight.
+/// Consumes a varint from the front of `bytes`. Each byte holds seven bits, except the ninth, which holds eight.
 fn varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut value = 0_u64;
     for place in 0..9 {

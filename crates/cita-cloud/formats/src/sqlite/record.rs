@@ -1,19 +1,19 @@
-//! A row as it lies in a cell: serial types and bodies, and the integers of the format.
+//! Encodes rows in `SQLite`'s record format, and its variable-length integers.
 
-/// One value of a row.
+/// A column value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Value {
-    /// NULL. Also stands in the column that is the `INTEGER PRIMARY KEY`: its value is the row id.
+    /// NULL. An `INTEGER PRIMARY KEY` column is also stored as NULL, because its value is the row ID.
     Null,
     /// An integer.
     Integer(i64),
-    /// A text, stored in UTF-8.
+    /// A string, stored in UTF-8.
     Text(String),
-    /// Bytes.
+    /// A byte string.
     Blob(Vec<u8>),
 }
 
-/// A record: length of its header (itself included), serial types, bodies.
+/// Encodes a record: the header length (which counts itself), the serial types, and the bodies.
 pub fn record(values: &[Value]) -> Vec<u8> {
     let mut types = Vec::new();
     let mut bodies = Vec::new();
@@ -32,7 +32,7 @@ pub fn record(values: &[Value]) -> Vec<u8> {
     record
 }
 
-/// Serial type and body of a value, integers in the shortest form.
+/// Returns the serial type and body of a value. Integers use the shortest encoding.
 fn serial(value: &Value) -> (u64, Vec<u8>) {
     match value {
         Value::Null => (0, Vec::new()),
@@ -55,8 +55,7 @@ fn serial(value: &Value) -> (u64, Vec<u8>) {
     }
 }
 
-/// `SQLite`'s variable-length integer: seven bits a byte, the highest first; a ninth byte holds
-/// eight.
+/// Encodes a big-endian `SQLite` varint. Each byte holds seven bits, except the ninth, which holds eight.
 pub fn varint(value: u64) -> Vec<u8> {
     let mut reversed = Vec::with_capacity(9);
     let mut rest = value;

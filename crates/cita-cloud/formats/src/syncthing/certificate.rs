@@ -1,7 +1,7 @@
 //! The certificate of a Syncthing device, except for its signature.
 //!
-//! Subject, extensions, order and lifetime are those of Syncthing's own certificates; checked byte
-//! for byte against one that another library made (vector `syncthing_device_id`).
+//! The subject, extensions, field order and lifetime match Syncthing's own certificates. A test compares the encoding byte for byte
+//! with a certificate from another library (test vector `syncthing_device_id`).
 
 use core::time::Duration;
 
@@ -22,7 +22,7 @@ use x509_cert::time::{Time, Validity};
 
 const DAY_MS: u64 = 86_400_000;
 const DAY_S: u64 = 86_400;
-/// Syncthing's 20 years have no leap days.
+/// Syncthing's certificates last 20 years, not counting leap days.
 const LIFETIME_DAYS: u64 = 20 * 365;
 
 /// `TBSCertificate` of RFC 5280, 4.1. The type in `x509-cert` has private fields.
@@ -104,7 +104,7 @@ pub fn signed_part(
     fields.to_der()
 }
 
-/// Key usage, extended key usage, no CA, and the name by which devices check each other.
+/// Returns the extensions: key usage, extended key usage, basic constraints (not a CA), and the DNS name that devices verify.
 fn extensions() -> der::Result<Vec<Extension>> {
     let usage = KeyUsage(KeyUsages::DigitalSignature | KeyUsages::KeyEncipherment);
     let purposes = ExtendedKeyUsage(vec![rfc5280::ID_KP_SERVER_AUTH, rfc5280::ID_KP_CLIENT_AUTH]);
@@ -138,8 +138,8 @@ mod tests {
     /// 2026-01-01 13:00:00 UTC.
     const BORN_MS: u64 = 1_767_272_400_000;
 
-    /// The certificate of the vectors was made by another library: same key, serial and date must
-    /// give the same bytes up to the signature, which has a random nonce there.
+    /// Another library generated the test vector's certificate. The same key, serial number and date must produce the same bytes,
+    /// except for the signature, which used a random nonce.
     #[test]
     fn vector_certificate_has_the_same_signed_bytes() {
         let certs = vector("syncthing_device_id")["certs"].clone();

@@ -1,38 +1,37 @@
-//! `config.xml`: what Syncthing shares with whom; the same file for every node of a chain.
+//! Renders Syncthing's `config.xml`, which lists the shared folders and devices. All nodes of a chain use the same file.
 //!
-//! Every node is a device of every folder, itself too. Syncthing 1.x migrates the file when it
-//! first starts, so it must be writable. Format version 32, tree of the vector
-//! `golden_syncthing_config_xml`.
+//! Every folder lists every node as a device, including the local node. The file must be writable, because Syncthing 1.x migrates it on
+//! first start. It uses format version 32 and matches the test vector `golden_syncthing_config_xml`.
 
 use super::device_id::DeviceId;
 
-/// The name of the file, in the folder of `cert.pem` and `key.pem`.
+/// The name of the file, which is in the same folder as `cert.pem` and `key.pem`.
 pub const FILE_NAME: &str = "config.xml";
 
 /// The port (TCP) on which devices exchange files.
 pub const SYNC_PORT: u16 = 22000;
 
-/// The port (TCP) of user interface and REST API, on the loopback interface only.
+/// The TCP port of the web UI and REST API, which listen only on the loopback interface.
 pub const GUI_PORT: u16 = 8384;
 
-/// The folders that are shared, in the node's own folder. `ignoreDelete` is essential: each node
-/// deletes proposals locally that others still need.
+/// The shared folders, relative to the node's folder.
+/// They need `ignoreDelete`, because each node deletes local proposals that other nodes still need.
 pub const FOLDERS: [&str; 3] = ["blocks", "proposals", "txs"];
 
-/// A node as the others know it.
+/// A node's device entry in the configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Device {
-    /// Id, from the node's certificate.
+    /// The device ID, derived from the node's certificate.
     pub id: DeviceId,
-    /// Name that is shown.
+    /// The display name.
     pub name: String,
-    /// Host name or address at which it is reached.
+    /// The host name or IP address of the device.
     pub host: String,
-    /// Port at which it is reached, [`SYNC_PORT`] inside a cluster.
+    /// The port of the device, which is [`SYNC_PORT`] inside a cluster.
     pub port: u16,
 }
 
-/// Children of a folder before its devices.
+/// The child elements of a `<folder>` that precede its devices.
 const FOLDER_SETTINGS: &str = r#"        <filesystemType>basic</filesystemType>
         <minDiskFree unit="%">1</minDiskFree>
         <versioning>
@@ -61,7 +60,7 @@ const FOLDER_SETTINGS: &str = r#"        <filesystemType>basic</filesystemType>
         <junctionsAsDirs>false</junctionsAsDirs>
 "#;
 
-/// Everything that calls home or out of the chain is off.
+/// The global options. They disable every feature that contacts a server outside the chain.
 const OPTIONS: &str = r#"    <ldap></ldap>
     <options>
         <listenAddress>tcp://0.0.0.0:22000</listenAddress>
@@ -110,11 +109,10 @@ const OPTIONS: &str = r#"    <ldap></ldap>
     </options>
 "#;
 
-/// The text of `config.xml` for all nodes of a chain.
+/// Renders the `config.xml` for all nodes of a chain.
 ///
-/// `devices` are all nodes in node order, the one that reads the file among them. `api_key`
-/// protects the REST API; the original uses the chain's name, which is no secret. Any text may be
-/// handed in: it is escaped, and characters that XML cannot hold become U+FFFD.
+/// `devices` lists all nodes in order, including the node that reads the file. `api_key` protects the REST API. (`runner_k8s` uses the
+/// chain's name, which is not secret.) All strings are escaped, and characters that XML cannot represent become U+FFFD.
 #[must_use]
 pub fn render(api_key: &str, devices: &[Device]) -> String {
     let members: String = devices.iter().map(member).collect();
@@ -164,7 +162,7 @@ fn device(device: &Device) -> String {
     )
 }
 
-/// A text as it may stand in an element or an attribute.
+/// Escapes text for an XML element or attribute.
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -191,7 +189,7 @@ mod tests {
     use roxmltree::{Document, Node};
     use serde_json::{Map, Value, json};
 
-    /// The form of the vectors: tag, attributes, text without surrounding white space, children.
+    /// Converts an element to the format of the test vectors: tag, attributes, trimmed text and children.
     fn tree(node: Node<'_, '_>) -> Value {
         let attrs: Map<String, Value> = node
             .attributes()
@@ -206,7 +204,7 @@ mod tests {
         tree(Document::parse(xml).unwrap().root_element())
     }
 
-    /// The devices that a golden file lists, read out of it.
+    /// Extracts the devices from a golden file.
     fn devices(golden: &Value) -> Vec<Device> {
         let children = golden["children"].as_array().unwrap();
         let devices = children.iter().filter(|child| child["tag"] == "device");

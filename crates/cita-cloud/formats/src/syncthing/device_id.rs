@@ -1,8 +1,7 @@
-//! The device id: what a Syncthing device is called, derived from its certificate.
+//! Syncthing device IDs, which are derived from the device's certificate.
 //!
-//! SHA-256 of the certificate's DER in base32 (52 characters), cut into four groups of 13 that each
-//! get a check character, 56 in all, written in eight groups of seven. Vector
-//! `syncthing_device_id`.
+//! The SHA-256 hash of the DER certificate is encoded as 52 base32 characters. Each group of 13 gets a check character, and the
+//! resulting 56 characters are written in eight groups of seven (test vector `syncthing_device_id`).
 
 use core::fmt;
 use core::str::FromStr;
@@ -12,30 +11,30 @@ use thiserror::Error;
 
 const ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
-/// A text that is no device id.
+/// The reason why a string is not a valid device ID.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum DeviceIdError {
-    /// Not eight groups of seven upper-case letters and digits 2 to 7.
+    /// The string is not eight groups of seven characters from `A-Z` and `2-7`.
     #[error(
         "invalid device ID {0:?}: expected eight groups of seven characters (A-Z, 2-7), separated by hyphens"
     )]
     Shape(String),
-    /// A check character is wrong, as after a typing error.
+    /// A check character is wrong, which suggests a typo.
     #[error("invalid device ID {0:?}: wrong check character; the ID may be mistyped or truncated")]
     Check(String),
 }
 
-/// A certificate that is not one PEM block.
+/// The error for a certificate that is not a single PEM block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("invalid certificate: expected PEM")]
 pub struct CertificateError;
 
-/// A device id in its canonical form: 63 characters with the dashes.
+/// A device ID in canonical form: 63 characters, including the hyphens.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DeviceId(String);
 
 impl DeviceId {
-    /// The id of a SHA-256 hash of a certificate.
+    /// Derives the ID from the SHA-256 hash of a certificate.
     #[must_use]
     pub fn from_hash(hash: &[u8; 32]) -> Self {
         let checked: Vec<u8> = base32(hash)
@@ -52,16 +51,15 @@ impl DeviceId {
         Self(id)
     }
 
-    /// The id of a certificate in DER.
+    /// Derives the ID from a DER certificate.
     #[must_use]
     pub fn of_certificate(der: &[u8]) -> Self {
         Self::from_hash(&Sha256::digest(der).into())
     }
 
-    /// The id of a certificate in PEM, the content of `cert.pem`.
+    /// Derives the ID from a PEM certificate, such as `cert.pem`.
     ///
-    /// # Errors
-    /// When the text is not one block `CERTIFICATE`. What is in it is not looked at.
+    /// Fails unless the text is a single `CERTIFICATE` block. The content of the block is not validated.
     pub fn of_certificate_pem(pem: &str) -> Result<Self, CertificateError> {
         match pem_rfc7468::decode_vec(pem.as_bytes()) {
             Ok(("CERTIFICATE", der)) => Ok(Self::of_certificate(&der)),
@@ -69,23 +67,20 @@ impl DeviceId {
         }
     }
 
-    /// The 63 characters.
+    /// Returns the ID in canonical form.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// An id that need not be valid: the golden configuration has stub ids.
+    /// Creates an ID without validation, for the placeholder IDs in the golden configuration.
     #[cfg(test)]
     pub(super) fn stub(id: &str) -> Self {
         Self(id.to_owned())
     }
 }
 
-/// Checks shape and check characters of a device id, as [`DeviceId::from_str`] does.
-///
-/// # Errors
-/// When it is not in canonical form, or a check character is wrong.
+/// Checks that a device ID is in canonical form and has correct check characters, as [`DeviceId::from_str`] does.
 pub fn validate_device_id(id: &str) -> Result<(), DeviceIdError> {
     id.parse::<DeviceId>().map(drop)
 }
@@ -93,8 +88,7 @@ pub fn validate_device_id(id: &str) -> Result<(), DeviceIdError> {
 impl FromStr for DeviceId {
     type Err = DeviceIdError;
 
-    /// Reads the canonical form only; lower case and missing dashes, which Syncthing's own user
-    /// interface takes, are refused.
+    /// Parses only the canonical form. Unlike Syncthing's web UI, it rejects lowercase letters and missing hyphens.
     fn from_str(id: &str) -> Result<Self, Self::Err> {
         let shape = || DeviceIdError::Shape(id.to_owned());
         let mut values = Vec::with_capacity(56);
@@ -130,7 +124,7 @@ impl fmt::Display for DeviceId {
     }
 }
 
-/// The check character of a group: Luhn's method modulo 32, factor 1 on the FIRST character.
+/// Computes the check character of a group with the Luhn mod 32 algorithm, starting with factor 1 at the first character.
 fn check(group: &[u8]) -> u8 {
     let mut sum = 0_u32;
     for (&value, factor) in group.iter().zip([1, 2].into_iter().cycle()) {
@@ -140,7 +134,7 @@ fn check(group: &[u8]) -> u8 {
     u8::try_from((32 - sum % 32) % 32).unwrap_or(0)
 }
 
-/// Values 0 to 31, five bits each; the last one is filled up with zeros.
+/// Splits bytes into 5-bit values, padding the last value with zeros.
 fn base32(bytes: &[u8]) -> Vec<u8> {
     let mut values = Vec::with_capacity(52);
     let (mut held, mut bits) = (0_u16, 0_u32);

@@ -1,9 +1,8 @@
 //! The identity of a Syncthing device: a private key and a self-signed certificate.
 //!
-//! The key is one of Ed25519, as Syncthing 2 makes them and every version since 1.3 takes them. Its own
-//! kind in 1.x, P-384, would take a quarter of the time of a large chain. Subject, extensions and
-//! lifetime are those of Syncthing itself. Same entropy and date, same certificate,
-//! and so the same device id.
+//! The key is Ed25519, which Syncthing 2 generates and every version since 1.3 accepts. Syncthing 1.x generates P-384 keys, but those
+//! would account for a quarter of the time to create a large chain. The subject, extensions and lifetime match Syncthing's own
+//! certificates. The same entropy and date always produce the same certificate and device ID.
 
 use core::fmt;
 
@@ -25,46 +24,44 @@ const ED25519: AlgorithmIdentifierRef<'static> = AlgorithmIdentifierRef {
     parameters: None,
 };
 
-/// What stands before the 32 bytes of an Ed25519 key in PKCS #8: version 0, the algorithm, two octet strings.
+/// The PKCS #8 bytes that precede a 32-byte Ed25519 key: version 0, the algorithm, and two octet string headers.
 pub(super) const PKCS8_PREFIX: &[u8] = &[
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
 
-/// Why no identity could be made.
+/// The reason why an identity could not be generated.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum IdentityError {
     /// The entropy source failed.
     #[error(transparent)]
     Entropy(#[from] EntropyError),
-    /// A certificate ends in the year 9999 at the latest.
+    /// The certificate would expire after the year 9999.
     #[error("invalid certificate start time: {0} ms since the Unix epoch")]
     Date(u64),
     /// The DER encoder failed.
     #[error("cannot encode the certificate: {0}")]
     Der(#[from] der::Error),
-    /// The encoder refused; does not happen with documents of this size.
+    /// The PEM encoder failed. This does not happen with documents of this size.
     #[error("cannot encode the PEM document")]
     Pem,
 }
 
-/// What a device is: the files `cert.pem` and `key.pem`, and the id that follows from the first.
-/// The key is wiped on drop and never shown by `Debug`.
+/// A device's `cert.pem` and `key.pem`, and the device ID derived from the certificate.
+/// The key is zeroized on drop and redacted in `Debug` output.
 pub struct Identity {
-    /// Id of the device.
+    /// The device ID.
     pub device_id: DeviceId,
-    /// Content of `cert.pem`: one block `CERTIFICATE`.
+    /// The content of `cert.pem`: a single `CERTIFICATE` block.
     pub certificate_pem: String,
-    /// Content of `key.pem`: one block, to be kept with mode 0600.
+    /// The content of `key.pem`: a single PEM block. Store it with mode 0600.
     pub key_pem: Zeroizing<String>,
 }
 
 impl Identity {
-    /// Makes an identity whose certificate begins at 00:00 UTC of the day of `born_ms`
-    /// (milliseconds since 1970). Draws 32 bytes for the key and 8 for the serial number, and those
-    /// again where they are zero.
+    /// Generates an identity whose certificate is valid from 00:00 UTC on the day of `born_ms` (Unix time).
     ///
-    /// # Errors
-    /// When the entropy source fails, or the certificate would not end before the year 10000.
+    /// Draws 32 bytes for the key and 8 for the serial number, and redraws a serial number of zero.
+    /// Fails if the entropy source fails or the certificate would expire after the year 9999.
     pub fn generate(born_ms: u64, entropy: &mut EntropySource<'_>) -> Result<Self, IdentityError> {
         let key = draw(entropy, |seed| Some(SigningKey::from_bytes(seed)))?;
         let serial = draw(entropy, |serial: &[u8; 8]| {
@@ -131,7 +128,7 @@ mod tests {
         let name = "O=Syncthing, OU=Automatically Generated, CN=syncthing";
         assert_eq!(certificate.subject().to_string(), name);
         assert_eq!(certificate.issuer().to_string(), name);
-        // Its highest bit is set and it is still positive.
+        // The serial number stays positive although its highest bit is set.
         assert_eq!(
             certificate.raw_serial(),
             [0, 0xab, 0xab, 0xab, 0xab, 0xab, 0xab, 0xab, 0xab]
@@ -162,7 +159,7 @@ mod tests {
         assert_eq!(certificate.extensions().len(), 4);
     }
 
-    /// The key is that of RFC 8032, 7.1, test 1; RFC 8410 has its form.
+    /// Uses the key from RFC 8032, section 7.1, test 1. RFC 8410 defines its encoding.
     #[test]
     fn key_is_pkcs8_and_belongs_to_the_certificate() {
         let seed = "9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60";

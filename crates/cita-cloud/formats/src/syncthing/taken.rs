@@ -1,5 +1,5 @@
-//! An identity that Syncthing itself has made: `cert.pem` and `key.pem`, as `create_syncthing_config.py` leaves them in a folder
-//! named after the device id.
+//! Imports an identity that Syncthing generated. `create_syncthing_config.py` writes its `cert.pem` and `key.pem` to a folder named
+//! after the device ID.
 
 use der::Decode;
 use ed25519_dalek::SigningKey;
@@ -12,33 +12,32 @@ use zeroize::Zeroizing;
 use super::device_id::DeviceId;
 use super::identity::{Identity, PKCS8_PREFIX};
 
-/// Why an identity cannot be taken over.
+/// The reason why an identity cannot be imported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum TakenError {
-    /// It is not one block `CERTIFICATE`.
+    /// The certificate is not a single `CERTIFICATE` block.
     #[error("invalid certificate: expected PEM")]
     Certificate,
-    /// It is of another kind, or no key.
+    /// The key is invalid or has an unsupported type.
     #[error(
         "invalid Syncthing key: expected one PEM block, either EC PRIVATE KEY (P-384) or PRIVATE KEY (Ed25519)"
     )]
     Key,
-    /// They were not made together.
+    /// The key does not match the certificate.
     #[error("the key does not match the certificate")]
     Mismatch,
 }
 
-/// Reads both files. The certificate stays as it is, byte for byte, since the device id is its hash.
+/// Parses a certificate and its key. The certificate is kept byte for byte, because the device ID is its hash.
 ///
-/// # Errors
-/// One of them is something else, or they do not belong together.
+/// Fails if either file is invalid or the two do not match.
 pub fn identity(certificate: &str, key: &str) -> Result<Identity, TakenError> {
     let (label, der) = decode_pem(certificate).ok_or(TakenError::Certificate)?;
     if label != "CERTIFICATE" {
         return Err(TakenError::Certificate);
     }
     let public = public_key(key).ok_or(TakenError::Key)?;
-    // The point stands in the certificate as it is.
+    // A matching certificate contains the public key's bytes verbatim.
     if !der.windows(public.len()).any(|bytes| bytes == public) {
         return Err(TakenError::Mismatch);
     }
@@ -51,13 +50,16 @@ pub fn identity(certificate: &str, key: &str) -> Result<Identity, TakenError> {
 
 /// Returns the label and content of a PEM block. Like Go, it ignores blank lines and trailing whitespace.
 fn decode_pem(text: &str) -> Option<(String, Vec<u8>)> {
-    let lines = text.lines().map(str::trim_end).filter(|it| !it.is_empty());
+    let lines = text
+        .lines()
+        .map(str::trim_end)
+        .filter(|line| !line.is_empty());
     let text = Zeroizing::new(lines.collect::<Vec<_>>().join("\n"));
     let (label, der) = pem_rfc7468::decode_vec(text.as_bytes()).ok()?;
     Some((label.to_owned(), der))
 }
 
-/// The public half of a key in pem form.
+/// Returns the public key of a PEM private key.
 fn public_key(pem: &str) -> Option<Vec<u8>> {
     let (label, der) = decode_pem(pem)?;
     let der = Zeroizing::new(der);
@@ -68,14 +70,14 @@ fn public_key(pem: &str) -> Option<Vec<u8>> {
     }
 }
 
-/// Of a key of Syncthing 1, as an uncompressed point.
+/// Returns the public key of a Syncthing 1 private key, as an uncompressed point.
 fn public_of_p384(der: &[u8]) -> Option<Vec<u8>> {
     let scalar = EcPrivateKey::from_der(der).ok()?.private_key;
     let key = SecretKey::from_slice(scalar).ok()?;
     Some(key.public_key().to_sec1_point(false).as_bytes().to_vec())
 }
 
-/// Of a key of Syncthing 2, or of ours.
+/// Returns the public key of an Ed25519 private key, which Syncthing 2 and this crate generate.
 fn public_of_ed25519(der: &[u8]) -> Option<Vec<u8>> {
     let key = SigningKey::from_bytes(der.strip_prefix(PKCS8_PREFIX)?.try_into().ok()?);
     Some(key.verifying_key().as_bytes().to_vec())
@@ -99,7 +101,7 @@ mod tests {
         assert_eq!(taken.key_pem, made.key_pem);
     }
 
-    /// The files are by `syncthing generate`, which printed this id.
+    /// `syncthing generate` created these files and printed this ID.
     #[test]
     fn what_syncthing_1_made_is_taken() {
         let certificate =
@@ -111,8 +113,8 @@ mod tests {
         );
         let other = made(7).certificate_pem;
         assert_eq!(identity(&other, key).unwrap_err(), TakenError::Mismatch);
-        let mislabelled = key.replace("EC PRIVATE", "PRIVATE");
-        let refused = identity(certificate, &mislabelled).unwrap_err();
+        let mislabeled = key.replace("EC PRIVATE", "PRIVATE");
+        let refused = identity(certificate, &mislabeled).unwrap_err();
         assert_eq!(refused, TakenError::Key);
     }
 

@@ -1,7 +1,7 @@
-//! The account of a node or of the super admin: a scalar, and the address that follows from it.
+//! The account of a node or of the super admin: a private scalar and the address derived from it.
 //!
-//! One scalar is two keys: of the chain's own curve, with which the controller signs, and of
-//! BLS12-381, with which `consensus_overlord` votes. So it must be valid on both.
+//! The scalar serves as two keys, so it must be valid on two curves. The controller signs with it on the chain's curve, and
+//! `consensus_overlord` votes with it on BLS12-381.
 
 use core::fmt;
 
@@ -13,31 +13,30 @@ use super::Family;
 use crate::account;
 use crate::entropy::{EntropyError, EntropySource, draw};
 
-/// The order of the groups of BLS12-381, big-endian. A secret of that curve is smaller.
+/// The group order of BLS12-381, big-endian. A valid secret is less than the order.
 const BLS_ORDER: [u8; 32] = [
     0x73, 0xed, 0xa7, 0x53, 0x29, 0x9d, 0x7d, 0x48, 0x33, 0x39, 0xd8, 0x08, 0x09, 0xa1, 0xd8, 0x05,
     0x53, 0xbd, 0xa4, 0x02, 0xff, 0xfe, 0x5b, 0xfe, 0xff, 0xff, 0xff, 0xff, 0x00, 0x00, 0x00, 0x01,
 ];
 
-/// A scalar that is no private key of this generation.
+/// The error for a scalar that is not a valid private key in release 6.7.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("invalid private key: the scalar must be nonzero and less than the order of BLS12-381")]
 pub struct InvalidPrivateKey;
 
-/// Makes the account of a scalar: [`Account::sm`] or [`Account::eth`].
+/// A constructor that creates an account from a scalar: [`Account::sm`] or [`Account::eth`].
 pub type AccountOfScalar = fn(&[u8; 32]) -> Result<Account, InvalidPrivateKey>;
 
-/// An account. The scalar is wiped on drop and never shown by `Debug`.
+/// A private scalar and its address. The scalar is zeroized on drop and redacted in `Debug` output.
 pub struct Account {
     private: Zeroizing<[u8; 32]>,
     address: [u8; 20],
 }
 
 impl Account {
-    /// Makes an account from entropy: 32 bytes a draw, until they are a valid scalar.
+    /// Generates an account, drawing 32 bytes at a time until they form a valid scalar.
     ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for, or no valid scalar at all.
+    /// Fails if the source returns the wrong number of bytes or never yields a valid scalar.
     pub fn generate(
         entropy: &mut EntropySource<'_>,
         of_scalar: AccountOfScalar,
@@ -45,25 +44,20 @@ impl Account {
         draw(entropy, |scalar| of_scalar(scalar).ok())
     }
 
-    /// The account of a scalar (32 bytes, big-endian) in a chain of the family sm.
-    ///
-    /// # Errors
-    /// When the scalar is zero, or not below the order of BLS12-381.
+    /// Creates an `sm` account from a 32-byte big-endian scalar. Fails unless the scalar is nonzero and less than the order of
+    /// BLS12-381.
     pub fn sm(scalar: &[u8; 32]) -> Result<Self, InvalidPrivateKey> {
         check(scalar)?;
         let key = account::Account::from_private(scalar).map_err(|_| InvalidPrivateKey)?;
         Ok(Self::new(scalar, Family::Sm, key.public()))
     }
 
-    /// The same in a chain of the family eth.
-    ///
-    /// # Errors
-    /// As [`Self::sm`].
+    /// Like [`Self::sm`], for the `eth` crypto family.
     pub fn eth(scalar: &[u8; 32]) -> Result<Self, InvalidPrivateKey> {
         check(scalar)?;
         let key = k256::SecretKey::from_slice(scalar).map_err(|_| InvalidPrivateKey)?;
         let point = key.public_key().to_sec1_point(false);
-        // Without the 04 that marks an uncompressed point.
+        // Drop the `04` prefix that marks an uncompressed point.
         let public = point.as_bytes().get(1..).unwrap_or_default();
         Ok(Self::new(scalar, Family::Eth, public))
     }
@@ -80,13 +74,13 @@ impl Account {
         }
     }
 
-    /// The content of the file `private_key`: 64 hex digits.
+    /// Returns the content of the `private_key` file: 64 hex digits.
     #[must_use]
     pub fn private_key(&self) -> Zeroizing<String> {
         Zeroizing::new(hex::encode(self.private.as_slice()))
     }
 
-    /// The content of the file `node_address`: 40 hex digits.
+    /// Returns the content of the `node_address` file: 40 hex digits.
     #[must_use]
     pub fn address(&self) -> String {
         hex::encode(self.address)
@@ -102,7 +96,7 @@ impl fmt::Debug for Account {
     }
 }
 
-/// Both are big-endian, so their bytes compare as the numbers do.
+/// Checks that a scalar is nonzero and less than [`BLS_ORDER`]. Both are big-endian, so byte order equals numeric order.
 fn check(scalar: &[u8; 32]) -> Result<(), InvalidPrivateKey> {
     if *scalar == [0; 32] || *scalar >= BLS_ORDER {
         return Err(InvalidPrivateKey);
@@ -110,8 +104,8 @@ fn check(scalar: &[u8; 32]) -> Result<(), InvalidPrivateKey> {
     Ok(())
 }
 
-/// Reads the content of a file `private_key` as the services do: 64 hex digits, with or without `0x`,
-/// white space around them ignored. None when it is something else.
+/// Parses a `private_key` file as the services do: 64 hex digits with an optional `0x` prefix, ignoring surrounding whitespace.
+/// Returns `None` for any other content.
 #[must_use]
 pub fn parse_private_key(text: &str) -> Option<Zeroizing<[u8; 32]>> {
     let text = text.trim();
@@ -134,7 +128,7 @@ mod tests {
         let mut compared = 0;
         for case in cases("identity") {
             let scalar: [u8; 32] = bytes(&case, "private_key");
-            // The vectors have scalars that only the older generations take.
+            // Some test vectors have scalars that are valid only in older releases.
             if scalar >= BLS_ORDER {
                 assert_eq!(Account::sm(&scalar).err(), Some(InvalidPrivateKey));
                 continue;

@@ -1,4 +1,4 @@
-//! The families of cryptography: a chain has one, which is compiled into its services.
+//! The crypto families. Each chain uses one family, which is compiled into its services.
 
 use core::fmt;
 use core::str::FromStr;
@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use crate::genesis::Genesis;
 
-/// Which curve and hash a chain uses.
+/// The curve and hash function that a chain uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Family {
     /// SM2 and SM3.
@@ -19,13 +19,13 @@ pub enum Family {
     Eth,
 }
 
-/// A word that names no family.
+/// The error for an unknown crypto family name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("unknown crypto family {0:?}: expected sm or eth")]
 pub struct FamilyError(String);
 
 impl Family {
-    /// Its name, which is also that of the feature with which the services are built.
+    /// Returns the family's name, which is also the name of the feature with which the services are built.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -34,7 +34,7 @@ impl Family {
         }
     }
 
-    /// The hash of the family.
+    /// Hashes `bytes` with the family's hash function.
     #[must_use]
     pub fn hash(self, bytes: &[u8]) -> [u8; 32] {
         match self {
@@ -43,7 +43,7 @@ impl Family {
         }
     }
 
-    /// The hash of block 0: `0x` and 64 hex digits.
+    /// Returns the hash of block 0 as `0x` and 64 hex digits.
     #[must_use]
     pub fn genesis_hash(self, genesis: &Genesis) -> String {
         format!("0x{}", hex::encode(self.hash(&genesis.encoded_header())))
@@ -67,7 +67,7 @@ impl FromStr for Family {
     }
 }
 
-/// The chain id that `cloud-config` gives a chain: SM3 of its name, 64 hex digits, in both families.
+/// Returns the chain ID that `cloud-config` assigns in both families: the SM3 hash of the chain's name, as 64 hex digits.
 #[must_use]
 pub fn chain_id(chain_name: &str) -> String {
     hex::encode(Sm3::digest(chain_name))

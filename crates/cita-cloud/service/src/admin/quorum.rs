@@ -1,6 +1,6 @@
-//! Whether enough validators run for a new list of them.
+//! Checks that a new validator list would have a quorum of running validators.
 //!
-//! The controller takes any list. One of which too few run stops the chain, and to take it back needs a block.
+//! The controller accepts any list. A list without a quorum halts the chain, and reverting the change would require a new block.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::StepRunner;
@@ -12,7 +12,7 @@ use plugin_pods::members::NO_RESPONSE;
 use super::hex;
 use crate::{ChainInfo, network};
 
-/// Refuses a list of validators if too few of them take part.
+/// Refuses a list of validators if too few of them are active.
 pub async fn check(
     runner: &StepRunner,
     chain: &ChainInfo,

@@ -1,4 +1,4 @@
-//! The hook `rotate` of release 6.7: replaces the key of a node or of the super admin.
+//! The `rotate` hook for release 6.7, which replaces the key of a node or of the super admin.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
@@ -26,7 +26,7 @@ enum Step {
     SetAdmin,
 }
 
-/// The entry for the descriptor of a plugin that keeps the super admin's key in the item `key`.
+/// Returns the descriptor entry for a plugin that stores the super admin's key in the item `key`.
 #[must_use]
 pub fn operation(key: &str) -> Operation {
     Operation {
@@ -111,7 +111,7 @@ async fn send(
     Ok(report)
 }
 
-/// `validators` is the size of the validator set, if the subject is in it.
+/// Plans the rotation of a subject's key. `validators` is the size of the validator set, if the subject is in it.
 fn plan(chain: &ChainInfo, subject: &str, validators: Option<usize>) -> Result<Plan, Diagnostics> {
     let (mut plan, name) = (Plan::generate(), chain.name(subject));
     if subject == SUPER_ADMIN {

@@ -1,4 +1,4 @@
-//! The operations against a controller that takes what its super admin signs.
+//! Tests the admin operations against a simulated controller that accepts the super admin's transactions.
 
 use crate::fixture;
 use chain_plugin_sdk::{Act, Response, TestHost};
@@ -15,13 +15,13 @@ struct Chain {
     brake: bool,
     release: &'static str,
     consensus: &'static str,
-    /// A node that does not answer.
+    /// A node that does not respond.
     down: &'static str,
-    /// What the operations remembered about the chain.
+    /// The state that the operations saved for the chain.
     state: Value,
-    /// The signer's facts about the chain, which follow the state when the chain is applied.
+    /// The signer's facts about the chain, which are updated from `state` when the chain is applied.
     facts: Value,
-    /// How often the chain was applied.
+    /// How many times the chain was applied.
     applied: u32,
 }
 
@@ -38,7 +38,7 @@ impl Chain {
         config.encode_to_vec()
     }
 
-    /// Does what a transaction says, as the controller does when it is in a block.
+    /// Applies a transaction, as the controller does when it commits the block.
     fn take(&mut self, raw: &[u8]) {
         let signed = RawTransaction::decode(raw).unwrap().utxo_tx.unwrap();
         assert_eq!(signed.witnesses[0].sender, self.admin, "the sender");
@@ -49,7 +49,10 @@ impl Chain {
                 self.interval = u32::from_be_bytes(output.try_into().unwrap()).into();
             }
             1004 => {
-                self.validators = output.chunks(20).map(|it| it.try_into().unwrap()).collect();
+                self.validators = output
+                    .chunks(20)
+                    .map(|chunk| chunk.try_into().unwrap())
+                    .collect();
             }
             1005 => self.brake = !output.is_empty(),
             other => panic!("lock {other:?}"),
@@ -96,7 +99,8 @@ fn topology(release: &str) -> Topology {
     all
 }
 
-/// Runs it; node0 votes as 0909…, node1 as 0101…, node2 as 0202…. A change is in the block after the next.
+/// Runs an operation. The validator addresses are 0909… (node0), 0101… (node1) and 0202… (node2).
+/// A change is committed in the block after the next one.
 fn run(chain: &mut Chain, operation: &str, args: &Value) -> Result<String, String> {
     let mut host = TestHost::new().fact("chain", "kms", &chain.facts);
     for (node, byte) in [
@@ -122,7 +126,7 @@ fn run(chain: &mut Chain, operation: &str, args: &Value) -> Result<String, Strin
                 return Ok(report
                     .notes
                     .iter()
-                    .fold(report.text, |text, it| text + "\n" + &it.message));
+                    .fold(report.text, |text, note| text + "\n" + &note.message));
             }
             Turn::Failed(faults) => return Err(first(faults)),
             Turn::Steps(steps) => steps,

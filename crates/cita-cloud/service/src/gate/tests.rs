@@ -1,4 +1,4 @@
-//! The hooks `gate` and `before-restart` against the simulator.
+//! Tests the `gate` and `before-restart` hooks against the simulator.
 
 use serde_json::json;
 

@@ -1,11 +1,11 @@
-//! The hook `health` against the simulator.
+//! Tests the `health` hook against the simulator.
 
 use serde_json::json;
 
 use super::*;
 use crate::simulator::{ELECTION_MS, Fault, Network};
 
-/// Each note as `severity code: hint`, with the hint's common parts removed.
+/// Returns each note as `severity code: hint`, with the hint's common parts removed.
 fn check(network: &mut Network) -> Vec<String> {
     let args = json!({"running": network.running()});
     let notes = network.run(start, "chain", &args).unwrap().notes;

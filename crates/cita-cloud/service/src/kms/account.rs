@@ -1,4 +1,4 @@
-//! An account with its password and its database: a new one, or one that the user brings.
+//! Generates or imports an account, with its password and database.
 
 use std::fmt::Write as _;
 
@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::{ADMIN_KEY, KEY_FILE, KEY_ID, NODE_ADDRESS};
 
-/// Random bytes of a password that the user does not set.
+/// The number of random bytes in a generated password.
 const PASSWORD_BYTES: u32 = 24;
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -28,8 +28,8 @@ pub struct Options {
     database: Option<String>,
 }
 
-/// Makes an account for a kms of this family and generation. Returns the items to keep, its address and its key id. With
-/// `keeps_key` the key itself is kept too, for what its owner signs here.
+/// Creates an account for a KMS of this family and generation. Returns the items to store, the address and the key ID.
+/// With `keeps_key`, the items include the raw key, so that operations can sign with it.
 pub fn create(
     at: &CallContext<'_>,
     family: Family,
@@ -102,7 +102,7 @@ fn hex(bytes: &[u8]) -> String {
     })
 }
 
-/// A random password: 192 bits in hex.
+/// Generates a password of 192 random bits, in hex.
 fn random_password(at: &CallContext<'_>) -> Result<Password, Diagnostics> {
     let drawn = at.host.entropy(PASSWORD_BYTES);
     if drawn.len() != PASSWORD_BYTES as usize {
@@ -119,7 +119,7 @@ fn random_password(at: &CallContext<'_>) -> Result<Password, Diagnostics> {
         .map_err(|fault| vec![error("password", "/password", fault.to_string())])
 }
 
-/// Bytes in base64, with the usual alphabet; none when it is something else.
+/// Decodes standard base64. Returns `None` if the text is invalid.
 pub fn decoded(text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::with_capacity(text.len() / 4 * 3);
     let (mut held, mut bits) = (0_u32, 0_u32);

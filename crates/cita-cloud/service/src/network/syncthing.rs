@@ -44,7 +44,8 @@ impl Syncthing<'_> {
         Some(join_all(connected).await.into_iter().collect())
     }
 
-    /// Each block is one file, whose name is the height. The count is wrong if the folder has other files, such as conflict copies.
+    /// Returns a device's height, which is its number of block files. Other files in the folder, such as conflict copies, skew the
+    /// count.
     async fn height(&self, device: &str) -> Option<u64> {
         let files = self
             .get(&format!("db/completion?folder=blocks&device={device}"))

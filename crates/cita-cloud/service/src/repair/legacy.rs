@@ -9,8 +9,8 @@ use crate::{ChainInfo, raft};
 /// The data of `storage_sqlite` and `executor_evm`, which the controller rebuilds from `blocks/`.
 pub const STATE: [&str; 2] = ["storage.db", "data"];
 
-/// The controller stores a block's height and hash separately, and crashes at every start if it was ended in between. The
-/// executor crashes at every block after one that it has missed.
+/// A script that detects two crash loops. The controller stores a block's height and hash separately, and crashes at every start if it
+/// was killed in between. The executor crashes at every block once it has missed a block.
 const FIND_CRASH: &str = "[ -f storage.db ] && [ -d data ] && \
     tail -c 4096 logs/controller-service.log logs/executor-service.log | grep -Eq 'invalid block (prevhash|height)'";
 
@@ -52,7 +52,8 @@ pub async fn reset_raft(
     Ok(())
 }
 
-/// `conf_state.data` is a protobuf message that repeats field 1 for each voter. Two bytes of a varint hold every Raft ID.
+/// Returns a script that resets the Raft state. `conf_state.data` is a protobuf message that repeats field 1 for each voter.
+/// Every Raft ID fits in a two-byte varint.
 fn reset_script(voters: usize) -> String {
     let field = |id: usize| format!("\\010\\{:03o}\\{:03o}", id & 0x7f | 0x80, id >> 7);
     let message: String = (1..=voters).map(field).collect();

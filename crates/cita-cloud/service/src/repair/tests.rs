@@ -1,4 +1,4 @@
-//! The hook `repair` against the simulator.
+//! Tests the `repair` hook against the simulator.
 
 use chain_plugin_sdk::Diagnostic;
 
@@ -19,7 +19,7 @@ fn repair(network: &mut Network, lost_volumes: &[&str]) -> Result<Plan, Diagnost
     Ok(plan)
 }
 
-/// The notes of both `health` hooks.
+/// Returns the notes of both `health` hooks.
 fn problems(network: &mut Network) -> Vec<Diagnostic> {
     let args = json!({"running": network.running()});
     let mut notes = network.run(health::start, "chain", &args).unwrap().notes;
@@ -31,7 +31,7 @@ fn problems(network: &mut Network) -> Vec<Diagnostic> {
 
 #[test]
 fn a_raft_follower_that_lost_its_volume_needs_an_election() {
-    // The host knows nothing of a volume that was replaced by hand.
+    // The host does not know about a volume that was replaced manually.
     for lost_volumes in [&["data"][..], &[]] {
         let mut network = Network::new(4);
         network.lose_volume(1);

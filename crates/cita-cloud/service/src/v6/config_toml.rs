@@ -1,12 +1,12 @@
-//! Writes the sections of `config.toml`: tables with sorted keys, plain values first, then lists of tables, then tables.
+//! Writes the sections of `config.toml`. Each table lists plain values, then arrays of tables, then subtables, with sorted keys.
 //!
-//! That is the order of `cloud-config`, too, so that its files and ours can be read side by side.
+//! `cloud-config` uses the same order, which makes the files easy to compare.
 
 use std::fmt::Write as _;
 
 use serde_json::{Map, Value};
 
-/// The text of a section with its header, and an empty line at its end.
+/// Renders a section with its header and a trailing blank line.
 #[must_use]
 pub fn section(name: &str, table: &Map<String, Value>) -> String {
     let mut text = format!("[{name}]\n");
@@ -15,7 +15,7 @@ pub fn section(name: &str, table: &Map<String, Value>) -> String {
     text
 }
 
-/// The text of one `key = value`, with its line end.
+/// Renders one `key = value` line, including the newline.
 #[must_use]
 pub fn entry(key: &str, value: &Value) -> String {
     let mut text = format!("{key} = ");
@@ -24,7 +24,7 @@ pub fn entry(key: &str, value: &Value) -> String {
     text
 }
 
-/// What stands below a header; a table within the section has its name with it: `[storage_opendal.exporter]`.
+/// Appends the body of a table. Subtable headers include the parent's name, as in `[storage_opendal.exporter]`.
 fn push_table(text: &mut String, name: &str, table: &Map<String, Value>) {
     for (key, value) in table {
         if !value.is_null() && !value.is_object() && !is_list_of_tables(value) {
@@ -57,11 +57,11 @@ fn is_list_of_tables(value: &Value) -> bool {
 
 fn push_value(text: &mut String, value: &Value) {
     match value {
-        // A key or a certificate, as people know it. None of its characters has to be escaped.
+        // Write PEM keys and certificates as readable multi-line strings. They contain nothing that needs escaping.
         Value::String(lines) if lines.contains('\n') && !lines.contains(['"', '\\', '\r']) => {
             text.extend(["\"\"\"\n", lines, "\"\"\""]);
         }
-        // Strings of JSON are strings of TOML, but for one character that JSON leaves as it is.
+        // A JSON string is a valid TOML string, except that JSON does not escape DEL.
         Value::String(_) => text.push_str(&value.to_string().replace('\u{7f}', "\\u007f")),
         Value::Array(list) if !list.is_empty() => {
             text.push_str("[\n");

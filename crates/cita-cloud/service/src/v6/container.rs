@@ -1,7 +1,7 @@
-//! One service of a node as a container: image, command, ports, probes, and its `config.toml`.
+//! Renders the container of a 6.7 service: its image, command, ports, probes and `config.toml`.
 //!
-//! Command, ports and paths are those of `cloud-config`. The services of this generation wait for each other by themselves, end
-//! on SIGTERM, and answer to `grpc-health-probe`, which their images have.
+//! The command, ports and paths match `cloud-config`. The 6.7 services wait for their dependencies themselves, exit on SIGTERM, and
+//! support `grpc-health-probe`, which their images include.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase, Port};
 use chain_plugin_sdk::{CallContext, Change, Delivery, Ref, RenderedBuilder, reference};
@@ -15,49 +15,49 @@ use crate::container::{VOLUME, probe};
 use crate::paths::DATA;
 use crate::{CHAIN, STACK, STACK_ROLE, run};
 
-/// Text of the script that puts a `config.toml` together.
+/// The script that assembles `config.toml` at container startup.
 pub const SCRIPT: &str = include_str!("config.sh");
 
-/// Name of the file under which the stack renders it, about the chain.
+/// The name of the chain-level file to which the stack renders the script.
 pub const SCRIPT_FILE: &str = "config.sh";
 
-/// Where a service reads its configuration.
+/// The path from which a service reads its configuration.
 pub const CONFIG_PATH: &str = "/etc/cita-cloud/config/config.toml";
 
-/// The folder of that file.
+/// The folder that contains [`CONFIG_PATH`].
 const CONFIG_FOLDER: &str = "/etc/cita-cloud/config";
 
-/// Where the script is, and what it reads: files that restart the pod when they change.
+/// The folder for the script and its input files. Changing these files restarts the pod.
 const PARTS: &str = "/etc/cita-cloud/parts";
 
-/// Files that change while the service runs.
+/// The folder for files that change while the service runs.
 const LIVE: &str = "/etc/cita-cloud/live";
 
-/// Where the files of the node's account are.
+/// The folder for the node's account files.
 const ACCOUNT: &str = "/mnt";
 
-/// Seconds that a service may take to show that it is alive.
+/// The number of seconds that the liveness script may wait for a sign of life from the service.
 pub const PATIENCE: u32 = 15;
 
 /// Seconds that a terminating pod keeps serving, so that a client that reconnects finds the pod removed from all Services.
 const DRAIN_SECONDS: u32 = 5;
 
-/// A service's container.
+/// A builder for the container of a 6.7 service.
 #[derive(Debug)]
 pub struct ServiceContainer {
     service: Service,
     command: Vec<String>,
     ports: Vec<Port>,
-    /// Arguments of the script; none when the service reads what the stack rendered.
+    /// The arguments for `config.sh`. If empty, the service reads the stack's rendered file directly.
     arguments: Vec<String>,
-    /// Files that are bound: path, source, delivery, and what a change of it does.
+    /// The bound files, each with its path, source, delivery mode and the effect of a change.
     files: Vec<(String, Ref, Delivery, Change)>,
-    /// Path of the script of its probes. Without one it is ready when it is healthy, and is never restarted.
+    /// The path of the probe script. Without a script, readiness follows the gRPC health check and there is no liveness probe.
     probed_by: Option<String>,
 }
 
 impl ServiceContainer {
-    /// A service that is started by this command, and listens on these ports.
+    /// Creates a container that runs `command` and listens on `ports`.
     #[must_use]
     pub fn new(service: Service, command: &[&str], ports: Vec<Port>) -> Self {
         Self {
@@ -70,7 +70,7 @@ impl ServiceContainer {
         }
     }
 
-    /// Mounts a file of the node's account, which `from` names, in `/mnt`.
+    /// Mounts the account file `from` in `/mnt`.
     #[must_use]
     pub fn account(mut self, from: Ref) -> Self {
         let path = format!("{ACCOUNT}/{}", from.name);
@@ -79,7 +79,7 @@ impl ServiceContainer {
         self
     }
 
-    /// Puts the lines of a file behind the header of a section.
+    /// Inserts the lines of a file after the header of `section` in `config.toml`.
     #[must_use]
     pub fn insert(mut self, section: &str, from: Ref) -> Self {
         let path = format!("{PARTS}/{}", from.name);
@@ -90,7 +90,7 @@ impl ServiceContainer {
         self
     }
 
-    /// As [`Self::insert`], for a file that changes while the service runs. A line that is `own` is left out.
+    /// Like [`Self::insert`], for a file that changes while the service runs. Omits any line that equals `own`.
     #[must_use]
     pub fn follow(mut self, section: &str, from: Ref, own: String) -> Self {
         let path = format!("{LIVE}/{}", from.name);
@@ -101,7 +101,7 @@ impl ServiceContainer {
         self
     }
 
-    /// Puts a file at the end.
+    /// Appends a file to `config.toml`.
     #[must_use]
     pub fn append(mut self, from: Ref) -> Self {
         let path = format!("{PARTS}/{}", from.name);
@@ -111,7 +111,7 @@ impl ServiceContainer {
         self
     }
 
-    /// Has a script of bash say whether the service is `ready`, and whether it is `alive`: for that it may wait [`PATIENCE`].
+    /// Uses a Bash script for the readiness (`ready`) and liveness (`alive`) probes. The liveness check may take [`PATIENCE`] seconds.
     #[must_use]
     pub fn probed_by(mut self, script: Ref) -> Self {
         let path = format!("{PARTS}/{}", script.name);
@@ -121,7 +121,7 @@ impl ServiceContainer {
         self
     }
 
-    /// The container with its files and the node's folder.
+    /// Renders the container with its files and the node's folder.
     #[must_use]
     pub fn rendered(self, at: &CallContext<'_>) -> RenderedBuilder {
         let name = self.service.name();
@@ -142,7 +142,7 @@ impl ServiceContainer {
             files.push((from, config, Delivery::Mounted, Change::Roll));
             (command.collect(), Some(name))
         };
-        // The network writes the key of its certificate into its working directory, which therefore is in memory.
+        // The network service writes its TLS key to its working directory, so that directory must be in memory.
         let working_dir = if self.service == Service::Network && folder.is_some() {
             CONFIG_FOLDER
         } else {
@@ -166,7 +166,7 @@ impl ServiceContainer {
                 "periodSeconds": PATIENCE,
                 "timeoutSeconds": PATIENCE + 5,
                 "failureThreshold": 3,
-                // A service that hangs heeds no signal.
+                // A hung service ignores SIGTERM.
                 "terminationGracePeriodSeconds": 2,
             });
             fields.insert("livenessProbe".to_owned(), alive);
@@ -177,7 +177,7 @@ impl ServiceContainer {
             builder = builder.volume(name, DATA, VOLUME, "");
         }
         if let Some(folder) = folder {
-            // Each service has a folder of its own: a secret that one of them needs is not shown to the others.
+            // Give each service a separate folder, so that its secrets are not visible to the others.
             builder = builder.volume(name, CONFIG_FOLDER, run::VOLUME, folder);
         }
         for (path, from, delivery, change) in files {
@@ -189,14 +189,14 @@ impl ServiceContainer {
 
 fn container_ports(service: Service, own: &[Port]) -> Vec<Value> {
     let mut all = ports(own);
-    // In no descriptor, whose ports count for all generations of a plugin.
+    // The metrics port is not in the descriptor, because a descriptor's ports apply to every release of the plugin.
     let (name, number) = (metrics_port_name(service), metrics_port(service));
     all.push(json!({"name": name, "containerPort": number, "protocol": "TCP"}));
     all
 }
 
-/// Asks the service for its health. The controller is not healthy when no block came for five minutes. `cloud-config` makes this a
-/// liveness probe; but a restart brings no majority back.
+/// Returns the command for the gRPC health check. The controller reports unhealthy after five minutes without a block.
+/// `cloud-config` uses this check as a liveness probe, but a restart cannot restore a lost quorum.
 fn healthy(port: u16) -> [String; 4] {
     [
         "grpc-health-probe".to_owned(),
@@ -207,7 +207,7 @@ fn healthy(port: u16) -> [String; 4] {
     ]
 }
 
-/// The part of a descriptor that all services share. `image` is the name of the repository.
+/// Returns a descriptor with the fields that all services share. `image` is the name of the image repository.
 #[must_use]
 pub fn descriptor(service: Service, name: &str, summary: &str, image: &str) -> Descriptor {
     let node = || vec!["node".to_owned()];
@@ -299,6 +299,11 @@ mod tests {
         );
         assert_eq!(container["workingDir"], CONFIG_FOLDER);
         let volume = Source::Volume(("run".to_owned(), "network".to_owned()));
-        assert!(rendered.bindings.iter().any(|it| it.source == volume));
+        assert!(
+            rendered
+                .bindings
+                .iter()
+                .any(|binding| binding.source == volume)
+        );
     }
 }

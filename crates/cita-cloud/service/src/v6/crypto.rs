@@ -1,6 +1,6 @@
-//! What `crypto_sm` and `crypto_eth` share: accounts, as files that the other services read.
+//! Code shared by `crypto_sm` and `crypto_eth`, which provide accounts as files for the other services.
 //!
-//! The role has no container: the services of this generation have their cryptography inside.
+//! The role has no container, because the 6.7 services have their cryptography built in.
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase};
 use chain_plugin_sdk::rotate::Key;
@@ -16,10 +16,10 @@ use crate::kms::ADMIN_KEY;
 use crate::test_transaction;
 use crate::{CHAIN, STACK, SUPER_ADMIN, app_account, facts, new_account};
 
-/// The role.
+/// The name of the role.
 pub const ROLE: &str = "crypto";
 
-/// The descriptor of a plugin that makes accounts of a family.
+/// Returns the descriptor of a plugin that generates the accounts of one crypto family.
 #[must_use]
 pub fn descriptor(name: &str, summary: &str) -> Descriptor {
     let kinds = || vec!["account".to_owned(), "node".to_owned()];
@@ -81,7 +81,7 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
     )
 }
 
-/// Makes the account of a subject once, and tells its address.
+/// Creates the subject's account if it does not exist yet, and publishes the address.
 pub fn provision(
     at: &CallContext<'_>,
     family: Family,
@@ -115,17 +115,17 @@ pub fn provision(
     })
 }
 
-/// A warning when the node of this call has an account of the family eth, and its image is the published one of `plugin`, which is
-/// built for sm. `features` are those of a build that fits.
+/// Returns a warning if the node has an `eth` account but uses the published image of `plugin`, which is built for `sm`.
+/// `features` lists the build features of a compatible image.
 #[must_use]
 pub fn image_warning(at: &CallContext<'_>, plugin: &str, features: &str) -> Option<Diagnostic> {
     let role = &at.call.role;
     let image = at.image(role);
     let account: CryptoFacts = at.fact(&at.call.subject, ROLE).ok()?;
-    // Chains that were made with the images of Docker Hub keep them.
+    // Chains that were created with Docker Hub images keep using them.
     let is_published = [REPOSITORY, "citacloud"]
         .iter()
-        .any(|it| image.ends_with(&format!("{it}/{plugin}:{TAG}")));
+        .any(|registry| image.ends_with(&format!("{registry}/{plugin}:{TAG}")));
     if account.family != Family::Eth.to_string() || !is_published {
         return None;
     }

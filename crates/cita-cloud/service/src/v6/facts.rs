@@ -1,4 +1,4 @@
-//! The facts by which the plugins of generation 6.7 know of each other, and their JSON schemas.
+//! The facts that the 6.7 plugins publish to each other, and their JSON schemas.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Provisioned};
 use cita_cloud_formats::log4rs::LogLevel;
@@ -8,35 +8,34 @@ use serde_json::{Map, Value, json};
 
 use crate::facts;
 
-/// What a service says about a node.
+/// A service's facts about a node.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ServiceFacts {
     /// gRPC port inside the pod.
     pub grpc_port: u16,
-    /// Its sections of `config.toml` by their names. The stack fills in `domain`, the node's name, where a section has an empty
-    /// one.
+    /// The service's sections of `config.toml`, by name. The stack replaces an empty `domain` with the node's name.
     pub config: Map<String, Value>,
-    /// Of the network: port on which other nodes reach it.
+    /// The port on which other nodes connect to this node. Only the network service sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub p2p_port: Option<u16>,
-    /// Of the consensus: the address by which the node votes.
+    /// The address with which the node votes. Only the consensus service sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub validator_address: Option<String>,
 }
 
-/// What the role `crypto` says about a node or an account.
+/// The `crypto` role's facts about a node or an account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CryptoFacts {
-    /// 40 hex digits.
+    /// The address, as 40 hex digits.
     pub address: String,
-    /// `sm` or `eth`.
+    /// The crypto family: `sm` or `eth`.
     pub family: String,
 }
 
 impl ServiceFacts {
-    /// The facts of a service with one section.
+    /// Creates the facts of a service that has one configuration section.
     pub fn new(service: Service, section: &str, table: Value) -> Self {
         Self {
             grpc_port: service.grpc_port(),
@@ -45,25 +44,25 @@ impl ServiceFacts {
         }
     }
 
-    /// As the result of `provision`, without new items.
+    /// Returns a `provision` result that publishes these facts and stores no new items.
     pub fn provisioned(&self) -> Provisioned {
         facts::provisioned(self)
     }
 }
 
-/// The name of the port of a service's metrics in its container.
+/// Returns the name of the container port for a service's metrics.
 #[must_use]
 pub fn metrics_port_name(service: Service) -> String {
     format!("{}-m", service.name())
 }
 
-/// The port of a service's metrics: as many above 60000 as that of its gRPC is above 50000.
+/// Returns a service's metrics port, which is its gRPC port plus 10000.
 #[must_use]
 pub const fn metrics_port(service: Service) -> u16 {
     service.grpc_port() + 10_000
 }
 
-/// The level of the option `logLevel`.
+/// Returns the value of the `logLevel` option, or the default level.
 pub fn log_level(at: &CallContext<'_>) -> Result<String, Diagnostics> {
     let options: crate::log::LogOptions = at.options()?;
     Ok(options
@@ -71,7 +70,7 @@ pub fn log_level(at: &CallContext<'_>) -> Result<String, Diagnostics> {
         .unwrap_or_else(|| LogLevel::default().name().to_owned()))
 }
 
-/// The table `log_config`, which all services but `consensus_raft` have.
+/// Returns the `log_config` table, which every service except `consensus_raft` has.
 pub fn log_config(at: &CallContext<'_>, service: Service) -> Result<Value, Diagnostics> {
     let level = log_level(at)?;
     Ok(json!({"filter": level, "max_level": level, "service_name": service.name()}))
@@ -82,7 +81,7 @@ fn hex(least: u8, most: u8, description: &str) -> Value {
     json!({"type": "string", "pattern": pattern, "description": description})
 }
 
-/// JSON schema of a role's facts about a kind of subject; null when it has none. Further properties are allowed.
+/// Returns the JSON schema of a role's facts about a kind of subject, or null if there are no such facts. It allows extra properties.
 pub fn schema(role: &str, kind: &str) -> Value {
     let port = |description: &str| json!({"type": "integer", "minimum": 1, "maximum": 65535, "description": description});
     let mut properties = json!({

@@ -1,7 +1,7 @@
-//! One plugin for two generations: that of the chain's release answers.
+//! Combines two implementations into one plugin, and dispatches on the chain's release.
 //!
-//! `consensus_raft` and `executor_evm` have kept their names since v4.0.0, so users and files name them for every release. What
-//! is read, written and run has nothing in common but the name.
+//! `consensus_raft` and `executor_evm` have had the same names since v4.0.0, so users select them by those names in every release.
+//! The two implementations share nothing else.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Need};
 use chain_plugin_sdk::{
@@ -13,9 +13,9 @@ use super::RELEASE;
 /// A plugin for older releases and for 6.7.
 #[derive(Debug)]
 pub enum Generations<Old, Current> {
-    /// Of any release before 6.7.
+    /// The implementation for releases before 6.7.
     Old(Old),
-    /// Of 6.7.
+    /// The implementation for release 6.7.
     Current(Current),
 }
 
@@ -65,7 +65,7 @@ impl<Old: Plugin, Current: Plugin> Plugin for Generations<Old, Current> {
     }
 }
 
-/// The descriptor of the older generation, which grows by what the current one adds.
+/// Merges the 6.7 descriptor into the descriptor for the older releases.
 fn joined(old: Descriptor, current: Descriptor) -> Descriptor {
     let mut all = old;
     all.series.extend(current.series);
@@ -75,8 +75,8 @@ fn joined(old: Descriptor, current: Descriptor) -> Descriptor {
     });
     all.images.extend(images);
     for need in current.needs {
-        let is_known = |it: &Need| {
-            (it.phase, &it.role, it.from, &it.kind)
+        let is_known = |known: &Need| {
+            (known.phase, &known.role, known.from, &known.kind)
                 == (need.phase, &need.role, need.from, &need.kind)
         };
         if !all.needs.iter().any(is_known) {
@@ -101,16 +101,16 @@ fn joined(old: Descriptor, current: Descriptor) -> Descriptor {
     all
 }
 
-/// The name under which the image of this generation arrives: the container's own is that of the older ones.
+/// Returns the name under which the 6.7 image is declared. The older releases use the plain container name.
 fn own_image(name: &str) -> String {
     format!("{name}-{RELEASE}")
 }
 
-/// The call with the image of this generation under the name of the container, unless the user has set one.
+/// Returns a copy of the call in which the container's image is the 6.7 default, unless the user set an image.
 fn with_image(call: &Call, old: &Descriptor) -> Call {
     let mut call = call.clone();
     let own = own_image(&old.container);
-    let default = old.images.iter().find(|it| it.name == old.container);
+    let default = old.images.iter().find(|image| image.name == old.container);
     let current = call.images.iter().find(|(name, _)| *name == own).cloned();
     let given = call
         .images

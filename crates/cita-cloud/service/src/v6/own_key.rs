@@ -1,4 +1,5 @@
-//! The account that a node has already: the option `privateKey` of the role `crypto`, as the file `private_key` of `cloud-config`.
+//! Imports a node's existing account from the `privateKey` option of the `crypto` role, in the format of `cloud-config`'s
+//! `private_key`.
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, error};
@@ -9,7 +10,7 @@ use serde::Deserialize;
 use crate::SUPER_ADMIN;
 use crate::kms::account::decoded;
 
-/// With what each database of `SQLite` begins.
+/// The magic bytes at the start of every `SQLite` database.
 const SQLITE: &[u8] = b"SQLite format 3\0";
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -25,7 +26,7 @@ pub(crate) struct Options {
     node_address: Option<String>,
 }
 
-/// The account that the user gives the subject of this call; none when he gives none. The super admin's is never that of a node.
+/// Returns the account that the user provided for the current subject, if any. The option never applies to the super admin.
 pub fn account(
     at: &CallContext<'_>,
     of_scalar: AccountOfScalar,
@@ -41,7 +42,7 @@ pub fn account(
         let message = format!("invalid private key for {}: {why}", at.call.subject);
         vec![error("private-key", "/privateKey", message)]
     };
-    // Typed in place of a file it is no base64.
+    // A key that is given inline, instead of as a file, is not base64-encoded.
     let scalar = if let Some(scalar) = parse_private_key(&text) {
         scalar
     } else {
@@ -60,7 +61,7 @@ pub fn account(
             .trim_start_matches("0x")
             .eq_ignore_ascii_case(&account.address())
     {
-        // Not what the file holds: it may be the key, named by mistake.
+        // Do not print the file's content, because the user may have passed the key file by mistake.
         let message = format!(
             "the private key of {} has the address {} with this crypto plugin, which does not match its node_address",
             at.call.subject,
@@ -84,7 +85,7 @@ mod tests {
     fn given(subject: &str, key: &str) -> Result<Option<String>, String> {
         let call = TestHost::call(subject, "crypto", &json!({"privateKey": key}), &[]);
         let account = account(&TestHost::new().at(&call), Account::sm);
-        let told = account.map(|it| it.map(|account| account.address()));
+        let told = account.map(|found| found.map(|account| account.address()));
         told.map_err(|mut faults| faults.remove(0).message)
     }
 
@@ -92,7 +93,7 @@ mod tests {
     fn a_key_is_read_as_a_file_or_as_it_was_typed() {
         let address = "38b8de2a4c0760ce288e5d88bf4d6c6b3b2ce0a0";
         let typed = "01".repeat(32);
-        // The same with a line end, in base64.
+        // The same key with a newline, in base64.
         let file = "MDEwMTAx".repeat(10) + "MDEwMQo=";
         for key in [&typed, &file] {
             assert_eq!(given("node/a", key).unwrap().as_deref(), Some(address));

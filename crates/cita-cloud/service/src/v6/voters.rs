@@ -13,16 +13,16 @@ use super::{RELEASE, crypto};
 use crate::chain_info::{command, hex, validator_address};
 use crate::{ChainInfo, Nodes, network, recorded_validators, rpc};
 
-/// Milliseconds that a node may take to answer; short, since a user waits for the command.
+/// The time limit for a node's response, in milliseconds. It is short because the user is waiting for the command.
 const REQUEST_TIMEOUT_MS: u32 = 5_000;
 
-/// How many nodes are asked before the genesis is used.
+/// The number of nodes to query before falling back to the genesis validators.
 const MAX_ASKED_NODES: usize = 3;
 
-/// How many of so many voters must run.
+/// A quorum rule, which maps the number of voters to the number that must be running.
 pub type Needs = fn(usize) -> Needed;
 
-/// Three times the votes must be more than two times all.
+/// Returns the BFT quorum: the smallest number that is more than two thirds of `voters`.
 #[must_use]
 pub fn more_than_two_thirds(voters: usize) -> Needed {
     let needed = voters.saturating_mul(2) / 3 + 1;
@@ -54,13 +54,13 @@ pub fn rule(topology: &Topology, host: &dyn Host) -> Needs {
 /// What the hook needs to know about the chain.
 struct Voters {
     needs: Needs,
-    /// Ids of nodes by the addresses by which they vote, in hex.
+    /// The node IDs, by hex validator address.
     nodes: BTreeMap<String, String>,
-    /// Ids of the nodes that the genesis names.
+    /// The IDs of the genesis validators.
     founders: Vec<String>,
     /// Addresses of the validators after the last recorded change.
     recorded: Option<Vec<String>>,
-    /// How to remove a vote.
+    /// The hint that explains how to remove a validator.
     hint: String,
 }
 
@@ -75,7 +75,9 @@ pub fn start(
     let nodes = &chain.nodes;
     let ready = ready_nodes(nodes, request)?;
     let born_ms = nodes.chain()?.born_ms;
-    let founders = nodes.all().filter(|it| it.foreign || it.born_ms == born_ms);
+    let founders = nodes
+        .all()
+        .filter(|node| node.foreign || node.born_ms == born_ms);
     let address = |id: &str| validator_address(&nodes.topology, host, id);
     let by_address = |id: &str| Some((address(id)?, id.to_owned()));
     let signer = if nodes.topology.release == RELEASE {
@@ -85,8 +87,11 @@ pub fn start(
     };
     let voters = Voters {
         needs,
-        founders: founders.map(|it| it.id.clone()).collect(),
-        nodes: nodes.all().filter_map(|it| by_address(&it.id)).collect(),
+        founders: founders.map(|node| node.id.clone()).collect(),
+        nodes: nodes
+            .all()
+            .filter_map(|node| by_address(&node.id))
+            .collect(),
         recorded: recorded_validators::read(host, signer),
         hint: format!(
             "first remove the node from the validator set: {}",
@@ -219,7 +224,7 @@ mod tests {
         assert_eq!(run(None, TestHost::new()).voters, ["node/a", "node/b"]);
     }
 
-    /// A host on which the signer has remembered these validators and the chain was applied.
+    /// Returns a host on which the signer has saved these validators and the chain was applied.
     fn recorded(validators: &[&str]) -> TestHost {
         let signer = TestHost::new().state("chain", &json!({"validators": validators}));
         let call = TestHost::call("chain", crypto::ROLE, &json!({}), &[]);
