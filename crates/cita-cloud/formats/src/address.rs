@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn case_is_normalised() {
+    fn case_is_normalized() {
         let upper = format!("0x{}", TEXT[2..].to_uppercase());
         assert_eq!(upper.parse::<Address>().unwrap().to_string(), TEXT);
     }

@@ -306,7 +306,7 @@ impl Check<'_> {
         };
         let is_running = self.running.contains(first);
         let mut remedy = vec![if is_running { "restart" } else { "start" }];
-        // Name all these nodes in one command, because its health check may need a quorum that requires all of them.
+        // Put all these nodes in one command. Its health check needs a quorum, which fixing a single node may not restore.
         let alike = silent
             .iter()
             .filter(|id| self.running.contains(*id) == is_running);

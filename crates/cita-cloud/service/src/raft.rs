@@ -22,7 +22,7 @@ pub const LEADER: &str = "raft-leader";
 /// The container of the consensus service.
 pub const CONTAINER: &str = "consensus";
 
-/// Milliseconds of the log that are searched. The kubelet restarts a crashing container at least every five minutes.
+/// How far back to search the log, in milliseconds. The kubelet restarts a crashing container at least every five minutes.
 const LOG_WINDOW_MS: u64 = 10 * 60 * 1000;
 
 /// Bytes at the end of the log that are searched. The panic message follows the backtrace.

@@ -427,7 +427,8 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
         if ages {
             let text = format!("{:?}", late.unwrap_err());
             text.assert_contains("is 20 minutes old");
-            // The operation refuses the expired proposal before any node has to reject it.
+            // The operation refuses the expired proposal before any node sees it. Only proposals expire: an endorsed transaction, such
+            // as an approval, stays valid for days.
             assert!(parties.ledger.audit.refusals.is_empty());
         } else {
             late.unwrap();

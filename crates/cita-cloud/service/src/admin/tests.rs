@@ -123,10 +123,9 @@ fn run(chain: &mut Chain, operation: &str, args: &Value) -> Result<String, Strin
     loop {
         let steps = match turn {
             Turn::Done(report) => {
-                return Ok(report
-                    .notes
-                    .iter()
-                    .fold(report.text, |text, note| text + "\n" + &note.message));
+                return Ok(report.notes.iter().fold(report.text, |text, diagnostic| {
+                    text + "\n" + &diagnostic.message
+                }));
             }
             Turn::Failed(faults) => return Err(first(faults)),
             Turn::Steps(steps) => steps,

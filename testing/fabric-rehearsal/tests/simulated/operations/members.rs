@@ -36,11 +36,11 @@ fn what_another_party_must_approve_is_told_by_name() {
     let notes: Vec<String> = report
         .notes
         .iter()
-        .map(|note| {
+        .map(|diagnostic| {
             format!(
                 "{} | {}",
-                note.message,
-                note.hint.clone().unwrap_or_default()
+                diagnostic.message,
+                diagnostic.hint.clone().unwrap_or_default()
             )
         })
         .collect();
