@@ -18,7 +18,7 @@ pub const NAME: &str = "connect";
 const CLDI: &str =
     r#"cldi -r "$CITA_CLOUD_CONTROLLER_ADDR" -e "$CITA_CLOUD_EXECUTOR_ADDR" get block-number"#;
 
-/// The entry for the descriptor.
+/// Returns the operation's entry for the plugin descriptor.
 pub fn operation() -> Operation {
     Operation {
         args: json!({"type": "object", "x-chain-addresses": true}),
@@ -26,7 +26,7 @@ pub fn operation() -> Operation {
     }
 }
 
-/// Returns the settings.
+/// Returns the connection settings for applications.
 pub fn describe(
     topology: Topology,
     request: &Request,
@@ -56,7 +56,7 @@ pub fn describe(
     Ok(report("", &json!(answer), Vec::new()))
 }
 
-/// The gRPC port of a role, preferably in the primary cluster.
+/// Returns the gRPC endpoint of a role, preferably in the primary cluster.
 fn endpoint(nodes: &Nodes, extra: &Extra, role: &str) -> Option<Endpoint> {
     let port = extra
         .client_ports(role)
@@ -65,7 +65,7 @@ fn endpoint(nodes: &Nodes, extra: &Extra, role: &str) -> Option<Endpoint> {
     serving.sort_by_key(|node| !node.cluster.is_empty());
     let first = *serving.first()?;
     let address = first.endpoints.iter().find(|own| own.port == port.name)?;
-    // In 6.7, the executor has a Service of its own only with `exposeExecutor`.
+    // In 6.7, the executor has a separate Service only with `exposeExecutor`.
     let service = if role == "executor" && current::is_current(&nodes.topology) {
         current::executor_service(nodes, extra)
             .unwrap_or_else(|| names::workload_of(first).to_owned())

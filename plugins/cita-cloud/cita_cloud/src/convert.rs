@@ -1,8 +1,8 @@
-//! Files of CITA-Cloud's own tools, read as chains: here `service-config.toml` of `runner_k8s`, which image gives each of the six
-//! services.
+//! Converts the files of CITA-Cloud's own tools to chain specs. This module reads `runner_k8s`'s `service-config.toml`, which sets the
+//! image for each of the six services.
 //!
-//! `runner_k8s` ran the commands in that file, with configuration files of one generation. Here the plugins set both, so there
-//! is a warning for every image that may not accept them.
+//! `runner_k8s` ran the commands in that file, with the configuration files of one release. Here the plugins provide both the commands
+//! and the files, so the converter warns about every image that may be incompatible with them.
 
 mod cloud_config;
 mod take_over;
@@ -17,10 +17,10 @@ use toml::de::{DeTable, DeValue};
 use self::cloud_config::CLOUD_CONFIG;
 use crate::roles::ROLES;
 
-/// The format.
+/// The format name for `service-config.toml`.
 pub const SERVICE_CONFIG: &str = "service-config";
 
-/// The commands that the plugins start, as they stand in the original file.
+/// The commands that the plugins run, as written in the published `service-config.toml`.
 const COMMANDS: [(&str, &str); 6] = [
     ("network", "network run -p 50000 -k /network/network-key"),
     ("consensus", "consensus run -p 50001"),
@@ -30,7 +30,7 @@ const COMMANDS: [(&str, &str); 6] = [
     ("kms", "kms run -p 50005 -k /kms/key_file"),
 ];
 
-/// Plugins that are not the usual ones of their roles; each has the name of its image.
+/// The non-default plugins, by role. Each plugin is named after its image.
 const OTHER_PLUGINS: [(&str, &str); 4] = [
     ("executor", "executor_chaincode"),
     ("executor", "executor_chaincode_ext"),
@@ -45,10 +45,10 @@ const V5_PLUGINS: [(&str, &str); 3] = [
     ("storage", "storage_rocksdb"),
 ];
 
-/// The repositories of the project's images.
+/// The repository prefixes of the official CITA-Cloud images.
 const PROJECT_REPOSITORIES: [&str; 2] = ["citacloud/", "docker.io/citacloud/"];
 
-/// The format for the descriptor: by which name and keys a file of it is recognised.
+/// Returns the formats for the descriptor, with the file names and keys that identify each format.
 pub fn formats() -> Vec<Format> {
     vec![
         Format {
@@ -68,7 +68,7 @@ pub fn formats() -> Vec<Format> {
     ]
 }
 
-/// The converter.
+/// Reads the formats in [`formats`] as chain specs.
 #[derive(Debug)]
 pub struct Converter;
 
@@ -142,7 +142,7 @@ struct ServiceTable<'a> {
 }
 
 impl Reader<'_> {
-    /// The services by role. There must be all six, each once, as with the original.
+    /// Parses the services by role. Like `runner_k8s`, it requires each of the six services exactly once.
     fn services(&mut self) -> Result<Map<String, Value>, Diagnostics> {
         let root = DeTable::parse(self.text).map_err(|fault| {
             let at = fault.span().map_or(0, |span| span.start);
@@ -175,7 +175,7 @@ impl Reader<'_> {
         let mut services = Map::new();
         for (index, (at, table)) in tables.into_iter().enumerate() {
             let known = ROLES.map(|(role, _)| role).join(", ");
-            let text = |key: &str| table.and_then(|it| text(it, key));
+            let text = |key: &str| table.and_then(|table| text(table, key));
             let Some((name, table)) = text("name").zip(table) else {
                 let message =
                     self.message_at(at, &format!("/services/{index}"), "the service has no name");
@@ -237,7 +237,7 @@ impl Reader<'_> {
         };
         let mut service = json!({"plugin": service_table.plugin});
         if let Some((command, at)) = text(service_table.table, "cmd") {
-            // The one value in a command that is the user's own.
+            // The TiKV endpoints are the only user-specific value in any command.
             let given = command
                 .split_once(" -e ")
                 .filter(|_| service_table.plugin == "storage_tikv");
@@ -269,7 +269,8 @@ impl Reader<'_> {
         Ok(service)
     }
 
-    /// Whether an image can be left to the plugin: it is the project's own, without a tag. Warns of any that may not fit.
+    /// Returns whether the plugin's default can replace `image`, which is true for an untagged official image.
+    /// Warns about any image that may be incompatible.
     fn is_default_image(
         &mut self,
         image: &str,
@@ -318,9 +319,10 @@ impl Reader<'_> {
             }
             Some(tag) => {
                 let generation = generation(tag);
-                let fits =
-                    |it: u32| it == self.major || (it == 5 && service_table.role == "executor");
-                if let Some(other) = generation.filter(|it| !fits(*it)) {
+                let fits = |major: u32| {
+                    major == self.major || (major == 5 && service_table.role == "executor")
+                };
+                if let Some(other) = generation.filter(|major| !fits(*major)) {
                     let reason = format!(
                         "the image has major version {other}, but will start with the command and files of {release}"
                     );
@@ -359,7 +361,7 @@ impl Reader<'_> {
     }
 }
 
-/// Images of other implementations of the same services, which need other commands, files or accounts.
+/// Images of other implementations of the same services, which need different commands, files or accounts.
 const OTHER_IMPLEMENTATIONS: [&str; 5] = [
     "network_direct",
     "consensus_bft",
@@ -368,7 +370,7 @@ const OTHER_IMPLEMENTATIONS: [&str; 5] = [
     "kms",
 ];
 
-/// The text under a key, and where it stands.
+/// Returns the string value of a key and its byte offset in the file.
 fn text<'a>(table: &'a DeTable<'_>, key: &str) -> Option<(&'a str, usize)> {
     let value: &Spanned<DeValue<'_>> = table.get(key)?;
     Some((value.get_ref().as_str()?, value.span().start))
@@ -380,13 +382,13 @@ fn split_tag(image: &str) -> (&str, Option<&str>) {
         return (split_tag(place).0, Some(digest));
     }
     match image.rsplit_once(':') {
-        // What follows a colon before the last slash is a port.
+        // A colon before the last slash introduces a registry port, not a tag.
         Some((place, tag)) if !tag.contains('/') => (place, Some(tag)),
         _ => (image, None),
     }
 }
 
-/// Whether an image works only in v5.0.0.
+/// Returns whether an image works only in v5.0.0.
 fn requires_v5(image: &str) -> bool {
     let (place, tag) = split_tag(image);
     let (name, major) = (
@@ -398,7 +400,7 @@ fn requires_v5(image: &str) -> bool {
         || (name.starts_with("controller") && major == Some(5))
 }
 
-/// The first number of a version: 4 of `v4.0.0-mill2`.
+/// Returns the major version of a tag, such as 4 for `v4.0.0-mill2`.
 fn generation(tag: &str) -> Option<u32> {
     let (first, _) = tag.strip_prefix('v').unwrap_or(tag).split_once('.')?;
     first.parse().ok()

@@ -1,7 +1,7 @@
-//! What the stack renders for release 6.7: `config.toml`, Services and the `NetworkPolicy`.
+//! Renders the stack's part of a 6.7 chain: `config.toml`, the Services and the `NetworkPolicy`.
 //!
-//! There is no file exchange, no folder that must be there first, and no order in which services start. A node has one Service as
-//! `cloud-config` makes it, by whose name the others dial it; the chain has the RPC's and the executors', as in older releases.
+//! Release 6.7 needs no Syncthing, no pre-created folders and no startup order. As with `cloud-config`, each node has one Service,
+//! which other nodes dial by name. The RPC and executor Services are the same as in older releases.
 
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{CallContext, Diagnostics, Rendered, RenderedBuilder, Subject, Topology};
@@ -16,15 +16,15 @@ use crate::names;
 use crate::objects::{expose, facing_outside, istio_ingress, protocol, service_port};
 use crate::options::Extra;
 
-/// Label of all pods of a chain; the host's own, which every selector must have.
+/// The label that the host puts on all pods of a chain. Every selector must include it.
 const HOST_CHAIN: &str = "chain.dev/chain";
 
-/// Whether a chain is of this release.
+/// Returns whether a chain runs release 6.7.
 pub fn is_current(topology: &Topology) -> bool {
     topology.release == RELEASE
 }
 
-/// The labels of `cloud-config`, by which its operator finds pods: of the chain, or of one node.
+/// Returns the `cloud-config` labels for the chain or for one node. CITA-Cloud's operator finds pods by these labels.
 fn labels(chain: &str, workload: Option<&str>) -> Value {
     let mut labels = json!({"app.kubernetes.io/chain-name": chain});
     if let (Some(workload), Some(map)) = (workload, labels.as_object_mut()) {
@@ -41,7 +41,7 @@ fn selector(chain: &str, workload: Option<&str>) -> Value {
     labels
 }
 
-/// The name of the Service for the executors of all ready nodes. The Service of a node with the same name takes precedence.
+/// Returns the name of the Service for the executors of all ready nodes. A node's Service with the same name takes precedence.
 pub fn executor_service(nodes: &Nodes, extra: &Extra) -> Option<String> {
     let name = names::executor(&nodes.topology.chain);
     let is_free = nodes.own().all(|node| names::workload_of(node) != name);
@@ -49,7 +49,7 @@ pub fn executor_service(nodes: &Nodes, extra: &Extra) -> Option<String> {
     (extra.options.expose_executor && has_port && is_free).then_some(name)
 }
 
-/// Renders what the chain has once, in each of its clusters.
+/// Renders the chain-level objects, once in each of the chain's clusters.
 pub fn render_chain(
     nodes: &Nodes,
     extra: &Extra,
@@ -88,7 +88,7 @@ pub fn render_chain(
     Ok(builder)
 }
 
-/// Renders what a node has beside its containers.
+/// Renders a node's resources other than the service containers.
 pub fn render_node(
     at: &CallContext<'_>,
     nodes: &Nodes,
@@ -119,7 +119,7 @@ pub fn render_node(
                 "type": "ClusterIP",
                 "selector": selector,
                 "ports": ports,
-                // A controller without blocks is not ready, and blocks come through this Service.
+                // A controller is not ready until it has blocks, and it receives them through this Service.
                 "publishNotReadyAddresses": true,
             },
         }));
@@ -130,7 +130,7 @@ pub fn render_node(
     Ok(expose(builder, nodes, node, exposure, &name, &selector, ports)?.build())
 }
 
-/// The sections of all services, as `cloud-config` writes them, without secrets and without what all nodes have in common.
+/// Renders the sections of all services as `cloud-config` does, but without secrets or chain-wide data.
 fn config(at: &CallContext<'_>, domain: &str) -> Result<String, Diagnostics> {
     let mut text = String::new();
     for role in CONFIGURED_ROLES {
@@ -148,8 +148,8 @@ fn config(at: &CallContext<'_>, domain: &str) -> Result<String, Diagnostics> {
     Ok(text)
 }
 
-/// The `NetworkPolicy`: nodes reach each other, clients their ports, and pods of the cluster the metrics. What
-/// only the services of a pod say to each other has no password.
+/// Renders the `NetworkPolicy`. Nodes may reach each other, clients may reach the client ports, and any pod may reach the metrics.
+/// All other ports are closed, because the gRPC APIs between a pod's services are unauthenticated.
 fn policy(nodes: &Nodes, extra: &Extra) -> Result<Value, Diagnostics> {
     let chain = nodes.chain()?;
     let name = &nodes.topology.chain;
@@ -161,7 +161,9 @@ fn policy(nodes: &Nodes, extra: &Extra) -> Result<Value, Diagnostics> {
         clients.extend(extra.client_ports("executor").map(of));
     }
     let services = Service::ALL.into_iter().take(CONFIGURED_ROLES.len());
-    let metrics: Vec<Value> = services.map(|it| rule(metrics_port(it), "TCP")).collect();
+    let metrics: Vec<Value> = services
+        .map(|service| rule(metrics_port(service), "TCP"))
+        .collect();
     let here = nodes.all().all(|node| {
         !node.foreign && node.cluster == chain.cluster && node.namespace == chain.namespace
     });

@@ -1,4 +1,4 @@
-//! The descriptor of the stack: roles, kinds, volumes, the rollout group, its own container.
+//! The stack's descriptor: its roles, kinds, volumes, rollout group and container.
 
 mod profile;
 
@@ -16,7 +16,7 @@ use plugin_pods::descriptor::{health, kept_by_node, metrics, need, observe, with
 use crate::roles::{CURRENT_ROLES, DATA_FORMATS, ROLES};
 use crate::{connect, convert, made, options, status, sync, tools};
 
-/// The descriptor of the stack.
+/// Returns the stack's descriptor.
 pub fn descriptor() -> Descriptor {
     let own = |kind: &str| Need {
         phase: Phase::Render,
@@ -54,7 +54,7 @@ pub fn descriptor() -> Descriptor {
             own("node"),
             of_chain(Phase::Render),
             of_chain(Phase::Operate),
-            // Blocks name who proposed them by the address of a key, which in release 6.7 is that of the consensus.
+            // Blocks identify their proposer by address. The KMS publishes it in older releases, and the consensus plugin in 6.7.
             need(Phase::Operate, "kms", Phase::Provision, "node", true),
             need(Phase::Operate, "consensus", Phase::Provision, "node", true),
         ]
@@ -117,19 +117,21 @@ pub fn descriptor() -> Descriptor {
             (
                 RELEASE.to_owned(),
                 Release {
-                    roles: ROLES.map(|it| role(it, facts::schema)).into(),
+                    roles: ROLES.map(|entry| role(entry, facts::schema)).into(),
                 },
             ),
             (
                 Older::V5.name().to_owned(),
                 Release {
-                    roles: ROLES.map(|it| role(it, facts::schema)).into(),
+                    roles: ROLES.map(|entry| role(entry, facts::schema)).into(),
                 },
             ),
             (
                 v6::RELEASE.to_owned(),
                 Release {
-                    roles: CURRENT_ROLES.map(|it| role(it, v6::facts::schema)).into(),
+                    roles: CURRENT_ROLES
+                        .map(|entry| role(entry, v6::facts::schema))
+                        .into(),
                 },
             ),
         ]
@@ -149,7 +151,7 @@ pub fn descriptor() -> Descriptor {
     }
 }
 
-/// The need for the controller's facts about the chain.
+/// Declares a dependency on the controller's facts about the chain.
 fn of_chain(phase: Phase) -> Need {
     Need {
         phase,
@@ -160,7 +162,7 @@ fn of_chain(phase: Phase) -> Need {
     }
 }
 
-/// The need for what a service has in `config.toml`, in release 6.7.
+/// Declares a dependency on a role's sections of `config.toml`, for release 6.7.
 fn sections_of(role: &str) -> Need {
     Need {
         phase: Phase::Render,

@@ -1,4 +1,4 @@
-//! The identity of a node's file exchange: made, or brought by the user.
+//! Generates or imports a node's Syncthing identity.
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Subject, error};
@@ -24,7 +24,7 @@ pub struct Options {
     device_id: Option<String>,
 }
 
-/// The identity of a new node.
+/// Returns the identity for a new node: the user's certificate and key if provided, or a generated pair.
 pub fn identity(at: &CallContext<'_>, node: &Subject) -> Result<Identity, Diagnostics> {
     let options: Options = at.options()?;
     let refuse = |path: &str, message: String| vec![error("device", path, message)];
@@ -73,7 +73,7 @@ mod tests {
             .remove(0);
         let call = TestHost::call("node/node0", "stack", options, &[]);
         let identity = identity(&TestHost::new().at(&call), &node);
-        let told = identity.map(|it| it.device_id.as_str().to_owned());
+        let told = identity.map(|device| device.device_id.as_str().to_owned());
         told.map_err(|mut faults| {
             let fault = faults.remove(0);
             (fault.path, fault.message)

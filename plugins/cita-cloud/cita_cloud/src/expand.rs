@@ -1,7 +1,7 @@
-//! From the user's spec to subjects: the chain, its super admin's account, and the nodes.
+//! Expands the user's spec into subjects: the chain, the super admin's account, and the nodes.
 //!
-//! Existing subjects keep their id, ordinal and time of creation. Raft counts its nodes from 0 without a gap, so nodes are
-//! removed from the end only, and the number of a node (how many come before it) never changes.
+//! Existing subjects keep their ID, ordinal and creation time. Raft in v4.0.0 numbers its nodes from 0 without gaps, so only the last
+//! nodes can be removed, and a node's number (its position in the list) never changes.
 
 mod joined;
 
@@ -23,7 +23,7 @@ use crate::{names, port_block, sync};
 /// `ConfigMap` (1 MiB).
 const MAX_SYNCTHING_NODES: usize = 1360;
 
-/// All subjects of the chain.
+/// Returns all subjects of the chain.
 pub fn expand(
     spec: &ExpandSpec,
     existing: &[Subject],
@@ -41,7 +41,7 @@ pub fn expand(
         return Err(vec![error("limit", "/nodes", message).hint(hint)]);
     }
     let mut places = places(spec, existing, next, now_ms)?;
-    // Later ones know nodes by their addresses.
+    // Only v4.0.0 numbers its nodes. Later releases identify them by address.
     let counts_nodes = spec.release == RELEASE || spec.release.is_empty();
     if counts_nodes {
         joined::renumber(spec, existing, next, now_ms, &mut places);
@@ -49,12 +49,12 @@ pub fn expand(
     }
     check_names(spec, &places, &options)?;
     let count = match places.last() {
-        // Any of those before it may be gone, and keeps its ports.
+        // Count up to the last ordinal, because the ports of removed nodes stay reserved.
         Some(last) if !counts_nodes => last.ordinal.saturating_add(1),
         _ => u32::try_from(places.len()).unwrap_or(u32::MAX),
     };
     let mut exposure = exposure::decide(&spec.expose, &options, count)?;
-    let clusters: BTreeSet<_> = places.iter().map(|it| &it.entry.cluster).collect();
+    let clusters: BTreeSet<_> = places.iter().map(|place| &place.entry.cluster).collect();
     let blocks = port_block::all(spec, options.port_blocks.as_deref(), exposure.range(count))?;
     if is_current && options.expose_peers_only {
         let message =
@@ -99,10 +99,10 @@ pub fn expand(
             parent: Some(CHAIN.to_owned()),
             ordinal: account.map_or_else(
                 || next.get("account").copied().unwrap_or(0),
-                |it| it.ordinal,
+                |subject| subject.ordinal,
             ),
-            born_ms: account.map_or(now_ms, |it| it.born_ms),
-            foreign: account.is_some_and(|it| it.foreign),
+            born_ms: account.map_or(now_ms, |subject| subject.born_ms),
+            foreign: account.is_some_and(|subject| subject.foreign),
             cluster: String::new(),
             namespace: spec.namespace.clone(),
             workload: None,
@@ -118,7 +118,7 @@ pub fn expand(
     subjects.extend(
         existing
             .iter()
-            .filter(|it| it.foreign && it.kind == "node")
+            .filter(|subject| subject.foreign && subject.kind == "node")
             .cloned(),
     );
     Ok(subjects)
@@ -184,24 +184,24 @@ fn options(spec: &ExpandSpec) -> Result<Options, Diagnostics> {
     Ok(options)
 }
 
-/// Refuses to remove any nodes but the last ones, of those that are counted.
+/// Refuses a removal that would leave a gap among the nodes that are numbered from 0.
 fn check_removed(existing: &[Subject], places: &[PlannedNode<'_>]) -> Result<(), Diagnostics> {
     let mut existing_nodes = existing_nodes(existing);
     existing_nodes.retain(|node| !raft_numbers::is_joined(node));
     let kept: BTreeSet<u32> = places.iter().map(|place| place.ordinal).collect();
-    let stays = |it: &&&Subject| kept.contains(&it.ordinal);
+    let stays = |node: &&&Subject| kept.contains(&node.ordinal);
     let last_kept = existing_nodes
         .iter()
         .filter(stays)
-        .map(|it| it.ordinal)
+        .map(|node| node.ordinal)
         .max();
     let gone = existing_nodes
         .iter()
-        .find(|it| !stays(it) && last_kept.is_some_and(|last| it.ordinal < last));
+        .find(|node| !stays(node) && last_kept.is_some_and(|last| node.ordinal < last));
     let Some(gone) = gone else {
         return Ok(());
     };
-    let last = existing_nodes.last().map_or("", |it| it.name.as_str());
+    let last = existing_nodes.last().map_or("", |node| node.name.as_str());
     let message = format!(
         "node {} cannot be removed: raft IDs must be consecutive, so only the last node, {last}, can be removed",
         gone.name
@@ -211,7 +211,7 @@ fn check_removed(existing: &[Subject], places: &[PlannedNode<'_>]) -> Result<(),
     ])
 }
 
-/// The name of a node's `StatefulSet` and Service.
+/// Returns the name of a node's `StatefulSet` and Service.
 fn workload(spec: &ExpandSpec, place: &PlannedNode<'_>, options: &Options) -> String {
     if options.whole_node_names {
         format!("{}-{}", spec.chain, place.name)
@@ -260,8 +260,8 @@ fn check_names(
     }
 }
 
-/// One node; `exposed` when its cluster assigns the addresses at which others reach it from outside, unless it has a `block` of
-/// ports.
+/// Builds the subject of one node. If `exposed` is set, the cluster assigns the node's external addresses, unless the node has a fixed
+/// port `block`.
 fn node(
     spec: &ExpandSpec,
     place: &PlannedNode<'_>,
@@ -280,7 +280,11 @@ fn node(
             format!("unknown cluster {cluster}"),
         )]);
     }
-    let setting = |key: &str| settings.and_then(|it| it.get(key)).and_then(Value::as_str);
+    let setting = |key: &str| {
+        settings
+            .and_then(|object| object.get(key))
+            .and_then(Value::as_str)
+    };
     let namespace = setting("namespace").unwrap_or(&spec.namespace).to_owned();
     let host = place.entry.host.as_deref().or_else(|| setting("host"));
     let workload = workload(spec, place, options);
@@ -322,7 +326,7 @@ fn node(
             _ => continue,
         };
         for port in service.ports.iter().filter(|port| port.reach == "clients") {
-            // In the block they are reached as peers are; else their Services know how.
+            // With a port block, client ports get external addresses as peer ports do. Otherwise their Services determine the address.
             let address = block
                 .filter(|_| !options.expose_peers_only)
                 .and_then(|_| outside(&port.name, port.number));

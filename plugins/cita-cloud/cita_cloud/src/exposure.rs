@@ -1,9 +1,10 @@
-//! How the chain is reached from outside, and the arithmetic of `NodePorts`.
+//! Decides how the chain is exposed outside the cluster, and computes its `NodePorts`.
 //!
-//! One block of ports per chain, counted as in `runner_k8s`: the first is the RPC, then five for each node, of which the
-//! executor's `call` is the last. Ports stay reserved when what they are for is turned off. Where the default block does not
-//! fit into the default range, Services are reached inside the cluster only, and a note says so. A cluster may have another
-//! range, so ports that the user gives are checked by its API server.
+//! Each chain has one block of ports, laid out as in `runner_k8s`: the RPC port, then five ports per node, the last of which is the
+//! executor's `call` port. Ports stay reserved even if their feature is disabled.
+//!
+//! If the default block does not fit in the default range, the Services stay cluster-internal and a note explains why. A cluster may
+//! use a different range, so only its API server validates the ports that the user sets.
 
 use chain_plugin_sdk::serde_json::{self, Value};
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, Subject, error, warning};
@@ -12,25 +13,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::options::{NODE_PORT, Options};
 
-/// The range of `NodePorts` that clusters have by default.
+/// The default `NodePort` range of Kubernetes.
 const DEFAULT_NODE_PORT_RANGE: std::ops::RangeInclusive<u32> = 30000..=32767;
 
-/// How many ports are reserved for one node.
+/// The number of ports reserved for each node.
 const PORTS_PER_NODE: u32 = 5;
 
-/// The type of the Services that are reached from outside.
+/// The type of the externally facing Services.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServiceType {
-    /// They are reached inside the cluster only.
+    /// Reachable only inside the cluster.
     #[serde(rename = "ClusterIP")]
     ClusterIp,
-    /// At a port of every machine of the cluster.
+    /// Reachable at a port on every Kubernetes node.
     NodePort,
-    /// At an address of its own.
+    /// Reachable at a dedicated external address.
     LoadBalancer,
 }
 
-/// How the chain is exposed, as `expand` decided it; kept in the chain's `extra`.
+/// How the chain is exposed. `expand` decides this and stores it in the chain's `extra`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Exposure {
@@ -39,10 +40,10 @@ pub struct Exposure {
     pub kind: ServiceType,
     /// First port of the block of `NodePorts`.
     pub base: u16,
-    /// Whether nodes reach each other from outside too, since they live in several clusters.
+    /// Whether the peer ports are exposed too, because the nodes run in several clusters.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub peers: bool,
-    /// Last port that the block would need, if it does not fit.
+    /// The last port that the block would need, if the block does not fit in the range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overflow: Option<u32>,
     /// With `exposePeersOnly`, the type of the Services for peers. `kind` is then ClusterIP.
@@ -50,7 +51,7 @@ pub struct Exposure {
     pub peer_type: Option<ServiceType>,
 }
 
-/// Decides how a chain with this number of nodes is exposed. `expose` is `{type, port}` of the user's file.
+/// Decides how to expose a chain with `nodes` nodes. `expose` is the spec's `{type, port}` object.
 pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure, Diagnostics> {
     let asked = match expose.get("type") {
         None | Some(Value::Null) => None,
@@ -104,7 +105,7 @@ pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure,
     Ok(exposure)
 }
 
-/// The first port of the block, and the path at which the user set it.
+/// Returns the first port of the block, and the spec path that sets it.
 fn base(expose: &Value, options: &Options) -> Result<(u16, &'static str), Diagnostics> {
     let Some(port) = expose.get("port").filter(|port| !port.is_null()) else {
         return Ok((options.node_port, "/options/nodePort"));
@@ -130,7 +131,7 @@ fn base(expose: &Value, options: &Options) -> Result<(u16, &'static str), Diagno
     Ok((port, path))
 }
 
-/// What `expand` decided for a chain.
+/// Returns the exposure that `expand` stored for a chain.
 pub fn of(chain: &Subject) -> Result<Exposure, Diagnostics> {
     #[derive(Deserialize)]
     struct Extra {
@@ -147,8 +148,10 @@ pub fn of(chain: &Subject) -> Result<Exposure, Diagnostics> {
         })
 }
 
-/// The place of a node in the block of `NodePorts`, from 0. It stays as long as the node does: the ports of a node that goes are
-/// taken until its Services are deleted, which comes last, so no other node may move there.
+/// Returns a node's zero-based position in the block of `NodePorts`.
+///
+/// The position never changes. A removed node's Services are deleted last and hold its ports until then, so no other node may take its
+/// position.
 pub fn slot(nodes: &Nodes, node: &Subject) -> Result<u32, Diagnostics> {
     if nodes.topology.release != RELEASE {
         return Ok(node.ordinal);
@@ -156,13 +159,13 @@ pub fn slot(nodes: &Nodes, node: &Subject) -> Result<u32, Diagnostics> {
     if !raft_numbers::is_joined(node) {
         return nodes.number(&node.id);
     }
-    let counted = nodes.own().filter(|it| !raft_numbers::is_joined(it));
+    let counted = nodes.own().filter(|other| !raft_numbers::is_joined(other));
     let counted = u32::try_from(counted.count()).unwrap_or(u32::MAX);
     Ok(counted.saturating_add(raft_numbers::place_in_block(node)))
 }
 
 impl Exposure {
-    /// The exposure of the Services that other nodes dial.
+    /// Returns the exposure of the Services that other nodes dial.
     pub fn for_peers(&self) -> Self {
         Self {
             kind: self.peer_type.unwrap_or(self.kind),
@@ -170,7 +173,7 @@ impl Exposure {
         }
     }
 
-    /// The exposure of the Services whose ports a port block also has.
+    /// Returns the exposure of the Services whose ports are also part of a port block.
     pub fn beside_block(&self, options: &Options, has_block: bool) -> Self {
         let mut exposure = self.clone();
         if has_block && options.one_load_balancer && self.kind == ServiceType::LoadBalancer {
@@ -179,12 +182,12 @@ impl Exposure {
         exposure
     }
 
-    /// The `NodePort` of the RPC, which is one for the chain.
+    /// Returns the `NodePort` of the chain's single RPC Service.
     pub fn rpc(&self) -> Option<u16> {
         (self.kind == ServiceType::NodePort).then_some(self.base)
     }
 
-    /// First and last `NodePort` of the chain, with so many nodes.
+    /// Returns the first and last `NodePort` of a chain with `nodes` nodes.
     pub fn range(&self, nodes: u32) -> Option<(u32, u32)> {
         let first = u32::from(self.rpc()?);
         Some((
@@ -193,7 +196,7 @@ impl Exposure {
         ))
     }
 
-    /// The `NodePort` of one of a node's ports, by its name.
+    /// Returns the `NodePort` for the named port of the node at position `number`.
     pub fn of_node(&self, number: u32, port: &str) -> Option<u16> {
         let slot = match port {
             "process" => 0,
@@ -209,7 +212,7 @@ impl Exposure {
             .filter(|_| self.kind == ServiceType::NodePort)
     }
 
-    /// A note when the chain is not reached from outside.
+    /// Returns a note if the chain is not reachable from outside the cluster.
     pub fn note(&self) -> Option<Diagnostic> {
         if let Some(last) = self.overflow {
             let message = format!(
@@ -296,7 +299,7 @@ mod tests {
             assert!(refused[0].message.contains(said), "{}", refused[0].message);
             assert_eq!(refused[0].path, "/expose/port");
         }
-        // Which ports a cluster gives is the cluster's word.
+        // Only the cluster knows its range, so the plugin accepts ports outside the default range.
         assert_eq!(asked(20_004).unwrap().of_node(2, "call"), Some(20_019));
         assert_eq!(asked(32_760).unwrap().of_node(2, "call"), Some(32_775));
     }

@@ -1,4 +1,4 @@
-//! The quorum check that a third-party consensus inherits, and the features that depend on a service's plugin.
+//! Declares the default quorum check for third-party consensus plugins, and the features that depend on a service's plugin.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::serde_json::json;

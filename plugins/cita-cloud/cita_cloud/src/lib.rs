@@ -1,9 +1,10 @@
-//! The stack `cita-cloud`.
+//! The `cita-cloud` stack plugin.
 //!
-//! One pod per node with one container per service, like CITA-Cloud's own `runner_k8s`. This plugin decides which nodes and
-//! accounts the chain has (`expand`), and renders what belongs to no single service: the pod's settings, the folders, the run
-//! script, the file exchange (`sync`), Services and the `NetworkPolicy` (`objects`). Its operation `status` tells whether the
-//! chain makes blocks, and `observe` who makes them.
+//! Each node is one pod with one container per service, as in CITA-Cloud's `runner_k8s`. This plugin decides which nodes and accounts
+//! the chain has (`expand`). It also renders everything that belongs to no single service: the pod settings, the folders, the run
+//! script, Syncthing (`sync`), and the Services and `NetworkPolicy` (`objects`).
+//!
+//! The `status` operation reports whether the chain produces blocks, and `observe` reports which node proposes them.
 
 mod connect;
 mod convert;
@@ -45,14 +46,14 @@ pub use crate::convert::Converter;
 pub use crate::operations::Operation;
 use crate::options::Extra;
 
-/// Folders that the services need before they start. Those for blocks, proposals and transactions are shared between the nodes,
-/// and the controller lists them when it starts; consensus exits without `logs`.
+/// The folders that must exist before the services start. The controller lists the shared folders for blocks, proposals and
+/// transactions at startup, and the consensus service exits without `logs`.
 const FOLDERS: [&str; 5] = ["blocks", "proposals", "txs", "tx_infos", "logs"];
 
-/// Seconds that the services of a pod have to end; each does within milliseconds.
+/// The pod's termination grace period. Each service normally exits within milliseconds.
 const GRACE_PERIOD_SECONDS: u32 = 30;
 
-/// The plugin.
+/// A session of the stack plugin.
 #[derive(Debug)]
 pub struct CitaCloud {
     nodes: Nodes,
@@ -78,7 +79,7 @@ impl Plugin for CitaCloud {
         }
         let node = self.nodes.subject(&at.call.subject)?;
         let mut given = sync::provision(at, node)?;
-        // Once: when the chain is created.
+        // Show the note only once, when the chain is created.
         let is_new = !given.keep.is_empty() && node.born_ms == self.nodes.chain()?.born_ms;
         if is_new && self.nodes.number(&node.id)? == 0 {
             given.notes.push(self.newer_release_note());
@@ -115,7 +116,7 @@ impl CitaCloud {
         if let Some(note) = self.late_nodes_note()? {
             rendered = rendered.note(note);
         }
-        // In later releases votes can be taken away, and the hook `quorum` of the consensus knows who has one.
+        // Later releases can remove validators, and the consensus plugin's `quorum` hook tracks them.
         if self.has_fixed_validators() {
             let notes = [
                 self.removed_validators_warning(at),
@@ -142,7 +143,7 @@ impl CitaCloud {
                 "annotations": {"kubectl.kubernetes.io/default-container": "controller"},
             },
             "spec": {
-                // None of the services handles SIGTERM, and process 1 of a container would ignore it.
+                // No service handles SIGTERM, so a service that ran as PID 1 would ignore the signal.
                 "shareProcessNamespace": true,
                 "terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS,
             },
@@ -164,12 +165,12 @@ impl CitaCloud {
         Ok(rendered.build())
     }
 
-    /// Whether validators never change. The controller of v4.0.0 refuses the transaction that would do it.
+    /// Returns whether the validator set is fixed. The v4.0.0 controller rejects the transaction that would change it.
     fn has_fixed_validators(&self) -> bool {
         self.nodes.topology.release == RELEASE
     }
 
-    /// Refuses another release than the one that made the chain.
+    /// Refuses any release other than the release that created the chain.
     fn check_release(&self, at: &CallContext<'_>) -> Result<(), Diagnostics> {
         let Ok(facts) = at.fact::<ChainFacts>(CHAIN, "controller") else {
             return Ok(());
@@ -186,7 +187,7 @@ impl CitaCloud {
         Err(vec![error("release", "/release", message).hint(hint)])
     }
 
-    /// A note about the latest release.
+    /// Returns a note that recommends the latest release.
     fn newer_release_note(&self) -> Diagnostic {
         let message = format!(
             "release {} is outdated; to use the latest release of CITA-Cloud, from 2024, create the chain with `--release {current}`",
@@ -199,10 +200,10 @@ impl CitaCloud {
         }
     }
 
-    /// A warning when nodes were removed that are validators in the genesis.
+    /// Returns a warning if genesis validators were removed.
     fn removed_validators_warning(&self, at: &CallContext<'_>) -> Option<Diagnostic> {
         if self.extra.options.authorities.is_some() {
-            // Those of other parties have joined, or will.
+            // The missing validators may belong to other parties, which may not have joined yet.
             return None;
         }
         let facts: ChainFacts = at.fact(CHAIN, "controller").ok()?;
@@ -224,7 +225,7 @@ impl CitaCloud {
         Some(warning("validators-gone", "", message).hint(hint))
     }
 
-    /// A note about nodes that were added after the chain was created.
+    /// Returns a note about nodes that were added after the chain was created.
     fn late_nodes_note(&self) -> Result<Option<Diagnostic>, Diagnostics> {
         let born_ms = self.nodes.chain()?.born_ms;
         let late: Vec<&str> = self

@@ -1,5 +1,5 @@
-//! Operations that need no cluster: a device of the file exchange, and volumes that an administrator makes by hand. They give what
-//! `create_syncthing_config.py` and `create_pvc.py` of `runner_k8s` gave.
+//! Offline operations that generate a Syncthing identity or manifests for statically provisioned volumes.
+//! They replace `create_syncthing_config.py` and `create_pvc.py` from `runner_k8s`.
 
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::serde_json::{self, Value, json};
@@ -9,14 +9,14 @@ use cita_cloud_formats::syncthing::identity::Identity;
 
 use crate::volumes::{self, Local, Nfs};
 
-/// Makes the identity of a device.
+/// The operation that generates a Syncthing identity.
 const DEVICE: &str = "device-create";
-/// Prints a volume on the disk of a machine.
+/// The operation that prints the manifests for a local volume.
 const LOCAL: &str = "storage-local";
-/// Prints a volume of an NFS server.
+/// The operation that prints the manifests for an NFS volume.
 const NFS: &str = "storage-nfs";
 
-/// The entries for the descriptor.
+/// Returns the entries for the plugin descriptor.
 pub fn operations() -> Vec<Operation> {
     let operation = |name: &str, summary: &str, args: Value| Operation {
         name: name.to_owned(),
@@ -44,7 +44,7 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// The report of one of them; none for any other operation.
+/// Runs an offline operation. Returns `None` if the request is for any other operation.
 pub fn report(what: &Request) -> Result<Option<Report>, Diagnostics> {
     let manifests = |text: String| Report {
         text,
@@ -64,7 +64,7 @@ fn arguments<T: serde::de::DeserializeOwned>(what: &Request) -> Result<T, Diagno
     serde_json::from_str(&what.args).map_err(|fault| vec![error("args", "", fault.to_string())])
 }
 
-/// Certificate and key as syncthing writes them.
+/// Generates a certificate and key, with the file names that Syncthing uses.
 fn device(what: &Request) -> Result<Report, Diagnostics> {
     let identity = Identity::generate(what.now_ms, &mut seeded::source(&what.seed))
         .map_err(|fault| vec![error("entropy", "", fault.to_string())])?;

@@ -1,7 +1,7 @@
-//! The hook `metrics`: what Prometheus reads of a chain of release 6.7, and when somebody should look at it.
+//! The `metrics` hook, which defines the Prometheus queries and alerts for a 6.7 chain. Older releases serve no metrics.
 //!
-//! No service tells a height. Each times the calls that it gets, and the controller calls the executor once for each block: so
-//! the executor's count of these calls grows with the chain. Services of older releases serve no metrics.
+//! No service reports a block height. However, each service records the duration of the calls that it receives, and the controller
+//! calls the executor once per block. The executor's call count therefore grows with the chain.
 
 use chain_plugin_sdk::metrics::{Alert, Answer, Endpoint, Panel};
 use chain_plugin_sdk::serde_json::{self, json};
@@ -14,24 +14,27 @@ use cita_cloud_service::{CHAIN, v6};
 /// The name of the operation.
 pub const NAME: &str = "metrics";
 
-/// What it tells, in one line.
+/// The one-line description of the operation.
 pub const SUMMARY: &str = "block execution rate and duration for each node";
 
-/// The executor's histogram of these calls, in milliseconds.
+/// The executor's histogram of block execution times, in milliseconds.
 const EXECUTED: &str = "controller_to_Exec";
 
-/// Blocks that may be missing before somebody is told.
+/// The alert fires after this many block intervals without a block.
 const MISSING_BLOCKS: u32 = 20;
 
-/// The shortest time without a block that counts, in seconds: metrics are read once or twice a minute.
+/// The minimum time without a block for an alert, in seconds. Prometheus scrapes only once or twice a minute.
 const SHORTEST_SILENCE: u32 = 120;
 
-/// The answer, from the records.
+/// Builds the hook's report from stored facts, without querying any node.
 pub fn report(all: &Topology, host: &dyn Host) -> Report {
     let (answer, notes) = if all.release == v6::RELEASE {
         let facts = host.facts(CHAIN, "controller").into_iter().next();
-        let facts = facts.and_then(|(_, it)| serde_json::from_str::<ChainFacts>(&it).ok());
-        (answer(facts.map_or(0, |it| it.block_interval)), Vec::new())
+        let facts = facts.and_then(|(_, text)| serde_json::from_str::<ChainFacts>(&text).ok());
+        (
+            answer(facts.map_or(0, |chain| chain.block_interval)),
+            Vec::new(),
+        )
     } else {
         let message = format!(
             "release {} does not serve metrics; release {} is required",
@@ -43,7 +46,7 @@ pub fn report(all: &Topology, host: &dyn Host) -> Report {
     plugin_pods::operation::report(SUMMARY, &json!(answer), notes)
 }
 
-/// For a chain with so many seconds between two blocks.
+/// Returns the queries and alerts for a block interval in seconds.
 fn answer(block_interval: u32) -> Answer {
     let silence = block_interval
         .saturating_mul(MISSING_BLOCKS)

@@ -4,38 +4,38 @@ use cita_cloud_service::raft_numbers::FIRST_JOINED;
 use plugin_pods::names::node;
 pub use plugin_pods::names::{node_name_error, workload_of};
 
-/// The name of the RPC's Service.
+/// Returns the name of the RPC Service.
 pub fn rpc(chain: &str) -> String {
     format!("{chain}-node-port")
 }
 
-/// The name of the Service of a node's executor.
+/// Returns the name of a node's executor Service.
 pub fn executor(workload: &str) -> String {
     format!("{workload}-executor")
 }
 
-/// The name of the Service by which nodes of other clusters reach a node.
+/// Returns the name of the Service through which nodes in other clusters reach a node.
 pub fn peers(workload: &str) -> String {
     format!("{workload}-peers")
 }
 
-/// The name of the Service with the fixed block of a node's ports.
+/// Returns the name of the Service for a node's fixed port block.
 pub fn all_ports(workload: &str) -> String {
     format!("{workload}-all")
 }
 
-/// The name of the Service of a node's monitor.
+/// Returns the name of a node's monitoring Service.
 pub fn monitor(workload: &str) -> String {
     format!("{workload}-monitor")
 }
 
-/// The name of a node's `StatefulSet` and Service: `<chain>-<ordinal>` as in `runner_k8s`, or with the name that the user
-/// gave.
+/// Returns the name of a node's `StatefulSet` and Service: `<chain>-<number>` as in `runner_k8s`, or `<chain>-<name>` for a custom
+/// name.
 pub fn workload(chain: &str, name: &str, ordinal: u32) -> String {
     let number = if ordinal < FIRST_JOINED {
         ordinal
     } else {
-        // Its name counts, and its ordinal does not.
+        // A joined party's ordinals are very large, so take the number from the node's name.
         let digits = name.strip_prefix("node").unwrap_or_default();
         digits.parse().unwrap_or(ordinal)
     };

@@ -1,4 +1,4 @@
-//! No two nodes may have one key for their sessions: a network that sees the same key twice takes both for one node, and keeps one
+//! Checks that network keys are unique. The network service treats two nodes with the same key as one node, and keeps only one
 //! connection.
 
 use std::collections::BTreeMap;
@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::{CallContext, Diagnostics, error};
 use cita_cloud_service::{NetworkFacts, Nodes};
 
-/// Refuses keys that the user gave to several nodes.
+/// Refuses a key that the user gave to more than one node.
 pub fn check(at: &CallContext<'_>, nodes: &Nodes) -> Result<(), Diagnostics> {
     let mut known = BTreeMap::new();
     for node in nodes.all() {
-        // Not every network has keys.
+        // Some network plugins use no keys.
         let facts = at.fact::<NetworkFacts>(&node.id, "network").ok();
         let Some(key) = facts.and_then(|facts| facts.public_key) else {
             continue;

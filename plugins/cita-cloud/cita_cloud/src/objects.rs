@@ -1,8 +1,10 @@
 //! The Services and the `NetworkPolicy` of the chain.
 //!
-//! Names, ports and `NodePorts` are those of `runner_k8s`, with these changes: the executors' Services begin with the chain's
-//! name, the GUI of the file exchange (8384) is in no Service, and a `NetworkPolicy` keeps the kms (50005, which signs for
-//! whoever asks) and everything else that only the pod needs from the rest of the cluster.
+//! Names, ports and `NodePorts` match `runner_k8s`, with these differences:
+//!
+//! - The executor Services are prefixed with the chain's name.
+//! - No Service exposes Syncthing's web UI (port 8384).
+//! - A `NetworkPolicy` closes all pod-internal ports, including the KMS (port 50005), which signs for any caller.
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::serde_json::{Map, Value, json};
@@ -15,13 +17,13 @@ use crate::exposure::{self, Exposure, ServiceType};
 use crate::options::Extra;
 use crate::{names, port_block, sync, tools};
 
-/// Label of all pods of a chain; the host's own, which every selector must have.
+/// The label that the host puts on all pods of a chain. Every selector must include it.
 const HOST_CHAIN: &str = "chain.dev/chain";
 
-/// Marks a Service that is reached from outside; the host adds the user's annotations for those.
+/// The annotation that marks an externally reachable Service. The host adds the user's annotations to such Services.
 const EXPOSE: &str = "chain.dev/expose";
 
-/// The labels of `runner_k8s`, for the chain or for one node.
+/// Returns the `runner_k8s` labels for the chain or for one node.
 pub fn labels(chain: &str, workload: Option<&str>) -> Value {
     let mut labels = Map::new();
     labels.insert("chain_name".to_owned(), json!(chain));
@@ -39,7 +41,7 @@ fn selector(chain: &str, workload: Option<&str>) -> Value {
     labels
 }
 
-/// The protocol of a port.
+/// Returns the protocol of a port, which defaults to TCP.
 pub fn protocol(port: &Port) -> &str {
     if port.protocol.is_empty() {
         "TCP"
@@ -48,7 +50,7 @@ pub fn protocol(port: &Port) -> &str {
     }
 }
 
-/// An entry of a Service's `ports`.
+/// Returns an entry for a Service's `ports`.
 pub fn service_port(port: &Port, node_port: Option<u16>) -> Value {
     let number = port.number;
     let mut value = json!({"name": port.name, "port": number, "targetPort": number, "protocol": protocol(port)});
@@ -62,7 +64,7 @@ fn sync_port() -> Value {
     json!({"name": "syncthing", "port": SYNC_PORT, "targetPort": SYNC_PORT, "protocol": "TCP"})
 }
 
-/// A Service that is reached from outside, if the chain is.
+/// Returns a Service that is externally reachable if the chain is exposed.
 pub fn facing_outside(name: &str, exposure: &Exposure, selector: &Value, ports: &[Value]) -> Value {
     let mut object = json!({
         "apiVersion": "v1", "kind": "Service",
@@ -77,7 +79,7 @@ pub fn facing_outside(name: &str, exposure: &Exposure, selector: &Value, ports: 
     object
 }
 
-/// Adds the objects that the chain has once in each cluster.
+/// Adds the chain-level objects, once in each cluster.
 pub fn of_chain(
     builder: RenderedBuilder,
     nodes: &Nodes,
@@ -100,7 +102,7 @@ pub fn of_chain(
     let service = facing_outside(&names::rpc(name), exposure, &selector(name, None), &ports);
     let policy = policy(nodes, extra, chain);
     let mut builder = builder;
-    // Both objects work within their own cluster only.
+    // Services and network policies apply only within one cluster, so each cluster needs a copy.
     for cluster in nodes.clusters() {
         if let Some(port) = rpc {
             builder = builder.claim(format!("nodeport/{cluster}/{port}"));
@@ -139,11 +141,11 @@ pub fn of_node(
             "type": "ClusterIP",
             "selector": selector,
             "ports": ports,
-            // The services listen on 0.0.0.0 and take the first address of a name.
+            // The services listen only on IPv4, and use only the first address that a name resolves to.
             "ipFamilies": ["IPv4"],
             "ipFamilyPolicy": "SingleStack",
-            // A peer that is refused is dialled again after 15 seconds, by the file exchange after 60: what its
-            // neighbour does must not depend on whether all of the neighbour's services are up.
+            // A refused connection is retried only after 15 seconds, or 60 for Syncthing. So a peer must be reachable even while some
+            // of its services are not ready.
             "publishNotReadyAddresses": true,
         },
     }));
@@ -211,7 +213,7 @@ pub fn expose<'a>(
     Ok(builder.object(&facing_outside(name, exposure, selector, &entries)))
 }
 
-/// Adds the Service that leads to a node from the nine ports of its block.
+/// Adds the Service that exposes the nine ports of a node's port block.
 fn with_all_ports(
     builder: RenderedBuilder,
     node: &Subject,
@@ -243,7 +245,7 @@ fn with_all_ports(
     })
 }
 
-/// Adds the Service of a node's monitor, if it has one.
+/// Adds a node's monitoring Service, if monitoring is enabled.
 fn with_monitor(
     builder: RenderedBuilder,
     nodes: &Nodes,
@@ -260,7 +262,7 @@ fn with_monitor(
     expose(builder, nodes, node, exposure, &name, selector, ports)
 }
 
-/// The `NetworkPolicy`: nodes reach each other, and everyone reaches the ports for clients.
+/// Renders the `NetworkPolicy`, which lets nodes reach each other and clients reach the client ports.
 fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject) -> Value {
     let name = &nodes.topology.chain;
     let rule = |port: &Port| json!({"port": port.number, "protocol": protocol(port)});
@@ -299,7 +301,7 @@ fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject) -> Value {
     })
 }
 
-/// The ingress rules for Istio's ambient mode and for Linkerd. `nodes` selects the pods that may use the tunnel.
+/// Returns the ingress rules for Istio's ambient mode and for Linkerd. `nodes` selects the pods that may use the tunnel.
 pub fn istio_ingress(nodes: &Value) -> [Value; 2] {
     let from = json!([{"podSelector": {"matchLabels": nodes}}]);
     [

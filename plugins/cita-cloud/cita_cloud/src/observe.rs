@@ -1,7 +1,7 @@
-//! The hook `observe`: heights of the nodes, when and by whom the newest block was made, and whether the nodes are connected.
+//! The `observe` hook, which reports node heights, the time and proposer of the newest block, and connections between nodes.
 //!
-//! The network names no peers: a node only counts them. One that counts all others is connected with each of them; of one
-//! that counts fewer nobody knows with whom.
+//! The network service reports only a peer count. If the count covers all other nodes, the node is connected to each of them.
+//! If it is lower, the node's peers are unknown.
 
 mod transactions;
 
@@ -40,13 +40,13 @@ pub fn start(
     Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
 
-/// What the requests need.
+/// The inputs of one run of the hook.
 struct Query {
     chain: ChainInfo,
     args: Arguments,
-    /// Ids of the nodes to ask.
+    /// The IDs of the nodes to query.
     asked: Vec<String>,
-    /// Ids of all nodes.
+    /// The IDs of all nodes.
     all: Vec<String>,
 }
 
@@ -55,14 +55,21 @@ impl Query {
         let asked = self.asked.iter().map(|id| self.ask(&runner, id));
         let nodes = join_all(asked.collect::<Vec<_>>()).await;
         let mut nodes: BTreeMap<String, Node> = self.asked.iter().cloned().zip(nodes).collect();
-        let height = |node: &Node| node.ledgers.get("").map(|it| it.height);
-        let highest = nodes.iter().filter_map(|(id, it)| Some((height(it)?, id)));
+        let height = |node: &Node| node.ledgers.get("").map(|ledger| ledger.height);
+        let highest = nodes
+            .iter()
+            .filter_map(|(id, node)| Some((height(node)?, id)));
         let mut batch = None;
         if let Some((height, id)) = highest.max().map(|(height, id)| (height, id.clone())) {
             let header = query::header(&runner, &id, height).await;
-            let proposer = self.chain.node_at(&header.proposer).map(|it| it.id.clone());
-            let ledgers = nodes.values_mut().flat_map(|it| it.ledgers.values_mut());
-            for ledger in ledgers.filter(|it| it.height == height) {
+            let proposer = self
+                .chain
+                .node_at(&header.proposer)
+                .map(|node| node.id.clone());
+            let ledgers = nodes
+                .values_mut()
+                .flat_map(|node| node.ledgers.values_mut());
+            for ledger in ledgers.filter(|ledger| ledger.height == height) {
                 ledger.time_ms = header.time_ms;
                 ledger.leader.clone_from(&proposer);
             }
@@ -71,7 +78,7 @@ impl Query {
                     .await;
             }
         }
-        let answering = nodes.values().filter(|it| it.fault.is_empty()).count();
+        let answering = nodes.values().filter(|node| node.fault.is_empty()).count();
         let answer = Answer {
             observe: observe::Answer {
                 called: String::new(),
@@ -96,7 +103,7 @@ impl Query {
             }
             let count = query::peer_count(runner, id).await?;
             let count = count.saturating_sub(usize::from(self.chain.is_current()));
-            let others = self.all.iter().filter(|it| *it != id);
+            let others = self.all.iter().filter(|other| *other != id);
             let others: Vec<String> = others.cloned().collect();
             match count {
                 0 => Some(Vec::new()),
@@ -141,7 +148,7 @@ mod tests {
         fixture::subject(&format!("node/{name}"), "node", name)
     }
 
-    /// A frame around a message.
+    /// Wraps a message in a gRPC frame.
     fn framed(message: &[u8]) -> Vec<u8> {
         let mut frame = vec![0, 0, 0, 0, u8::try_from(message.len()).unwrap()];
         frame.extend(message);
@@ -167,7 +174,7 @@ mod tests {
         assert!(chain.node_at(&[0x0d; 20]).is_none());
     }
 
-    /// Of three nodes node0 counts two peers, node1 one, and node2 is down.
+    /// Observes three nodes: node0 reports two peers, node1 reports one, and node2 is down.
     fn observed(release: &str) -> Answer {
         let topology = fixture::topology(
             "c",

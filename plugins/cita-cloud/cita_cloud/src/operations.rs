@@ -1,4 +1,4 @@
-//! The operations of the stack, by their names.
+//! Dispatches the stack's operations by name.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::change::Arguments;

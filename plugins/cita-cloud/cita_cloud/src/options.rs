@@ -7,7 +7,7 @@ use chain_plugin_sdk::spec::ServiceSpec;
 use chain_plugin_sdk::{Diagnostics, Topology, error};
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// The first `NodePort` when the user says nothing.
+/// The default for the first `NodePort`.
 pub const NODE_PORT: u16 = 30004;
 
 /// The stack's options.
@@ -64,7 +64,7 @@ pub struct Options {
     pub whole_node_names: bool,
 }
 
-/// From where the ports for clients are reached, as the `NetworkPolicy` says.
+/// The sources from which the `NetworkPolicy` allows access to the client ports.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ClientsFrom {
@@ -78,7 +78,7 @@ pub enum ClientsFrom {
 }
 
 impl ClientsFrom {
-    /// The rule for these ports. `chain` selects the pods of the chain.
+    /// Returns the ingress rule for `ports`. `chain` holds the labels that select the chain's pods.
     pub fn rule(self, ports: &[Value], chain: &Value) -> Value {
         match self {
             Self::Anywhere => json!({"ports": ports}),
@@ -90,24 +90,24 @@ impl ClientsFrom {
     }
 }
 
-/// The topology's `extra`.
+/// The parsed `extra` field of the topology.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct Extra {
-    /// Filled roles with the ports of their plugins.
+    /// The chain's services, with the ports of their plugins.
     pub services: Vec<ServiceSpec>,
     /// The stack's options.
     #[serde(deserialize_with = "or_default")]
     pub options: Options,
 }
 
-/// Null stands for the default options.
+/// Deserializes null as the default options.
 fn or_default<'de, D: Deserializer<'de>>(from: D) -> Result<Options, D::Error> {
     Option::<Options>::deserialize(from).map(Option::unwrap_or_default)
 }
 
 impl Extra {
-    /// Reads it from a topology.
+    /// Parses the `extra` field of a topology.
     pub fn of(topology: &Topology) -> Result<Self, Diagnostics> {
         serde_json::from_str(&topology.extra).map_err(|fault| {
             let message = format!("invalid `extra` data in the topology: {fault}");
@@ -115,12 +115,12 @@ impl Extra {
         })
     }
 
-    /// Ports that other nodes must reach, of whichever service.
+    /// Returns the ports of all services that other nodes must reach.
     pub fn peer_ports(&self) -> impl Iterator<Item = &Port> {
         ports(&self.services, "peers")
     }
 
-    /// Ports of a role that clients must reach.
+    /// Returns the ports of a role that clients must reach.
     pub fn client_ports<'a>(&'a self, role: &'a str) -> impl Iterator<Item = &'a Port> {
         let of_role = self
             .services
@@ -130,7 +130,7 @@ impl Extra {
     }
 }
 
-/// Ports with a certain reach, of all services but the stack itself.
+/// Returns the ports with the given `reach`, from all services except the stack itself.
 pub fn ports<'a>(services: &'a [ServiceSpec], reach: &'a str) -> impl Iterator<Item = &'a Port> {
     services
         .iter()

@@ -1,10 +1,10 @@
-//! What is told to a party of v4.0.0 that joined the chain of another one.
+//! Warnings for a party that joined another party's v4.0.0 chain.
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
 use cita_cloud_service::{Nodes, raft_numbers};
 
-/// A warning about nodes that an earlier version of this plugin counted from 0, as the party that founded the chain does. Node 0
-/// of each makes blocks by itself. Running nodes keep their numbers, since their raft has them on disk.
+/// Warns about nodes whose Raft numbers clash with the founding party's, because an earlier plugin version numbered them from 0.
+/// Node 0 of each party then produces blocks alone. Running nodes cannot be renumbered, because Raft stores their numbers on disk.
 pub fn clash_warning(nodes: &Nodes) -> Result<Option<Diagnostic>, Diagnostics> {
     let born_ms = nodes.chain()?.born_ms;
     if nodes.all().all(|node| !node.foreign) || nodes.own().any(|node| node.born_ms == born_ms) {

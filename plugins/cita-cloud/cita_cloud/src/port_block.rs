@@ -1,5 +1,5 @@
-//! The nine ports of a node outside of its cluster, in a fixed order from a first one, as `multi_cluster` of `runner_k8s` counts
-//! them. All parties know them before there is a Service, so files can be made for clusters that nobody reaches.
+//! Port blocks: nine consecutive external ports per node, in the order that `multi_cluster` in `runner_k8s` uses.
+//! All parties know these ports before any Service exists, so files can be rendered without access to the other clusters.
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::serde_json::{self, Value, json};
@@ -10,7 +10,7 @@ use serde::Deserialize;
 use crate::exposure::{Exposure, ServiceType};
 use crate::objects::{protocol, service_port};
 
-/// Names of ports in the order of the block.
+/// The port names, in block order.
 const ORDER: [&str; 9] = [
     "network",
     "sync",
@@ -23,19 +23,19 @@ const ORDER: [&str; 9] = [
     "debug",
 ];
 
-/// How many ports follow the first one.
+/// The number of ports after the first port of a block.
 const MORE: u16 = 8;
 
-/// The key of a node's options and of its `extra`.
+/// The key for the block's first port, in both a node's options and its `extra`.
 const KEY: &str = "portBlock";
 
-/// The port outside that leads to the port of this name.
+/// Returns the external port for the named port, in the block that starts at `first`.
 pub fn outside(first: u16, port: &str) -> Option<u16> {
     let place = ORDER.iter().position(|name| *name == port)?;
     first.checked_add(u16::try_from(place).ok()?)
 }
 
-/// The first port of a node, if it has a block.
+/// Returns the first port of a node's block, if the node has a block.
 pub fn of(node: &Subject) -> Option<u16> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
@@ -46,18 +46,18 @@ pub fn of(node: &Subject) -> Option<u16> {
     extra.port_block
 }
 
-/// Adds the first port to the `extra` of a node.
+/// Stores the first port in a node's `extra`.
 pub fn remember(extra: &mut Value, first: Option<u16>) {
     if let (Some(first), Some(map)) = (first, extra.as_object_mut()) {
         map.insert(KEY.to_owned(), json!(first));
     }
 }
 
-/// A block in the user's file.
+/// A port block in the spec.
 struct Block {
     first: u16,
     path: String,
-    /// The cluster or host whose ports it has.
+    /// The cluster or host on which the ports are allocated.
     place: String,
 }
 
@@ -71,8 +71,7 @@ impl Block {
     }
 }
 
-/// The first ports of all nodes, by their places in the user's file. `taken` are the node ports that the chain has for its RPC and
-/// its executors.
+/// Returns the first port of each node's block, in spec order. `taken` is the `NodePort` range of the chain's RPC and executors.
 pub fn all(
     spec: &ExpandSpec,
     list: Option<&str>,
@@ -92,7 +91,7 @@ pub fn all(
     let mut blocks: Vec<Block> = Vec::new();
     let mut firsts = Vec::with_capacity(spec.nodes.len());
     for (index, node) in spec.nodes.iter().enumerate() {
-        let own = node.options.get(KEY).filter(|it| !it.is_null());
+        let own = node.options.get(KEY).filter(|value| !value.is_null());
         let (word, path) = match (own, list.as_ref().and_then(|list| list.get(index))) {
             (Some(own), _) => {
                 let word = own.as_str().map_or_else(|| own.to_string(), str::to_owned);
@@ -117,7 +116,7 @@ pub fn all(
         let cluster = node.cluster.clone().unwrap_or_default();
         let settings = spec.clusters.get(&cluster);
         let of_cluster = settings
-            .and_then(|it| it.get("host"))
+            .and_then(|object| object.get("host"))
             .and_then(Value::as_str);
         if node.host.as_deref().or(of_cluster).is_none() {
             let message = format!("the port block at {first} has no host");
@@ -136,7 +135,7 @@ pub fn all(
     Ok(firsts)
 }
 
-/// Refuses a block that has ports of another one in its cluster.
+/// Refuses a block that overlaps another block in the same cluster, or the `taken` range.
 fn check(block: &Block, others: &[Block], taken: Option<(u32, u32)>) -> Result<(), Diagnostics> {
     let own = format!("ports {} to {}", block.first, block.last());
     let same = others
@@ -166,7 +165,7 @@ fn refuse(path: &str, message: String) -> Diagnostics {
     vec![error("port-block", path, message)]
 }
 
-/// Entries of the Service with the ports of a block, and the node ports among them.
+/// Returns the Service port entries for a block, and the `NodePorts` that they use.
 pub fn service_ports(first: u16, ports: &[Port], exposure: &Exposure) -> (Vec<Value>, Vec<u16>) {
     let mut node_ports = Vec::new();
     let entries = ports.iter().filter_map(|port| {

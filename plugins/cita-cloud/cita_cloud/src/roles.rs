@@ -21,8 +21,7 @@ pub const DATA_FORMATS: &[&str] = &[
     "storage_tikv",
 ];
 
-/// Roles in the order of their containers, with the plugin that fills each when the user says nothing. The kms is last,
-/// as in the original.
+/// The roles in container order, each with its default plugin. The KMS is last, as in `runner_k8s`.
 pub const ROLES: [(&str, &str); 6] = [
     ("network", "network_p2p"),
     ("consensus", "consensus_raft"),
@@ -32,7 +31,7 @@ pub const ROLES: [(&str, &str); 6] = [
     ("kms", "kms_sm"),
 ];
 
-/// The same for release 6.7. The last one has no container.
+/// The roles and default plugins for release 6.7. The `crypto` role has no container.
 pub const CURRENT_ROLES: [(&str, &str); 6] = [
     ("network", "network_zenoh"),
     ("consensus", "consensus_raft"),

@@ -1,7 +1,7 @@
-//! The hook `status`: the height of a node's chain, and whether it advances.
+//! The `status` hook, which reports a node's block height and whether it advances.
 //!
-//! Polls `controller.RPCService/GetBlockNumber` over gRPC for a little longer than a block takes. Only the height shows
-//! whether a chain has stopped; the number of peers does not.
+//! The hook polls `controller.RPCService/GetBlockNumber` for slightly longer than one block takes. Only the height shows whether a
+//! chain has halted; the peer count does not.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::serde_json::{self, json};
@@ -13,17 +13,17 @@ use plugin_pods::operation::step;
 
 use crate::options::Extra;
 
-/// The columns of `kubectl chain status` that it fills.
+/// The columns that the hook adds to `kubectl chain status`.
 pub const COLUMNS: [&str; 2] = ["HEIGHT", "ADVANCING"];
 
 /// Milliseconds between two requests.
 const POLL_INTERVAL_MS: u32 = 2000;
 
-/// Most seconds for which a node is watched, however long the block interval is.
+/// The maximum time to watch a node, in seconds, regardless of the block interval.
 const MAX_WATCHED_SECONDS: u64 = 80;
 
-/// Intervals that a block may take where validators propose in turn: the round of one that is down has to time out first,
-/// which makes four with `consensus_overlord`.
+/// How many block intervals one block may take when validators propose in turn. If the proposer is down, its round must time out first,
+/// which takes four intervals with `consensus_overlord`.
 const INTERVALS_IN_TURN: u64 = 6;
 
 /// Starts the hook for one node.
@@ -40,17 +40,17 @@ pub fn start(
     let in_turn = Extra::of(all)?
         .services
         .iter()
-        .any(|it| it.role == "consensus" && it.plugin != "consensus_raft");
+        .any(|service| service.role == "consensus" && service.plugin != "consensus_raft");
     let intervals = if in_turn { INTERVALS_IN_TURN } else { 1 };
     Ok(AsyncOperation::new(what.now_ms, move |runner| async move {
         Ok(watch(&runner, &what.subject, interval.into(), intervals).await)
     }))
 }
 
-/// Watches a node for so many `intervals`. `interval` is that of the genesis, in seconds.
+/// Watches a node's height for `intervals` block intervals. `interval` is the genesis block interval, in seconds.
 async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u64) -> Report {
     let ask = |says: &str, method: &str| runner.act(step(node, says, 5000, rpc::call(method, &[])));
-    // The interval is rounded up by at most one second, and a proposal may take one more.
+    // The service rounds the interval up by at most one second, and a proposal may take another second.
     let due = |interval: u64| interval.saturating_mul(intervals).saturating_add(2);
     let (mut first, mut watched) = (None, 0);
     loop {
@@ -63,10 +63,10 @@ async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u6
             return report(Some(height), "yes", None);
         }
         if watched >= due(interval).min(MAX_WATCHED_SECONDS) {
-            // The super admin may have changed it.
+            // The super admin may have changed the block interval since genesis.
             let answer = ask("querying the block interval", rpc::GET_SYSTEM_CONFIG).await;
             let config = rpc::system_config(&answer).ok();
-            interval = config.map_or(interval, |it| it.block_interval);
+            interval = config.map_or(interval, |settings| settings.block_interval);
         }
         if watched >= due(interval) {
             let why = format!(
@@ -84,7 +84,7 @@ async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u6
     }
 }
 
-/// The report. With a reason it is an error: the node does not work as it should.
+/// Builds the report. If `why` is set, the report includes it as an error.
 fn report(height: Option<u64>, advancing: &str, why: Option<String>) -> Report {
     let height = height.map_or_else(|| "-".to_owned(), |height| height.to_string());
     Report {

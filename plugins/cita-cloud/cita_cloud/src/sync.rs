@@ -1,9 +1,10 @@
-//! The file exchange between the nodes: syncthing, its identity, its configuration, its container.
+//! Syncthing, which synchronizes files between the nodes: its identity, configuration and container.
 //!
-//! Consensus depends on it: without it the chain stops after a block or two. Syncthing 1.x migrates its configuration when it
-//! starts, so the file is copied onto the volume at every start, never mounted. It reads its list of devices only when it
-//! starts, and refuses all others. So its process is restarted, without the pod, when the list of nodes changes: a new node
-//! gets the blocks in no other way.
+//! Without Syncthing, the chain halts after a block or two, and a new node cannot get the existing blocks.
+//!
+//! Syncthing 1.x migrates its configuration at startup, so the file is copied to the volume at every start instead of being mounted.
+//! Syncthing also reads its device list only at startup and rejects unlisted devices. When the node list changes, its process is
+//! therefore restarted, without restarting the pod.
 
 use std::collections::BTreeMap;
 
@@ -21,29 +22,29 @@ use crate::{device, names};
 /// The name of the container and of its image.
 pub const CONTAINER: &str = "syncthing";
 
-/// The image: 2.x has another command line and other certificates.
+/// The default image. Syncthing 2.x has a different command line and different certificates.
 pub const IMAGE: &str = "syncthing/syncthing:1.19.2";
 
-/// Name of the port of the exchange.
+/// The name of Syncthing's data port.
 pub const PORT: &str = "sync";
 
-/// The node's folder in this container.
+/// The mount path of the node's folder in the Syncthing container.
 pub const HOME: &str = "/var/syncthing";
 
-/// The configuration of all nodes, a file about the chain.
+/// The chain-level configuration file, which all nodes share.
 pub const CONFIG: &str = "config/config.xml";
 
-/// The same file in its present version; the copy that the init container made may be older.
+/// The live mount of [`CONFIG`]. The copy that the init container made may be outdated.
 const CURRENT_CONFIG: &str = "/etc/cita-cloud/config.xml";
 
-/// Kept about a node, under the name that it has in the node's folder.
+/// The stored item for a node's certificate, named after its path in the node's folder.
 pub const CERTIFICATE: &str = "config/cert.pem";
-/// Kept about a node, secret.
+/// The secret item for a node's private key.
 pub const KEY: &str = "config/key.pem";
-/// Kept about a node.
+/// The stored item for a node's device ID.
 pub const DEVICE_ID: &str = "device_id";
 
-/// The port of the REST API, through which operations observe the nodes of other parties.
+/// Returns the port of the REST API, through which operations observe the nodes of other parties.
 pub fn api_port() -> Port {
     Port {
         operators: network::OBSERVERS.map(str::to_owned).into(),
@@ -51,7 +52,7 @@ pub fn api_port() -> Port {
     }
 }
 
-/// Makes the identity of a node once; its device id is a fact.
+/// Creates a node's identity if it does not exist yet, and publishes the device ID as a fact.
 pub fn provision(at: &CallContext<'_>, node: &Subject) -> Result<Provisioned, Diagnostics> {
     if let Some(device_id) = at.kept_text(DEVICE_ID) {
         return Ok(facts::provisioned(&SyncFacts { device_id }));
@@ -80,7 +81,7 @@ pub fn provision(at: &CallContext<'_>, node: &Subject) -> Result<Provisioned, Di
     })
 }
 
-/// `config.xml`, the same for every node.
+/// Renders `config.xml`, which is the same for every node.
 pub fn config(at: &CallContext<'_>, nodes: &Nodes) -> Result<String, Diagnostics> {
     let mut known = BTreeMap::new();
     let devices = nodes
@@ -114,10 +115,10 @@ pub fn config(at: &CallContext<'_>, nodes: &Nodes) -> Result<String, Diagnostics
     Ok(config::render(&nodes.topology.chain, &devices))
 }
 
-/// The container and what is bound into it.
+/// Adds the Syncthing container and its file bindings.
 pub fn rendered(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuilder {
     let home = format!("{HOME}/config");
-    // The image's own entrypoint changes owners and drops from root to PUID, which a pod without root cannot.
+    // Bypass the image's entrypoint. It changes file owners and switches from root to PUID, which a non-root pod cannot do.
     let run = Run::new(
         CONTAINER,
         &["/bin/syncthing", "-home", &home, "-no-browser"],
@@ -173,8 +174,8 @@ pub fn rendered(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuild
         )
 }
 
-/// Whether the GUI listens, on the loopback interface. The image's own health check is `nc -z`, which one build of busybox
-/// has and another has not; the kernel's table needs nothing but a shell and `grep`.
+/// Returns a probe that checks whether the web UI is listening. It reads `/proc/net/tcp`, which needs only a shell and `grep`.
+/// The image's own health check uses `nc -z`, which some `busybox` builds lack.
 fn probe(period: u32, failures: u32) -> chain_plugin_sdk::serde_json::Value {
     let listens =
         format!("grep -Eqs ':{GUI_PORT:04X} [0-9A-F]+:0000 0A' /proc/net/tcp /proc/net/tcp6");

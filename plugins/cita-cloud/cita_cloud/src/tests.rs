@@ -1,4 +1,4 @@
-//! The stack as a whole: what it renders for the chain and for a node.
+//! Tests what the stack renders for the chain and for a node.
 
 mod extras;
 
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use crate::CitaCloud;
 use crate::expand::expand;
 
-/// 2021-04-16.
+/// The creation time of test chains: 2021-04-16.
 pub const BORN: u64 = 1_618_560_000_000;
 
 fn service(role: &str, ports: &[(&str, u16, &str)]) -> ServiceSpec {
@@ -80,13 +80,13 @@ fn call(subject: &str) -> Call {
     )
 }
 
-/// A session with identities for all nodes.
+/// Opens a session in which all nodes have identities.
 fn session(spec: &ExpandSpec) -> (CitaCloud, TestHost) {
     let topology = topology(spec);
     let nodes: Vec<Subject> = topology
         .subjects
         .iter()
-        .filter(|it| it.kind == "node")
+        .filter(|subject| subject.kind == "node")
         .cloned()
         .collect();
     let stack = CitaCloud::open(topology).unwrap();
@@ -148,7 +148,7 @@ fn the_services_are_the_originals_but_for_the_gui() {
         .filter(|object| object["kind"] == "Service")
     {
         let name = theirs["metadata"]["name"].as_str().unwrap();
-        // Names must begin with the chain's.
+        // Our object names must start with the chain's name.
         let name = match name.strip_prefix("executor-") {
             Some(node) => format!("{node}-executor"),
             None => name.to_owned(),
@@ -209,7 +209,7 @@ fn the_file_exchange_runs_without_root_on_a_writable_configuration() {
         rendered
             .bindings
             .iter()
-            .find(|it| it.target == target)
+            .find(|binding| binding.target == target)
             .unwrap_or_else(|| panic!("{path}"))
     };
     let config = bound("/var/syncthing/config/config.xml");
@@ -221,7 +221,7 @@ fn the_file_exchange_runs_without_root_on_a_writable_configuration() {
         (of.role.as_str(), of.subject.as_str(), of.name.as_str()),
         ("stack", "chain", "config/config.xml")
     );
-    // A node more reaches those that run, and rolls no pod.
+    // Running nodes see a new node's entry without a pod restart.
     let now = bound("/etc/cita-cloud/config.xml");
     assert_eq!(
         (now.delivery, now.on_change, &now.source),
@@ -250,7 +250,7 @@ fn the_probe_of_the_exchange_needs_no_program_that_only_some_images_have() {
 
     let rendered = render(&spec(1), "node/node0");
     let container = &pods(&rendered)[1]["spec"]["containers"][0];
-    // The kernel's tables of connections, from here.
+    // Make the probe read the socket table from standard input.
     let words: Vec<String> = container["readinessProbe"]["exec"]["command"]
         .as_array()
         .unwrap()
@@ -273,7 +273,7 @@ fn the_probe_of_the_exchange_needs_no_program_that_only_some_images_have() {
     assert!(passes(&format!(
         "   0: 0100007F:20C0 00000000:0000 0A {rest}"
     )));
-    // Another port, and a connection to the port of somebody else.
+    // Reject a listener on another port, and a client connection to the right port.
     assert!(!passes(&format!(
         "   1: 0100007F:C350 00000000:0000 0A {rest}"
     )));
@@ -351,7 +351,7 @@ fn the_network_policy_opens_what_others_need_and_no_more() {
             .as_array()
             .unwrap()
             .iter()
-            .map(|it| it["port"].as_u64().unwrap())
+            .map(|entry| entry["port"].as_u64().unwrap())
             .collect()
     };
     let ingress = open["spec"]["ingress"].as_array().unwrap();
@@ -366,7 +366,7 @@ fn the_network_policy_opens_what_others_need_and_no_more() {
     quiet.options = json!({"exposeExecutor": false});
     let quiet = policy(&quiet);
     assert_eq!(ports(&quiet["spec"]["ingress"][1]), [50004]);
-    // The RPC of v4.0.0 lets anybody change the chain.
+    // Restricting clients matters because any caller of the v4.0.0 RPC can change the chain.
     for (from, pods) in [
         ("namespace", json!({})),
         (
@@ -387,7 +387,7 @@ fn a_chain_too_large_for_node_ports_says_so_and_is_reached_inside() {
     let rendered = render(&spec(1), "chain");
     assert_eq!(rendered.notes, []);
     assert_eq!(rendered.claims, ["nodeport//30004"]);
-    // 553 identities take long to make; the port leaves room for as little.
+    // Generating 553 identities is slow, so overflow the range with a high first port instead.
     let mut high = spec(2);
     high.expose = json!({"port": 32760});
     let rendered = render(&high, "chain");
@@ -408,7 +408,7 @@ fn validators_without_a_node_are_told_with_what_a_block_needs_now() {
         }
         let host = host.fact("chain", "controller", &facts);
         let rendered = stack.render(&host.at(&call("chain"))).unwrap();
-        let gone = |it: &Diagnostic| it.code == "validators-gone";
+        let gone = |note: &Diagnostic| note.code == "validators-gone";
         let note = rendered.notes.into_iter().find(gone)?;
         Some(note.message)
     };
@@ -452,7 +452,7 @@ fn the_descriptor_says_who_fills_which_role_and_what_they_give() {
     assert_eq!(descriptor.rollout[0].max_unavailable, "minority");
 }
 
-/// Its controller refuses the transaction, whoever signs it.
+/// The v4.0.0 controller rejects a validator change, regardless of the signer.
 #[test]
 fn nobody_is_told_that_v4_0_0_can_change_its_validators() {
     let told = |release: &str| {

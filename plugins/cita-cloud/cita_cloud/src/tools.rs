@@ -1,5 +1,5 @@
-//! Containers that the user asks for beside the services of v4.0.0 and v5.0.0: the monitor of `runner_k8s` (`need_monitor`), two
-//! programs that Prometheus reads, and one with a shell and the usual programs (`need_debug`).
+//! Optional sidecar containers for v4.0.0 and v5.0.0: the two Prometheus exporters from `runner_k8s` (`need_monitor`), and a debug
+//! container with a shell and common tools (`need_debug`).
 
 use chain_plugin_sdk::descriptor::{Image, Port};
 use chain_plugin_sdk::serde_json::{Value, json};
@@ -9,27 +9,27 @@ use cita_cloud_service::{DATA, Release, container};
 
 use crate::options::Options;
 
-/// Tells about the processes of the pod.
+/// The exporter for the pod's process metrics.
 const PROCESSES: Images = Images {
     container: "monitor-process",
     v4: "citacloud/monitor-process-exporter:0.4.0",
     v5: "citacloud/monitor-process-exporter:0.4.1",
 };
 
-/// Asks the controller for height and peers.
+/// The exporter that queries the controller for the height and peer count.
 const CHAIN_STATUS: Images = Images {
     container: "monitor-citacloud",
     v4: "citacloud/monitor-citacloud-exporter:0.1.0",
     v5: "citacloud/monitor-citacloud-exporter:0.1.1",
 };
 
-/// The container for people, and its image.
+/// The name and image of the debug container.
 const DEBUG: (&str, &str) = ("debug", "busybox:1.37");
 
-/// Writes what comes in at its port to its output, which shows whether the pod is reached.
+/// Prints whatever arrives on the debug port, which shows whether the pod is reachable.
 const DEBUG_COMMAND: &str = "while :; do nc -l -p 9999; sleep 1; done";
 
-/// The images, for the descriptor.
+/// Returns the images for the plugin descriptor.
 pub fn images() -> Vec<Image> {
     let debug = Image {
         name: DEBUG.0.to_owned(),
@@ -40,7 +40,7 @@ pub fn images() -> Vec<Image> {
     monitors.chain([debug]).collect()
 }
 
-/// The ports of the monitor. Their names are those by which the block of node ports has places for them.
+/// Returns the exporters' ports. Their names must match the slots in the `NodePort` block.
 pub fn monitor_ports(options: &Options) -> Vec<Port> {
     if !options.need_monitor {
         return Vec::new();
@@ -51,13 +51,13 @@ pub fn monitor_ports(options: &Options) -> Vec<Port> {
     ]
 }
 
-/// The port of the container for people.
+/// Returns the port of the debug container, if it is enabled.
 pub fn debug_port(options: &Options) -> Option<Port> {
     let port = || container::port("debug", 9999, "clients", "debug");
     options.need_debug.then(port)
 }
 
-/// Adds the containers.
+/// Adds the enabled sidecar containers.
 pub fn rendered(
     builder: RenderedBuilder,
     at: &CallContext<'_>,
@@ -106,7 +106,7 @@ pub fn rendered(
     })
 }
 
-/// It runs in the node's folder, and asks for little.
+/// Sets a container's working directory to the node's folder, and gives it small resource requests.
 fn with_folder(mut container: Value) -> Value {
     if let Some(map) = container.as_object_mut() {
         map.insert("workingDir".to_owned(), json!(DATA));
@@ -130,7 +130,7 @@ mod tests {
         let images = images();
         let images: Vec<(&str, &str)> = images
             .iter()
-            .map(|it| (it.name.as_str(), it.default.as_str()))
+            .map(|image| (image.name.as_str(), image.default.as_str()))
             .collect();
         let call = TestHost::call("node/node0", "stack", &json!({}), &images);
         let host = TestHost::new();
@@ -155,11 +155,11 @@ mod tests {
         let all = containers(&options, Release::V5);
         let told: Vec<(&str, &str, u64)> = all
             .iter()
-            .map(|it| {
-                let port = &it["ports"][0]["containerPort"];
+            .map(|container| {
+                let port = &container["ports"][0]["containerPort"];
                 (
-                    it["name"].as_str().unwrap(),
-                    it["image"].as_str().unwrap(),
+                    container["name"].as_str().unwrap(),
+                    container["image"].as_str().unwrap(),
                     port.as_u64().unwrap(),
                 )
             })
@@ -178,6 +178,9 @@ mod tests {
             ),
         ];
         assert_eq!(told, expected);
-        assert!(all.iter().all(|it| it["workingDir"] == "/data"));
+        assert!(
+            all.iter()
+                .all(|container| container["workingDir"] == "/data")
+        );
     }
 }

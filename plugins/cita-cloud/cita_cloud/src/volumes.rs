@@ -1,7 +1,7 @@
-//! Volumes that are made by hand, for clusters without a `StorageClass` that makes them: a folder on a machine's disk, or one of an
-//! NFS server, each with a claim that all nodes of a chain share. Names and sizes are those of `create_pvc.py`.
+//! Manifests for static volumes, for clusters without dynamic provisioning. A volume is a local or NFS directory, with one claim that
+//! all nodes of a chain share. Names and sizes match `create_pvc.py`.
 //!
-//! Volumes belong to the cluster and not to a chain, so they are printed for its administrator, and never applied here.
+//! Volumes belong to the cluster rather than to a chain, so the manifests are only printed for the administrator, never applied.
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::serde_json::{Value, json};
@@ -9,12 +9,12 @@ use chain_plugin_sdk::{Diagnostics, error};
 use plugin_pods::names::dns_label_error;
 use serde::Deserialize;
 
-/// Size of a volume when the user names none.
+/// The default volume size.
 const SIZE: &str = "100Gi";
 /// The pattern of a volume size.
 const SIZE_PATTERN: &str = "^[1-9][0-9]*(Mi|Gi|Ti)$";
 
-/// What `storage-local` takes.
+/// The arguments of `storage-local`.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[allow(clippy::doc_markdown, reason = "the comments are help text")]
@@ -30,7 +30,7 @@ pub struct Local {
     size: Option<String>,
 }
 
-/// What `storage-nfs` takes.
+/// The arguments of `storage-nfs`.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[allow(clippy::doc_markdown, reason = "the comments are help text")]
 pub struct Nfs {
@@ -45,7 +45,7 @@ pub struct Nfs {
     size: Option<String>,
 }
 
-/// Class, volume and claim on the disks of machines.
+/// Renders the storage class, volume and claim for a directory on Kubernetes nodes.
 pub fn local(asked: &Local) -> Result<String, Diagnostics> {
     let name = named(asked.name.as_deref(), "local")?;
     let folder = asked.data_dir.as_deref();
@@ -75,7 +75,7 @@ pub fn local(asked: &Local) -> Result<String, Diagnostics> {
     Ok(documents(&[storage_class, volume, claim]))
 }
 
-/// Volume and claim of an NFS server.
+/// Renders the volume and claim for an NFS export.
 pub fn nfs(asked: &Nfs) -> Result<String, Diagnostics> {
     let name = named(asked.name.as_deref(), "nfs")?;
     let server = asked.server.trim();
@@ -85,11 +85,12 @@ pub fn nfs(asked: &Nfs) -> Result<String, Diagnostics> {
     }
     let path = absolute("/path", &asked.path)?;
     let source = json!({"nfs": {"server": server, "path": path}});
-    // The empty class keeps the cluster's default one from making another volume for the claim.
+    // The empty class prevents the default storage class from provisioning another volume for the claim.
     Ok(documents(&pair(&name, "", asked.size.as_deref(), &source)))
 }
 
-/// What names begin with. It is said here and not by the server, since a claim's name is typed again for the chain.
+/// Validates and returns the name prefix. It is checked here, not by the API server, because the user reuses the claim's name in the
+/// spec.
 fn named(given: Option<&str>, usual: &str) -> Result<String, Diagnostics> {
     let name = given.unwrap_or(usual);
     match dns_label_error(name) {
@@ -110,7 +111,7 @@ fn absolute<'a>(at: &str, path: &'a str) -> Result<&'a str, Diagnostics> {
     Err(vec![error("path", at, message)])
 }
 
-/// A volume from a source, and the claim that is bound to it and to no other.
+/// Returns a volume with the given source, and a claim that binds only to that volume.
 fn pair(name: &str, class: &str, size: Option<&str>, source: &Value) -> [Value; 2] {
     let size = size.unwrap_or(SIZE);
     let (volume_name, claim_name) = (format!("{name}-pv"), format!("{name}-pvc"));
@@ -141,7 +142,7 @@ fn pair(name: &str, class: &str, size: Option<&str>, source: &Value) -> [Value; 
     [volume, claim]
 }
 
-/// Several documents for `kubectl apply -f -`.
+/// Renders objects as a multi-document YAML stream for `kubectl apply -f -`.
 fn documents(all: &[Value]) -> String {
     let mut text = String::new();
     for document in all {
@@ -151,7 +152,7 @@ fn documents(all: &[Value]) -> String {
     text
 }
 
-/// JSON as YAML in blocks, but for lists. Text is quoted as in JSON, which every reader of YAML takes.
+/// Appends a JSON object as block-style YAML. Arrays and strings keep their JSON syntax, which every YAML parser accepts.
 fn push_yaml(text: &mut String, value: &Value, indent: usize) {
     let margin = "  ".repeat(indent);
     for (key, value) in value.as_object().into_iter().flatten() {
@@ -188,7 +189,7 @@ mod tests {
             "    path: \"/home/docker/cita-cloud-datadir\"",
             "  storageClassName: \"local-storage\"",
         ] {
-            assert!(text.lines().any(|it| it == line), "{line}\n{text}");
+            assert!(text.lines().any(|actual| actual == line), "{line}\n{text}");
         }
         assert!(text.contains(r#""values":["minikube","b"]"#), "{text}");
         assert_eq!(text.matches("---\n").count(), 3);

@@ -1,7 +1,8 @@
-//! `consensus_bft` of CITA-Cloud v5.0.0: goes on as long as more than two thirds of the validators are up and honest.
+//! The `consensus_bft` plugin for CITA-Cloud v5.0.0. The chain makes progress while more than two thirds of the validators are up and
+//! honest.
 //!
-//! It signs votes itself, with the SM2 key of the node's account, and ends when that does not fit `node_address`. The kms has
-//! this key in its database, which is opened once, when the node is created.
+//! The service signs votes itself with the SM2 key of the node's account, and exits if the key does not match `node_address`.
+//! The plugin extracts that key from the KMS database once, when the node is created.
 
 mod node_key;
 
@@ -21,10 +22,10 @@ use plugin_pods::descriptor::{kept_by_node, need, quorum};
 
 const SERVICE: Service = Service::Consensus;
 
-/// Name of the operation that tells who votes.
+/// The name of the operation that lists the validators.
 const VOTERS: &str = "bft-voters";
 
-/// The plugin.
+/// A session of the `consensus_bft` plugin.
 #[derive(Debug)]
 pub struct Consensus {
     nodes: Nodes,
@@ -90,7 +91,7 @@ impl Plugin for Consensus {
         let config = ConsensusConfig {
             network_port: facts::grpc_port(at, "network")?,
             controller_port: facts::grpc_port(at, "controller")?,
-            // It must be there, and is not used.
+            // The service requires this key but does not use it.
             node_id: self.nodes.number(&at.call.subject)?,
         };
         let container = ServiceContainer {
@@ -121,7 +122,7 @@ impl Plugin for Consensus {
     }
 }
 
-/// The hook that tells who votes.
+/// A running hook that lists the validators.
 #[derive(Debug)]
 pub struct Voters(AsyncOperation);
 
@@ -161,10 +162,9 @@ mod tests {
         ] {
             assert!(command.contains(part), "{command}");
         }
-        let key = rendered
-            .bindings
-            .iter()
-            .find(|it| it.source == chain_plugin_sdk::Source::File(host.at(&call).own("node_key")));
+        let key = rendered.bindings.iter().find(|binding| {
+            binding.source == chain_plugin_sdk::Source::File(host.at(&call).own("node_key"))
+        });
         assert_eq!(key.unwrap().delivery, Delivery::SeedStart);
     }
 

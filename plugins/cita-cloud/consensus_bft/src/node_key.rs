@@ -1,4 +1,4 @@
-//! The key with which a node signs votes: that of its account, taken from the kms once.
+//! The key with which a node signs votes. It is the node's account key, extracted once from the KMS database.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Item, error, reference};
 use cita_cloud_formats::kms::{Generation, Password};
@@ -7,13 +7,13 @@ use cita_cloud_formats::v6::Family;
 use cita_cloud_service::{KmsFacts, facts, kms};
 use plugin_pods::descriptor::text_item;
 
-/// The file that the service reads: `0x` and 64 hex digits. Kept, secret.
+/// The secret item with the key file that the service reads: `0x` and 64 hex digits.
 pub const FILE: &str = "node_key";
 
-/// The address of the key. Later runs can read public items alone, so it also tells that the key is there.
+/// The public item with the key's address. Later runs can read only public items, so it also records that the key exists.
 pub const ADDRESS: &str = "node_key_address";
 
-/// What is kept about a new node; nothing for one that has its key.
+/// Returns the items to store for a new node, or no items if the node already has its key.
 pub fn kept(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
     if at.kept_text(ADDRESS).is_some() {
         return Ok(Vec::new());
@@ -58,7 +58,7 @@ mod tests {
 
     const NODE: &str = "node/node0";
 
-    /// A host with the account of scalar 01…01, made by a kms of this family.
+    /// Returns a host with an account for the scalar 01…01, created by a KMS of `family`.
     fn host(family: Family) -> TestHost {
         let password = Password::parse("pw").unwrap();
         let scalar = [1; 32];

@@ -1,7 +1,8 @@
-//! `consensus_overlord` of CITA-Cloud 6.7: goes on as long as more than two thirds of the validators are up and honest.
+//! The `consensus_overlord` plugin for CITA-Cloud 6.7. The chain makes progress while more than two thirds of the validators are up and
+//! honest.
 //!
-//! A node votes by another address than its account's: its scalar as a key of BLS12-381, whose signatures can be put together.
-//! The address is the public key itself, a compressed point of G1.
+//! A node's validator address differs from its account address. The node uses its private scalar as a BLS12-381 key, whose signatures
+//! can be aggregated. The validator address is that public key, as a compressed G1 point.
 
 mod base_point;
 
@@ -24,10 +25,10 @@ use plugin_pods::descriptor::{need, quorum, text_item};
 
 const SERVICE: Service = Service::Consensus;
 
-/// Name of the operation that tells who votes.
+/// The name of the operation that lists the validators.
 const VOTERS: &str = "overlord-voters";
 
-/// The plugin.
+/// A session of the `consensus_overlord` plugin.
 #[derive(Debug)]
 pub struct Consensus;
 
@@ -127,7 +128,7 @@ impl Plugin for Consensus {
     }
 }
 
-/// The address by which the node of this call votes.
+/// Returns the validator address of the current node.
 fn address_of_node(at: &CallContext<'_>) -> Result<String, Diagnostics> {
     let key = at.host.kept(&reference(
         crypto::ROLE,
@@ -145,7 +146,7 @@ fn address_of_node(at: &CallContext<'_>) -> Result<String, Diagnostics> {
         })
 }
 
-/// The public key of a scalar (big-endian) on BLS12-381: 96 hex digits. None when it is not below the order.
+/// Returns the BLS12-381 public key of a big-endian scalar as 96 hex digits, or `None` if the scalar is not less than the group order.
 fn validator_address(scalar: &[u8; 32]) -> Option<String> {
     let mut little_endian = *scalar;
     little_endian.reverse();

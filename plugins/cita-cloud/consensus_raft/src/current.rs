@@ -1,5 +1,5 @@
-//! The same for release 6.7, whose raft has little in common with the older ones but the name: its voters are those of the
-//! system configuration, added and removed with it, and it waits for the other services by itself.
+//! `consensus_raft` for release 6.7, which shares little with the older implementations.
+//! Its voters follow the validators in the system configuration, and it waits for the other services itself.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use chain_plugin_sdk::serde_json::json;
@@ -71,7 +71,7 @@ impl Plugin for Consensus {
             node,
             file::NODE_ADDRESS,
         ));
-        // Other services read it, whichever consensus there is.
+        // Other services read this file regardless of the consensus plugin.
         let rendered = container
             .rendered(at)
             .file(file::VALIDATOR_ADDRESS, address);

@@ -1,9 +1,9 @@
-//! `consensus_raft` of CITA-Cloud: the order of blocks, by raft. Here are v4.0.0 and v5.0.0, whose raft names nodes by their
-//! addresses and waits for nobody; `current` has 6.7.
+//! The `consensus_raft` plugin, which orders blocks with Raft. This module covers v4.0.0 and v5.0.0, and `current` covers 6.7.
+//! In v5.0.0, Raft identifies nodes by address and does not wait for other services.
 //!
-//! Raft ids count from 0 without a gap, and node 0 is always the first leader. The service registers with the network only
-//! once, so it is restarted with it (`run.sh`). Its log file would grow without end at debug level, and is kept small. A node
-//! that votes is ready when it takes part in making blocks (`readiness`).
+//! In v4.0.0, nodes are numbered from 0 without gaps, and node 0 is always the first leader. The service registers with the network
+//! service only once, so `run.sh` restarts them together. Its debug-level log would grow without limit, so it is trimmed. A voter is
+//! ready when it participates in committing blocks (`readiness`).
 
 use chain_plugin_sdk::descriptor::{Descriptor, Need, Phase, Port};
 use chain_plugin_sdk::{
@@ -37,18 +37,18 @@ const IMAGES: Images = Images {
     v5: "citacloud/consensus_raft:v5.0.0",
 };
 
-/// The script that shows the log of v5.0.0, and where it appears in the container.
+/// The script that prints the v5.0.0 log, and its mount path.
 const SHOW_LOG: &str = "show-log.sh";
 const SHOW_LOG_PATH: &str = "/opt/cita-cloud/log/show-log.sh";
 
-/// Its own log, which it appends to without end.
+/// The service's log file, which v4.0.0 never rotates.
 const LOG: &str = "logs/consensus_service.log";
 
-/// The plugin.
+/// A session of the plugin for v4.0.0 and v5.0.0.
 #[derive(Debug)]
 pub struct Consensus {
     nodes: Nodes,
-    /// The validators that the user names.
+    /// The genesis validators from the `authorities` option.
     authorities: Option<Authorities>,
 }
 
@@ -56,7 +56,7 @@ fn port() -> Port {
     container::grpc(SERVICE, "consensus", "pod", "grpc")
 }
 
-/// The controller's facts about the chain tell the number of validators.
+/// Declares a dependency on the controller's chain facts, for the number of validators.
 fn need_of_chain() -> Need {
     Need {
         phase: Phase::Operate,
@@ -67,7 +67,7 @@ fn need_of_chain() -> Need {
     }
 }
 
-/// The controller's facts about the chain tell the block interval, too.
+/// Declares a render-time dependency on the controller's chain facts, for the block interval.
 fn need_of_interval() -> Need {
     Need {
         phase: Phase::Render,
@@ -76,7 +76,7 @@ fn need_of_interval() -> Need {
     }
 }
 
-/// From v5.0.0 on validators are known by the addresses of their accounts.
+/// Declares a dependency on the KMS facts, because v5.0.0 and later identify validators by account address.
 fn need_of_addresses() -> Need {
     Need {
         phase: Phase::Operate,
@@ -85,7 +85,7 @@ fn need_of_addresses() -> Need {
     }
 }
 
-/// Validators that the user names are numbered by the addresses of their accounts.
+/// Declares a render-time dependency on the KMS facts, to find each node's address in `authorities`.
 fn need_of_accounts() -> Need {
     Need {
         optional: true,
@@ -161,11 +161,11 @@ impl Plugin for Consensus {
             service: SERVICE,
             run: run
                 .trim(LOG)
-                // The task of its raft can panic, after which the process still runs but handles no messages.
+                // The Raft task can panic, after which the process keeps running but handles no messages.
                 .dead(LOG, "channel.closed")
-                // A controller that was restarted while its block became final proposes that block again and again: it
-                // makes its proposal before it reads what the others finalized. Raft commits it each time, without effect.
-                // Restarting the consensus restarts the controller too, which then proposes the next block.
+                // A controller that restarted while its block was being finalized proposes that block forever, because it builds its
+                // proposal before it reads what the others finalized. Raft commits the block each time, without effect.
+                // Restarting the consensus service also restarts the controller, which then proposes the next block.
                 .stuck(LOG, "propose,.hash.", "commiting.proposal,.entry.")
                 .beside(wake::PATH),
             ports: vec![port()],
@@ -201,7 +201,7 @@ impl Plugin for Consensus {
 }
 
 impl Consensus {
-    /// v5.0.0: it turns its log over by itself, needs nobody to wake it, and keeps its settings on disk.
+    /// Renders a v5.0.0 node. That release rotates its own log, needs no wake-up script, and stores its settings on disk.
     fn render_v5(
         &self,
         at: &CallContext<'_>,
@@ -212,7 +212,7 @@ impl Consensus {
             service: SERVICE,
             run: run
                 .file("node_address")
-                // A panic ends one of its tasks, and the process lives on.
+                // A panic ends one task, but the process keeps running.
                 .dead(LOG, "channel.closed")
                 .beside(SHOW_LOG_PATH),
             ports: vec![port()],
@@ -240,8 +240,8 @@ impl Consensus {
             .build())
     }
 
-    /// Whether the raft of a node commits a block soon after each start. It must not need other parties for that: they join
-    /// when this party's nodes are there.
+    /// Returns whether a node's Raft is expected to commit a block soon after each start.
+    /// That must not depend on other parties, because they can join only after this party's nodes are ready.
     fn commits_soon(&self, at: &CallContext<'_>, place: Option<u32>) -> Result<bool, Diagnostics> {
         if !facts::has_blocks_often(at) {
             return Ok(false);
@@ -252,11 +252,14 @@ impl Consensus {
         }
     }
 
-    /// Whether a node is a validator of the genesis. Another party's genesis names none of the nodes here: that party is as old
-    /// as the chain. Those that joined later change nothing.
+    /// Returns whether a node is a genesis validator. If another party's nodes are as old as the chain, that party founded it and no
+    /// local node is in the genesis. Parties that joined later do not affect the result.
     fn votes_from_the_start(&self, id: &str) -> Result<bool, Diagnostics> {
         let born_ms = self.nodes.subject(id)?.born_ms;
-        let founded = self.nodes.chain().is_ok_and(|it| it.born_ms == born_ms);
+        let founded = self
+            .nodes
+            .chain()
+            .is_ok_and(|chain| chain.born_ms == born_ms);
         let is_younger = |node: &Subject| !node.foreign || node.born_ms > born_ms;
         Ok(founded && self.nodes.all().all(is_younger))
     }
@@ -358,7 +361,7 @@ mod tests {
             container["readinessProbe"]["exec"]["command"][1].clone()
         };
         assert_eq!(probe(0), readiness::PATH);
-        // Nobody asks its raft for a vote, and it gets its blocks as files.
+        // A node that was added later does not vote and gets its blocks as files, so it uses the plain port probe.
         assert_eq!(probe(7), "-c");
     }
 
@@ -375,7 +378,7 @@ mod tests {
             let rendered = rendered_of(vec![chain, node(0), theirs], 0);
             rendered.fragments[0].body.contains(readiness::PATH)
         };
-        // Or the pods of all founders would start anew.
+        // Otherwise the pods of all founders would restart.
         assert!(probe(7));
         assert!(!probe(0), "that party founded the chain");
     }
@@ -432,7 +435,7 @@ mod tests {
         let images: Vec<(String, String)> = IMAGES
             .declared()
             .into_iter()
-            .map(|it| (it.name, it.default))
+            .map(|image| (image.name, image.default))
             .collect();
         let images: Vec<(&str, &str)> = images
             .iter()

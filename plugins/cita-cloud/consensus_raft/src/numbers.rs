@@ -1,4 +1,4 @@
-//! Which number a node has in the raft of v4.0.0, and which node a number is.
+//! Maps between nodes and their Raft numbers in v4.0.0.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use chain_plugin_sdk::serde_json;
 use chain_plugin_sdk::{CallContext, Diagnostics, Host};
 use cita_cloud_service::{Authorities, KmsFacts, Nodes, facts, raft_numbers};
 
-/// The place of the node of this call among the validators that the user names; none when he names none, or not this one.
+/// Returns the current node's position in the `authorities` option, or `None` if the option is not set or does not list the node.
 pub fn place(
     at: &CallContext<'_>,
     authorities: Option<&Authorities>,
@@ -18,18 +18,18 @@ pub fn place(
     Ok(authorities.place(&account.address))
 }
 
-/// Whether this party makes blocks without the others: it has most of the validators that the user names, and the first of them,
-/// who begins.
+/// Returns whether this party can produce blocks alone. It needs a majority of `authorities`, including the first, which leads
+/// initially.
 pub fn is_enough(at: &CallContext<'_>, nodes: &Nodes, authorities: &Authorities) -> bool {
     let place = |id: &str| {
         let account: KmsFacts = at.fact(id, "kms").ok()?;
         authorities.place(&account.address)
     };
-    let own: Vec<u32> = nodes.own().filter_map(|it| place(&it.id)).collect();
+    let own: Vec<u32> = nodes.own().filter_map(|node| place(&node.id)).collect();
     own.contains(&0) && own.len() > authorities.addresses().len() / 2
 }
 
-/// The nodes by their numbers from 0, as far as they are counted: ids, or the address of a validator whose node is not known.
+/// Returns the IDs of the nodes that are numbered from 0, in order. A validator without a known node appears as its address.
 pub fn nodes_by_number(nodes: &Nodes, host: &dyn Host) -> Result<Vec<String>, Diagnostics> {
     let Some(authorities) = Authorities::of(&nodes.topology)? else {
         return Ok(raft_numbers::counted(nodes));
@@ -48,7 +48,7 @@ pub fn nodes_by_number(nodes: &Nodes, host: &dyn Host) -> Result<Vec<String>, Di
         None => address,
     };
     let all = authorities.addresses().iter();
-    Ok(all.map(|it| name(it.to_string())).collect())
+    Ok(all.map(|validator| name(validator.to_string())).collect())
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use plugin_pods::descriptor::quorum;
 
 use crate::voters;
 
-/// The entries of the descriptor.
+/// Returns the operations for the plugin descriptor.
 pub fn descriptors() -> Vec<descriptor::Operation> {
     let voters = quorum(
         voters::NAME,

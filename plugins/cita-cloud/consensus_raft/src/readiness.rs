@@ -1,36 +1,36 @@
-//! When a node of v4.0.0 or v5.0.0 is ready: a raft that sleeps or is behind listens like any other, and takes no part.
+//! Readiness probes for v4.0.0 and v5.0.0. An open port is not enough, because an idle or lagging Raft node also listens.
 //!
-//! Restarts, drains and disruption budgets count who is ready. If they counted such a node, the next one would be taken down
-//! while the chain has no majority.
+//! Restarts, drains and disruption budgets count ready nodes. If they counted such a node, they could stop the next node and break
+//! quorum.
 
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, RenderedBuilder};
 use cita_cloud_service::container::{ServiceContainer, probe};
 
-/// Name of the script.
+/// The file name of the probe script.
 const FILE: &str = "takes-part.sh";
 
-/// Where it appears in the container.
+/// The mount path of the probe script.
 pub const PATH: &str = "/opt/cita-cloud/probe/takes-part.sh";
 
 const SCRIPT: &str = include_str!("takes-part.sh");
 
 const SCRIPT_V5: &str = include_str!("catches-up.sh");
 
-/// Seconds after which a raft of v5.0.0 that does not move counts as one without a vote.
+/// The number of seconds without progress after which a v5.0.0 node is assumed to be a non-voter.
 const PATIENCE: u32 = 60;
 
-/// The script of the probe, for the consensus that listens on `port` and logs to `log`. `blocks` is the folder of blocks.
+/// Returns the probe script for a consensus service that listens on `port` and logs to `log`. `blocks` is the block folder.
 pub fn script(log: &str, port: u16, blocks: &str) -> String {
     settings(log, port, blocks) + SCRIPT
 }
 
-/// The same for v5.0.0. It keeps a file in `memory`, a folder that is empty when the pod starts.
+/// Like [`script`], for v5.0.0. The script stores its state in `memory`, a folder that is empty when the pod starts.
 pub fn script_v5(log: &str, port: u16, blocks: &str, memory: &str) -> String {
     let settings = settings(log, port, blocks);
     format!("{settings}SEEN='{memory}/raft.seen'\nPATIENCE={PATIENCE}\n{SCRIPT_V5}")
 }
 
-/// The container with one of these scripts as its probe.
+/// Renders the container with `script` as its readiness probe.
 pub fn rendered(
     container: &ServiceContainer,
     at: &CallContext<'_>,
@@ -81,12 +81,12 @@ mod tests {
             format!("Nov 29 INFO commiting proposal, entry: {height:016x}0c0c, tag: peer_1\n")
         };
         let starts = "Nov 29 INFO start raft\nNov 29 INFO start grpc server!\n";
-        // What an earlier start committed does not count.
+        // Commits from before the last start do not count.
         assert!(!ready(&format!("{}{starts}", commits(41)), port));
         let works = format!("{starts}{}", commits(42));
         assert!(ready(&works, port));
         assert!(!ready(&works, 1), "nobody listens");
-        // The next block may come from the others first.
+        // The next block may arrive from other nodes before Raft commits it.
         std::fs::write(folder.join("43"), "").unwrap();
         assert!(ready(&works, port));
         std::fs::write(folder.join("44"), "").unwrap();
@@ -104,8 +104,8 @@ mod tests {
         let (log, name) = (folder.join("raft.log"), folder.to_str().unwrap());
         let script = script_v5(log.to_str().unwrap(), port, name, name);
         let ready = |height: Option<u64>, now: u32| {
-            let said = height.map(|it| {
-                format!("INFO proposal `0c` committed at block height `{it}`, tag: peer_1\n")
+            let said = height.map(|number| {
+                format!("INFO proposal `0c` committed at block height `{number}`, tag: peer_1\n")
             });
             std::fs::write(&log, said.unwrap_or_default()).unwrap();
             let text = format!("date() {{ echo {now}; }}\n{script}");

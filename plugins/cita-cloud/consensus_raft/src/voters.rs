@@ -1,7 +1,7 @@
-//! The hook `quorum`: of the nodes the first ones vote, as many as there are validators in the system configuration.
+//! The `quorum` hook for v4.0.0. If the system configuration has N validators, the first N nodes vote.
 //!
-//! That is read from a controller (`RPCService/GetSystemConfig`), since the records of older chains do not have it; where none
-//! answers, the genesis is used. This raft never removes a voter, so a removed node counts as down for ever.
+//! The hook gets N from a controller (`RPCService/GetSystemConfig`), because older chains did not record it. If no controller responds,
+//! it uses the genesis. This Raft implementation never removes a voter, so a removed node permanently counts as down.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::{Needed, Quorum};
@@ -26,7 +26,9 @@ pub fn start(
     let nodes = &info.nodes;
     let ready = ready_nodes(nodes, request)?;
     let born_ms = nodes.chain()?.born_ms;
-    let founders = nodes.all().filter(|it| it.foreign || it.born_ms == born_ms);
+    let founders = nodes
+        .all()
+        .filter(|node| node.foreign || node.born_ms == born_ms);
     let (chain, founders) = (host.facts(CHAIN, "controller"), founders.count());
     let genesis = chain.first().and_then(|(_, text)| {
         let facts: ChainFacts = serde_json::from_str(text).ok()?;
@@ -76,7 +78,7 @@ mod tests {
         }
     }
 
-    /// A `SystemConfig` with version 0, which is left out, an id, an admin, an interval and these validators.
+    /// Encodes a gRPC frame with a `SystemConfig` that has this many validators. The version is 0, so protobuf omits it.
     fn config(validators: usize) -> Vec<u8> {
         let mut message = vec![0x12, 2, 1, 2, 0x1a, 1, 7, 0x20, 6];
         for number in 0..validators {
@@ -88,7 +90,7 @@ mod tests {
         frame
     }
 
-    /// Voters and those that are away, of a chain of four founders whose nodes are these.
+    /// Returns the voters and the number of missing voters, for a chain with four founders and nodes created at the times in `births`.
     fn told(births: &[u64], ready: &[&str], answers: &[Option<usize>]) -> (Vec<String>, usize) {
         let mut subjects = vec![subject("chain", 0, 1)];
         let nodes = births.iter().zip(0..);
@@ -136,7 +138,7 @@ mod tests {
             ["node/node0", "node/node1", "node/node2", "node/node3"]
         );
         assert_eq!(away, 0);
-        // One of them was removed: it is missed.
+        // A removed founder counts as missing.
         let (voters, away) = told(&[1, 1, 1], &[], &[]);
         assert_eq!((voters.len(), away), (4, 1));
     }

@@ -1,7 +1,7 @@
-//! The script that looks after a raft of v4.0.0, which waits for its leader and forgets its block interval; `wake.sh` says why.
+//! A helper script for Raft in v4.0.0, which can wait forever for its leader and forgets its block interval. See `wake.sh` for details.
 //!
-//! It wakes a raft by a message of a kind that only a raft itself may send: that is refused (`raft step failed`), and has no
-//! other effect. With a sender, the same message makes a peer record the network session on which it arrived.
+//! The script wakes Raft with a message type that is only valid locally. Raft rejects it (`raft step failed`), with no other effect.
+//! If the message has a sender, it also makes a peer record the network session on which it arrived.
 
 use std::fmt::Write as _;
 
@@ -9,16 +9,16 @@ use cita_cloud_formats::consensus_config::ConsensusConfig;
 use cita_cloud_formats::protobuf::{Message as _, NetworkMsg, RaftMessage};
 use cita_cloud_service::grpc_call::{call, opening, printable};
 
-/// Name of the script.
+/// The file name of the script.
 pub const FILE: &str = "wake.sh";
 
-/// Where it appears in the container.
+/// The mount path of the script.
 pub const PATH: &str = "/opt/cita-cloud/wake/wake.sh";
 
 const SCRIPT: &str = include_str!("wake.sh");
 
-/// The service's log ends with one of these lines while its raft waits. They are written concurrently, so any may be the last.
-/// Those about connections come from the images of the project, which are debug builds: the controller starts later.
+/// The lines with which the log can end while Raft waits. They are written concurrently, so any of them may be last.
+/// The connection messages appear because the official images are debug builds and the controller starts later.
 const WAITING_LOG_LINES: [&str; 5] = [
     "register network msg handler success",
     "start raft",
@@ -27,10 +27,10 @@ const WAITING_LOG_LINES: [&str; 5] = [
     "Retrying to connect",
 ];
 
-/// Seconds between two looks.
+/// The interval between checks, in seconds.
 const PAUSE: u8 = 15;
 
-/// The script for the node with this configuration.
+/// Returns the script for the node with this configuration.
 pub fn script(log: &str, port: u16, config: &ConsensusConfig) -> String {
     let raft_id = u64::from(config.node_id) + 1;
     let reconfigure = "/consensus.ConsensusService/Reconfigure";
@@ -51,14 +51,14 @@ pub fn script(log: &str, port: u16, config: &ConsensusConfig) -> String {
         ),
         ("RECONFIGURE", printable(&opening(reconfigure))),
     ] {
-        // Into a string: nothing to fail.
+        // Writing to a string cannot fail.
         let _ = writeln!(text, "{name}='{value}'");
     }
     text.push_str(SCRIPT);
     text
 }
 
-/// A call of `ProcessNetworkMsg` with a raft message without a sender, of a kind that a raft only sends to itself.
+/// Encodes a `ProcessNetworkMsg` call with a Raft message that has no sender and a local-only type.
 fn request(raft_id: u64) -> Vec<u8> {
     let message = RaftMessage {
         to: raft_id,
@@ -70,7 +70,7 @@ fn request(raft_id: u64) -> Vec<u8> {
     )
 }
 
-/// A call of `Broadcast` with the same kind of message from this node. The last five bytes are missing: the script appends the
+/// Encodes a `Broadcast` call with the same message type from this node. It omits the last five bytes: the script appends the
 /// receiver's Raft ID.
 fn announcement(raft_id: u64) -> Vec<u8> {
     const KEY_OF_RECEIVER: u8 = 0x10;
@@ -87,7 +87,7 @@ fn announcement(raft_id: u64) -> Vec<u8> {
     bytes
 }
 
-/// A call whose argument is a `NetworkMsg` with this Raft message.
+/// Encodes a call whose argument is a `NetworkMsg` with this Raft message.
 fn network_call(path: &str, raft_message: Vec<u8>) -> Vec<u8> {
     let body = NetworkMsg {
         module: "consensus".to_owned(),
@@ -112,7 +112,7 @@ mod tests {
         let sent = request(2);
         let body = b"\x0a\x09consensus\x12\x04raft\x22\x02\x10\x02";
         assert!(sent.ends_with(body), "{sent:?}");
-        // Before it the frame's head (a length of 5 + 21, the end of stream 1), then what gRPC puts before a message.
+        // The body follows the HTTP/2 frame header (length 5 + 21, end of stream 1) and the gRPC message prefix.
         let head = [0, 0, 26, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 21];
         assert!(
             sent.get(..sent.len() - body.len())
@@ -122,7 +122,7 @@ mod tests {
         assert!(request(200).ends_with(b"\x22\x03\x10\xc8\x01"));
     }
 
-    /// The configuration of the node with Raft ID 3.
+    /// Returns the configuration of the node with Raft ID 3.
     fn config(controller_port: u16, network_port: u16) -> ConsensusConfig {
         ConsensusConfig {
             network_port,
@@ -131,7 +131,7 @@ mod tests {
         }
     }
 
-    /// The script, running on a log in a folder of its own.
+    /// A running script, which watches a log in a temporary folder.
     struct Running {
         folder: PathBuf,
         child: Child,
@@ -173,7 +173,7 @@ mod tests {
         if !bash_is_there() {
             return;
         }
-        // Which comes last is a matter of luck.
+        // The order of the last log lines is nondeterministic.
         for (name, start) in [
             (
                 "a",
@@ -189,10 +189,10 @@ mod tests {
             ),
         ] {
             let (listener, port) = listener();
-            // Port 1 refuses: there is no controller yet.
+            // Port 1 refuses connections, which simulates a controller that has not started.
             let running = Running::start(name, start, port, 1);
             let (mut socket, _) = listener.accept().unwrap();
-            // It has heard: no second message.
+            // Once Raft has logged the message, the script must not send another.
             let heard = format!("{start}WARN raft step failed\n");
             std::fs::write(running.folder.join("raft.log"), heard).unwrap();
             let mut sent = Vec::new();
@@ -204,7 +204,7 @@ mod tests {
         }
     }
 
-    /// Runs one round of the script, during whose pause the controller's log changes. Returns what the script does.
+    /// Runs one round of the script, and changes the controller's log during the script's pause. Returns the script's actions.
     fn one_round(name: &str, raft_log: &str, before: &str, after: &str) -> String {
         let folder = std::env::temp_dir().join(format!("wake-{}-{name}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
@@ -310,7 +310,7 @@ mod tests {
         }
     }
 
-    /// A raft that sleeps when its controller configures it goes on with 6 seconds, and leads with them.
+    /// If Raft is asleep when its controller configures it, Raft keeps the default interval of 6 seconds and uses it as leader.
     #[test]
     fn a_raft_that_woke_is_given_the_interval_of_its_controller() {
         if !bash_is_there() {
@@ -319,7 +319,7 @@ mod tests {
         for (name, interval) in [("three", &[3_u8][..]), ("minutes", &[0xac, 2])] {
             let ((consensus, port), (controller, controller_port)) = (listener(), listener());
             let _running = Running::start(name, "INFO commiting proposal\n", port, controller_port);
-            // SystemConfig: version, chain id, admin, interval, a validator.
+            // Encode a `SystemConfig`: version, chain ID, admin, interval and one validator.
             let mut config: Vec<u8> = vec![8, 1, 0x12, 32];
             config.extend([7; 32]);
             config.extend([0x1a, 20]);

@@ -1,7 +1,7 @@
-//! `controller_hsm` of CITA-Cloud 6.7: blocks, transactions, the genesis and the RPC.
+//! The `controller_hsm` plugin for CITA-Cloud 6.7, which manages blocks, transactions, the genesis and the RPC.
 //!
-//! Genesis and system configuration are made once for the chain. The service waits for the others by itself, and takes no block
-//! for final that its executor has not executed.
+//! The genesis and system configuration are generated once per chain. The service waits for the other services itself, and finalizes a
+//! block only after its executor has executed the block.
 
 mod options;
 mod probe;
@@ -26,14 +26,14 @@ use crate::options::Options;
 
 const SERVICE: Service = Service::Controller;
 
-/// The sections `genesis_block` and `system_config`, the same for all nodes.
+/// The file with the `genesis_block` and `system_config` sections, which all nodes share.
 const GENESIS: &str = "genesis.toml";
 
-/// Seconds between two reviews of the peers, which is once a day unless it is said: two years. A controller that knows of a peer
-/// locks itself up in that review, and those of a chain would all do so in the same minute.
+/// An interval of two years, in seconds, which disables the controller's daily check of its peer connections.
+/// That check deadlocks any controller that knows a peer, and all controllers of a chain would run it in the same minute.
 const NEVER: u32 = 2 * 365 * 24 * 3600;
 
-/// The plugin.
+/// A session of the `controller_hsm` plugin.
 #[derive(Debug)]
 pub struct Controller {
     nodes: Nodes,
@@ -56,7 +56,7 @@ impl Plugin for Controller {
                 configure("consensus", "node", false),
                 need(Phase::Render, crypto::ROLE, Phase::Provision, "node", false),
             ],
-            // To mount it is enough.
+            // The plugin only mounts the key, so it does not request to read it in any phase.
             takes: vec![SecretRequest {
                 role: crypto::ROLE.to_owned(),
                 item: file::PRIVATE_KEY.to_owned(),
@@ -101,7 +101,7 @@ impl Plugin for Controller {
             "tx_persistence": options.tx_persistence,
             "validator_address": "/mnt/validator_address",
         });
-        // Or its node would not be ready between two blocks.
+        // Raise the health check timeout for long block intervals. Otherwise the node would become unready between blocks.
         let patience = options.block_interval.saturating_mul(2);
         if patience > HEALTHY_SECONDS
             && let Some(section) = section.as_object_mut()
@@ -191,7 +191,7 @@ impl Plugin for Controller {
 }
 
 impl Controller {
-    /// The super admin: the address that the user gives, or the account that was made for the chain.
+    /// Returns the super admin's address: the user's `superAdmin` option, or the account generated for the chain.
     fn admin(&self, at: &CallContext<'_>) -> Result<String, Diagnostics> {
         match StackOptions::of(&self.nodes.topology)?.super_admin {
             Some(named) => Ok(named.trim_start_matches("0x").to_ascii_lowercase()),
@@ -199,7 +199,7 @@ impl Controller {
         }
     }
 
-    /// The addresses by which the nodes vote that were created with the chain.
+    /// Returns the validator addresses of the nodes that were created with the chain.
     fn founders(&self, at: &CallContext<'_>) -> Result<Vec<String>, Diagnostics> {
         let born_ms = self.nodes.chain()?.born_ms;
         let founders = self
@@ -229,7 +229,7 @@ impl Controller {
         Ok(validators)
     }
 
-    /// The family of cryptography, which the accounts of the nodes have.
+    /// Returns the crypto family of the nodes' accounts.
     fn family(&self, at: &CallContext<'_>) -> Result<Family, Diagnostics> {
         let Some(node) = self.nodes.all().next() else {
             return Ok(Family::default());

@@ -6,10 +6,10 @@ use cita_cloud_formats::genesis::Genesis;
 use cita_cloud_formats::v6::family;
 use serde::Deserialize;
 
-/// The hash before block 0 when the user says nothing.
+/// The default `prevhash` of block 0.
 const ZEROS: &str = "0x0000000000000000000000000000000000000000000000000000000000000000";
 
-/// The options of the chain. Defaults are those of `cloud-config`.
+/// The chain's options. The defaults match `cloud-config`.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
@@ -50,7 +50,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// The id of the chain called `name`: 64 hex digits.
+    /// Returns the ID of the chain named `name`, as 64 hex digits.
     pub fn chain_id(&self, name: &str) -> String {
         if self.chain_id == "name" {
             family::chain_id(name)
@@ -59,7 +59,7 @@ impl Options {
         }
     }
 
-    /// The validators of the genesis: those that the user names, or else the `founders`, the nodes that were created with the chain.
+    /// Returns the genesis validators: the `validators` option if set, or else the `founders`, which were created with the chain.
     pub fn validators(&self, founders: Vec<String>) -> Result<Vec<String>, Diagnostics> {
         let Some(text) = &self.validators else {
             return Ok(founders);
@@ -79,19 +79,19 @@ impl Options {
             }
             named.push(address);
         }
-        if !named.iter().any(|it| founders.contains(it)) {
+        if !named.iter().any(|validator| founders.contains(validator)) {
             let message = "none of the validators is a node of this chain; import each node's account with `privateKeyFile`";
             return Err(refuse(message.to_owned()));
         }
         Ok(named)
     }
 
-    /// The hash of the block before the first, as it is written.
+    /// Returns the `prevhash` of block 0 as hex text.
     pub fn prevhash_text(&self) -> &str {
         self.prevhash.as_deref().unwrap_or(ZEROS)
     }
 
-    /// The same as bytes.
+    /// Returns the `prevhash` of block 0 as bytes.
     pub fn prevhash(&self) -> Result<[u8; 32], Diagnostics> {
         let text = self.prevhash_text();
         Genesis::parse_prevhash(text).ok_or_else(|| {

@@ -1,19 +1,21 @@
-//! The probes of the controller, whose own health check says too little.
+//! The controller's readiness and liveness probes. Its built-in health check misses two problems.
 //!
-//! One that fetches old blocks calls itself healthy, and its node takes no part: drains, disruption budgets and the Service for
-//! clients must not count it. One that hears of a peer in its first moments may lock itself up, and calls itself healthy, too:
-//! it follows the others until it has to propose or fetch a block, and only a restart helps.
+//! A controller that is still fetching old blocks reports itself healthy, but drains, disruption budgets and the client Service must
+//! not count it.
+//!
+//! A controller that discovers a peer right after startup may deadlock, and also reports itself healthy. It follows the other nodes
+//! until it must propose or fetch a block, and then needs a restart.
 
 use cita_cloud_service::grpc_call::{call, printable};
 use cita_cloud_service::v6::container::PATIENCE;
 
-/// Name of the script.
+/// The file name of the probe script.
 pub const FILE: &str = "probe.sh";
 
 const SCRIPT: &str = include_str!("probe.sh");
 
-/// The script, for the controller that listens on `port`. A node that hears of no other one may be the only one: with `waits` it
-/// is ready when it has got a block, else at once.
+/// Returns the probe script for a controller that listens on `port`.
+/// A node without known peers may be the only node. With `waits`, it is ready once it has a block; otherwise it is ready immediately.
 pub fn script(port: u16, waits: bool) -> String {
     let request = printable(&request());
     format!(
@@ -57,7 +59,7 @@ mod tests {
         node_net_info: Vec<u8>,
     }
 
-    /// An encoded `NodeStatus`. A peer without a height has not reported its status.
+    /// Encodes a `NodeStatus`. A peer without a height has not reported its status.
     fn status(began: u64, own: u64, peers: &[Option<u64>]) -> Vec<u8> {
         let node = |height: Option<u64>| PeerStatus {
             height: height.unwrap_or(0),
@@ -73,7 +75,7 @@ mod tests {
         status.encode_to_vec()
     }
 
-    /// The frames of an answer: settings, headers, data in several pieces, trailers.
+    /// Encodes the HTTP/2 frames of a response: settings, headers, several data frames, and trailers.
     fn answer(message: &[u8]) -> Vec<u8> {
         let frame = |kind: u8, flags: u8, payload: &[u8]| {
             let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
@@ -87,13 +89,14 @@ mod tests {
         [all, frame(1, 5, &[0x88])].concat()
     }
 
-    /// What a probe complains of when the controller sends these bytes and keeps the connection; nothing when it passes.
+    /// Runs a probe against a server that sends `answer` and keeps the connection open. Returns the probe's error, or `None` if it
+    /// passes.
     fn probe(what: &str, is_healthy: bool, waits: bool, answer: Vec<u8>) -> Option<String> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let text = script(listener.local_addr().unwrap().port(), waits);
         std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
-            // As the real one, it takes only a request that comes in one piece.
+            // Like the real controller, accept only a request that arrives in a single read.
             let mut piece = [0; 4096];
             let length = stream.read(&mut piece).unwrap();
             assert_eq!(piece[..length], request());
@@ -113,7 +116,7 @@ mod tests {
         (!ran.status.success()).then(|| String::from_utf8(ran.stderr).unwrap())
     }
 
-    /// What keeps a node with this status from being ready.
+    /// Returns the reason why a node with this status is not ready, if any.
     fn complaint(is_healthy: bool, status: &[u8]) -> Option<String> {
         probe("ready", is_healthy, true, answer(status))
     }

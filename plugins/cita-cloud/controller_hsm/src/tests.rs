@@ -1,4 +1,4 @@
-//! The genesis of both families and both kinds of validators, as `cloud-config` writes it.
+//! Checks that the genesis matches `cloud-config`'s output for both crypto families and both validator address types.
 
 use super::*;
 use chain_plugin_sdk::serde_json::from_str;
@@ -23,7 +23,7 @@ fn controller(stack_options: &Value) -> Controller {
     Controller::open(topology).unwrap()
 }
 
-/// A node and a super admin with the keys of the vectors.
+/// Returns a host with a node and a super admin whose keys come from the test vectors.
 fn host(family: &str, overlord: bool) -> TestHost {
     let all = vectors("identity");
     let case = |name: &str| all.iter().find(|case| case["name"] == name).unwrap();
@@ -138,7 +138,7 @@ fn it_mounts_the_account_and_has_the_genesis_appended() {
         let binding = rendered
             .bindings
             .iter()
-            .find(|it| it.target == target)
+            .find(|candidate| candidate.target == target)
             .unwrap();
         assert_eq!(
             binding.source,
@@ -195,7 +195,7 @@ fn the_published_image_is_warned_of_with_accounts_of_eth() {
             .unwrap()
             .notes
             .into_iter()
-            .filter_map(|it| it.hint)
+            .filter_map(|note| note.hint)
             .collect()
     };
     let published = "m.example/citacloud/controller_hsm:v6.7.3";

@@ -1,13 +1,13 @@
-//! Who can change the settings of a chain of v4.0.0: everybody who reaches its RPC.
+//! Warns that anyone who can reach the RPC of a v4.0.0 chain can change its settings.
 //!
-//! This controller checks that a change is signed, and never by whom. The original's users expect the RPC at a node port, so
-//! that stays the default, and whoever creates a chain is told.
+//! This controller checks that a change is signed, but not who signed it. Users of `runner_k8s` expect the RPC on a `NodePort`, so that
+//! remains the default, and creating a chain prints a warning.
 
 use chain_plugin_sdk::serde_json::{self, Value};
 use chain_plugin_sdk::{Diagnostic, Severity, warning};
 use cita_cloud_service::Nodes;
 
-/// One line about who that is, and how to keep the others out; none when only pods of the chain's namespace reach it.
+/// Returns a note that says who can reach the RPC and how to restrict access, or `None` if `clientsFrom` already restricts it.
 pub fn note(nodes: &Nodes) -> Option<Diagnostic> {
     let read = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
     let topology = read(&nodes.topology.extra);

@@ -1,8 +1,9 @@
-//! `controller_poc` of CITA-Cloud v4.0.0, and `controller` of v5.0.0: the chain itself, its genesis and its RPC.
+//! The controller plugin for CITA-Cloud v4.0.0 (`controller_poc`) and v5.0.0 (`controller`), which manages the chain, genesis and RPC.
 //!
-//! Configures `genesis.toml` and `init_sys_config.toml` once for the chain. Its container starts when all others
-//! listen, and is restarted with any of them: it registers only once, never retries the executor, and permanently stores a
-//! wrong state root if the executor is down when a block becomes final.
+//! The plugin generates `genesis.toml` and `init_sys_config.toml` once per chain.
+//!
+//! The controller starts after all other services listen, and restarts when any of them does. It needs this because it registers only
+//! once, never retries the executor, and permanently stores a wrong state root if the executor is down when a block is finalized.
 
 mod access;
 mod named_validators;
@@ -29,17 +30,17 @@ use crate::options::Options;
 
 const SERVICE: Service = Service::Controller;
 
-/// It changed its name.
+/// The default images. The repository was renamed in v5.0.0.
 const IMAGES: Images = Images {
     container: "controller",
     v4: "citacloud/controller_poc:v4.0.0",
     v5: "citacloud/controller:v5.0.0",
 };
 
-/// Folders that the controller lists when it starts; it ends when one of the first three is missing.
+/// The folders that the controller needs at startup. It exits if any of the first three is missing.
 const FOLDERS: [&str; 5] = ["blocks", "proposals", "txs", "tx_infos", "logs"];
 
-/// The plugin.
+/// A session of the `controller_poc` plugin.
 #[derive(Debug)]
 pub struct Controller {
     nodes: Nodes,
@@ -97,7 +98,7 @@ impl Plugin for Controller {
     }
 
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
-        // Refuses options with which the chain would never make a block, before any key is made.
+        // Validate the options before any key is generated, to reject settings with which the chain would never produce a block.
         Options::of(at)?;
         let grpc_port = SERVICE.grpc_port();
         Ok(facts::provisioned(&Grpc { grpc_port }))
@@ -137,7 +138,7 @@ impl Plugin for Controller {
             ],
             facts: facts::text(&facts),
             fingerprint: Some(genesis_hash),
-            // Later controllers check who signs.
+            // Only v4.0.0 needs the note, because later controllers verify the signer.
             notes: match release {
                 Release::V4 => access::note(&self.nodes).into_iter().collect(),
                 Release::V5 => Vec::new(),
@@ -192,7 +193,7 @@ impl Plugin for Controller {
 }
 
 impl Controller {
-    /// The super admin: the address that the user gives, or the account that was made for the chain.
+    /// Returns the super admin's address: the user's `superAdmin` option, or the account generated for the chain.
     fn admin(&self, at: &CallContext<'_>) -> Result<Address, Diagnostics> {
         match StackOptions::of(&self.nodes.topology)?.super_admin {
             Some(named) => address(&named, "super admin"),
@@ -203,7 +204,7 @@ impl Controller {
         }
     }
 
-    /// Those that the user names, or the addresses of the nodes that were created with the chain. Later nodes have no vote.
+    /// Returns the genesis validators: the `authorities` option if set, or else the nodes that were created with the chain.
     fn validators(&self, at: &CallContext<'_>) -> Result<Vec<Address>, Diagnostics> {
         if let Some(named) = Authorities::of(&self.nodes.topology)? {
             return named_validators::checked(at, &self.nodes, &named);

@@ -1,4 +1,4 @@
-//! Validators that the user names, of several parties that found a chain together.
+//! Validates the `authorities` option, with which several parties found a chain together.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, error};
 use cita_cloud_formats::address::Address;
@@ -6,8 +6,8 @@ use cita_cloud_service::{Authorities, KmsFacts, Nodes};
 
 use crate::options::Options;
 
-/// The validators in the order of the list. At least one of them is a node of this party: else its accounts are not those that
-/// the list was made of, and the others would wait for them.
+/// Returns the listed validators in order. Fails unless at least one is a node of this party.
+/// Otherwise this party has the wrong accounts, and the other parties would wait for the listed validators forever.
 pub fn checked(
     at: &CallContext<'_>,
     nodes: &Nodes,

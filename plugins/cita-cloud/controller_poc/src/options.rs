@@ -35,7 +35,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// The options of this call; those that would keep the chain at height 0 are refused.
+    /// Parses the options of the current call. Rejects a block delay that would keep the chain at height 0.
     pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         let options: Self = at.options()?;
         check_block_delay_number(options.block_delay_number).map_err(|fault| {
@@ -47,7 +47,7 @@ impl Options {
         Ok(options)
     }
 
-    /// The id of the chain called `name`.
+    /// Returns the ID of the chain named `name`.
     pub fn chain_id(&self, name: &str) -> Result<ChainId, Diagnostics> {
         match self.chain_id.as_str() {
             "seed" => Ok(ChainId::SEED),
@@ -58,7 +58,7 @@ impl Options {
         }
     }
 
-    /// The hash of the block before the first.
+    /// Returns the `prevhash` of block 0.
     pub fn prevhash(&self) -> Result<[u8; 32], Diagnostics> {
         match &self.prevhash {
             None => Ok([0; 32]),

@@ -1,4 +1,4 @@
-//! The golden genesis and configuration, who votes, and what would keep a chain at height 0.
+//! Tests the genesis and configuration against golden files, the validator list, and options that would halt the chain.
 
 use super::*;
 use chain_plugin_sdk::serde_json::{Value, from_str, json};
@@ -7,7 +7,7 @@ use cita_cloud_service::fixture;
 
 const VECTORS: &str = include_str!("../../../../tests/fixtures/cita-cloud/vectors.json");
 
-/// 2021-04-16.
+/// The creation time of test chains: 2021-04-16.
 const BORN: u64 = 1_618_560_000_000;
 
 fn subject(id: &str, kind: &str, ordinal: u32, born_ms: u64) -> Subject {
@@ -19,7 +19,7 @@ fn subject(id: &str, kind: &str, ordinal: u32, born_ms: u64) -> Subject {
     }
 }
 
-/// A chain of three, and a node that came later and stands first in the list.
+/// Opens a session for a chain with three founders, plus a later node that comes first in the topology.
 fn controller(stack_options: &Value) -> Controller {
     controller_of("v4.0.0", stack_options)
 }
@@ -55,7 +55,7 @@ fn golden(file: &str) -> String {
     text.replace("<now in ms>", &BORN.to_string())
 }
 
-/// The golden addresses: of the nodes, then of the admin.
+/// Returns the addresses in the golden file: first the nodes, then the admin.
 fn addresses() -> Vec<String> {
     let text = golden("init_sys_config.toml");
     let quoted: Vec<&str> = text.split('"').skip(1).step_by(2).collect();
@@ -107,7 +107,7 @@ fn file(configured: &Configured, name: &str) -> String {
 fn golden_genesis_and_system_configuration() {
     let configured = configure(&json!({}), &Value::Null).unwrap();
     assert_eq!(file(&configured, "genesis.toml"), golden("genesis.toml"));
-    // Also: validators in node order, without the one that came later.
+    // This also checks that the validators are in node order and exclude the later node.
     assert_eq!(
         file(&configured, "init_sys_config.toml"),
         golden("init_sys_config.toml")
@@ -203,7 +203,7 @@ fn it_starts_last_and_binds_what_the_kms_and_the_chain_made() {
     }
 }
 
-/// Otherwise it stores wrong state roots, and the chain stops without a word.
+/// Checks that the controller starts last. Otherwise it stores wrong state roots, and the chain silently halts.
 fn starts_last(release: Release) {
     let host = host();
     let rendered = controller_of(release.name(), &Value::Null)
@@ -235,7 +235,7 @@ fn starts_last(release: Release) {
         let binding = rendered
             .bindings
             .iter()
-            .find(|it| it.target == target)
+            .find(|candidate| candidate.target == target)
             .unwrap();
         let Source::File(of) = &binding.source else {
             panic!("a volume")
@@ -260,7 +260,10 @@ fn who_creates_a_chain_is_told_in_one_line_who_can_change_it_and_how_to_close_it
         let host = host();
         let configured = controller.configure(&host.at(&call("chain", &json!({}))));
         let notes = configured.unwrap().notes;
-        notes.into_iter().map(|it| it.message).collect::<Vec<_>>()
+        notes
+            .into_iter()
+            .map(|note| note.message)
+            .collect::<Vec<_>>()
     };
     let outside = told(&json!({"type": "NodePort", "base": 30004}), &json!({}));
     assert_eq!(outside.len(), 1);

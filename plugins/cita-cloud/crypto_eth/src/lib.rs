@@ -1,7 +1,7 @@
-//! `crypto_eth` of CITA-Cloud 6.7: the secp256k1 accounts of nodes and of the super admin.
+//! The `crypto_eth` plugin for CITA-Cloud 6.7, which provides secp256k1 accounts for the nodes and the super admin.
 //!
-//! Controller and executor must be built for them. The published ones are built for `sm`, so their images have to be named by the
-//! user.
+//! The controller and executor must be built for this family. The published images are built for `sm`, so the user must set custom
+//! images.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
@@ -12,7 +12,7 @@ use cita_cloud_formats::v6::{Account, Family};
 use cita_cloud_service::admin::AdminOperation;
 use cita_cloud_service::{kms, v6::crypto};
 
-/// The plugin.
+/// A session of the `crypto_eth` plugin.
 #[derive(Debug)]
 pub struct Crypto;
 
@@ -25,7 +25,7 @@ impl Plugin for Crypto {
     }
 
     fn warm() {
-        // The first key of a curve computes its table of base points.
+        // Deriving the first key precomputes the curve's base point table.
         std::hint::black_box(Account::eth(&[1; 32])).ok();
     }
 
@@ -38,7 +38,7 @@ impl Plugin for Crypto {
     }
 }
 
-/// A change that the super admin signs.
+/// A running operation, such as a change that the super admin signs.
 #[derive(Debug)]
 pub struct Operation(AdminOperation);
 
@@ -66,7 +66,7 @@ mod tests {
     fn an_account_is_born_once_with_the_address_of_the_vectors() {
         let vectors: Value = from_str(VECTORS).unwrap();
         let cases = vectors["identity"]["cases"].as_array().unwrap();
-        // The first bytes that the test's host gives.
+        // This case's key equals the first bytes of the test host's entropy.
         let case = cases
             .iter()
             .find(|case| case["name"] == "counting")

@@ -1,6 +1,6 @@
-//! `crypto_sm` of CITA-Cloud 6.7: the SM2 accounts of nodes and of the super admin.
+//! The `crypto_sm` plugin for CITA-Cloud 6.7, which provides SM2 accounts for the nodes and the super admin.
 //!
-//! Its services have this family inside when they are built without any feature.
+//! The services use this crypto family when they are built with default features.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
@@ -11,7 +11,7 @@ use cita_cloud_formats::v6::{Account, Family};
 use cita_cloud_service::admin::AdminOperation;
 use cita_cloud_service::{kms, v6::crypto};
 
-/// The plugin.
+/// A session of the `crypto_sm` plugin.
 #[derive(Debug)]
 pub struct Crypto;
 
@@ -24,7 +24,7 @@ impl Plugin for Crypto {
     }
 
     fn warm() {
-        // The first key of a curve computes its table of base points.
+        // Deriving the first key precomputes the curve's base point table.
         std::hint::black_box(Account::sm(&[1; 32])).ok();
     }
 
@@ -37,7 +37,7 @@ impl Plugin for Crypto {
     }
 }
 
-/// A change that the super admin signs.
+/// A running operation, such as a change that the super admin signs.
 #[derive(Debug)]
 pub struct Operation(AdminOperation);
 
@@ -65,7 +65,7 @@ mod tests {
     fn an_account_is_born_once_with_the_address_of_the_vectors() {
         let vectors: Value = from_str(VECTORS).unwrap();
         let cases = vectors["identity"]["cases"].as_array().unwrap();
-        // The first bytes that the test's host gives.
+        // This case's key equals the first bytes of the test host's entropy.
         let case = cases
             .iter()
             .find(|case| case["name"] == "counting")

@@ -1,4 +1,4 @@
-//! `executor_chaincode` for CITA-Cloud v4.0.0: runs chaincode of Hyperledger Fabric.
+//! The `executor_chaincode` plugin for CITA-Cloud v4.0.0, which runs Hyperledger Fabric chaincode.
 //!
 //! A chaincode is a program that registers with the executor of each node on port 7052. The executor listens only on the loopback
 //! interface, and the storage rejects its state root of 33 bytes. An nginx container in front of the executor corrects both.
@@ -19,7 +19,7 @@ const SERVICE: Service = Service::Executor;
 
 /// The name of the adapter's container and image.
 const ADAPTER: &str = "executor-adapter";
-/// The name of the executor for `run.sh`. The adapter takes the usual name, so that the controller waits for both.
+/// The name of the executor for `run.sh`. The adapter takes the name `executor`, so that the controller waits for both.
 const PROGRAM: &str = "executor-program";
 /// The executor's port behind the adapter. The executor derives its chaincode port, 7152, from this port.
 const INNER_PORT: u16 = 51002;
@@ -37,11 +37,11 @@ struct Options {
     adapter: bool,
 }
 
-/// The plugin.
+/// A session of the `executor_chaincode` plugin.
 #[derive(Debug)]
 pub struct Executor;
 
-/// The stack makes a Service of them, and knows their places in the block of node ports by these names.
+/// Returns the executor's ports. The stack exposes them in a Service, and uses their names to assign `NodePorts`.
 fn ports() -> Vec<Port> {
     vec![
         container::grpc(SERVICE, "call", "clients", "rpc"),
@@ -98,7 +98,7 @@ impl Plugin for Executor {
     }
 }
 
-/// The executor's probes connect to the adapter's port.
+/// Adds the adapter container. The executor's probes connect to the adapter's port.
 fn add_adapter(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuilder {
     let nginx = ["nginx", "-e", "stderr", "-c", "/etc/adapter/nginx.conf"];
     let builder = builder.container(&json!({
@@ -131,7 +131,9 @@ mod tests {
         let pods = pods.map(|fragment| from_str::<Value>(&fragment.body).unwrap());
         let lists = pods.filter_map(|pod| pod["spec"]["containers"].as_array().cloned());
         let containers = lists.flatten();
-        containers.filter(|it| it["command"].is_array()).collect()
+        containers
+            .filter(|container| container["command"].is_array())
+            .collect()
     }
 
     fn command(container: &Value) -> String {

@@ -1,5 +1,5 @@
-//! The database of the chaincode's state: a container in the node's pod that listens on the loopback interface, with its data in
-//! `state-data/` of the node's folder.
+//! The chaincode's state database. It runs as a container in the node's pod, listens only on loopback, and stores its data in
+//! `state-data/` in the node's folder.
 
 use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::serde_json::{Value, json};
@@ -11,24 +11,24 @@ use serde::Deserialize;
 /// The name of the container and of its image.
 pub const CONTAINER: &str = "couchdb";
 
-/// The image.
+/// The default image.
 pub const IMAGE: &str = "couchdb:3.4.3";
 
-/// Where it listens.
+/// The port on which the database listens.
 pub const PORT: u16 = 5984;
 
-/// Kept about a node: the password of the administrator, a secret.
+/// The secret item with the administrator's password, stored per node.
 pub const PASSWORD: &str = "couchdb_password";
-/// Kept about a node: the administrator's name. Later runs can read it, so it also tells that the password is there.
+/// The public item with the administrator's name. Later runs can read it, so it also records that the password exists.
 pub const USER: &str = "couchdb_user";
 
-/// The folder of its data, in the node's.
+/// The data folder, relative to the node's folder.
 const FOLDER: &str = "state-data";
 
-/// Settings that go before those of the image.
+/// The file with settings that override the image's defaults.
 const CONFIG: &str = "couchdb.ini";
 
-/// One node, on the loopback interface; the system databases are made at the first start.
+/// Configures a single-node server on loopback, which creates its system databases at first start.
 const CONFIG_TEXT: &str = "[couchdb]
 single_node = true
 
@@ -53,7 +53,7 @@ pub struct Options {
     state_db_password: Option<String>,
 }
 
-/// What is kept about a new node; nothing for one that has it.
+/// Returns the credentials to store for a new node, or no items if the node already has them.
 pub fn kept(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
     if at.kept_text(USER).is_some() {
         return Ok(Vec::new());
@@ -73,7 +73,7 @@ pub fn kept(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
     ])
 }
 
-/// It becomes a line of an ini file.
+/// Checks that a password is safe to write to an INI file.
 fn checked(password: &str) -> Result<String, Diagnostics> {
     let fine = |c: char| c.is_ascii_graphic() && c != ';';
     if password.is_empty() || !password.chars().all(fine) {
@@ -83,7 +83,7 @@ fn checked(password: &str) -> Result<String, Diagnostics> {
     Ok(password.to_owned())
 }
 
-/// Gives a container the name and the password of the administrator.
+/// Passes the administrator's name and password to a container as environment variables.
 pub fn credentials(
     builder: RenderedBuilder,
     at: &CallContext<'_>,
@@ -96,9 +96,9 @@ pub fn credentials(
     )
 }
 
-/// The container and what is bound into it.
+/// Adds the database container and its bindings.
 pub fn rendered(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuilder {
-    // The entry point of the image writes the administrator into its configuration.
+    // The image's entrypoint writes the administrator's credentials to the configuration.
     let run = Run::new(
         CONTAINER,
         &["/docker-entrypoint.sh", "/opt/couchdb/bin/couchdb"],
@@ -131,7 +131,7 @@ pub fn rendered(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuild
     run::bind_script(credentials(builder, at, CONTAINER), CONTAINER)
 }
 
-/// Asks with the `curl` of the image, since the kubelet does not reach the loopback interface of the pod.
+/// Returns a probe that uses the image's `curl`, because the kubelet cannot reach the pod's loopback interface.
 fn probe(period: u32, failures: u32) -> Value {
     let url = format!("http://127.0.0.1:{PORT}/_up");
     let command = ["curl", "-sS", "-f", "-o", "/dev/null", "-m", "4", &url];

@@ -1,7 +1,7 @@
-//! `executor_chaincode_ext` for CITA-Cloud v4.0.0 and v5.0.0: chaincode of Hyperledger Fabric, with its state in `CouchDB`.
+//! The `executor_chaincode_ext` plugin for CITA-Cloud v4.0.0 and v5.0.0, which runs Fabric chaincode with its state in `CouchDB`.
 //!
-//! The program is closed source: whoever has its image names it. It was only ever started by CITA-Cloud's own tool, whose
-//! command, ports and second container are here.
+//! The executor is closed source, so the user must provide its image. The command, ports and database container come from CITA-Cloud's
+//! own deployment tool, which is the only known way to run it.
 
 mod couchdb;
 
@@ -16,11 +16,11 @@ use plugin_pods::descriptor::kept_by_node;
 
 const SERVICE: Service = Service::Executor;
 
-/// The plugin.
+/// A session of the `executor_chaincode_ext` plugin.
 #[derive(Debug)]
 pub struct Executor;
 
-/// The stack makes a Service of them, and knows their places in the block of node ports by these names.
+/// Returns the executor's ports. The stack exposes them in a Service, and uses their names to assign `NodePorts`.
 fn ports() -> Vec<Port> {
     vec![
         container::grpc(SERVICE, "call", "clients", "rpc"),
@@ -71,7 +71,7 @@ impl Plugin for Executor {
 
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let name = SERVICE.name();
-        // Kubernetes puts the variables in.
+        // Kubernetes expands the `$(...)` variables.
         let command = [
             "executor",
             "run",
@@ -116,7 +116,7 @@ mod tests {
             .collect();
         let names: Vec<&str> = containers
             .iter()
-            .map(|it| it["name"].as_str().unwrap())
+            .map(|container| container["name"].as_str().unwrap())
             .collect();
         assert_eq!(names, ["executor", "couchdb"]);
         assert_eq!(containers[1]["image"], "couchdb:3");
@@ -126,8 +126,10 @@ mod tests {
         let variables = rendered
             .bindings
             .iter()
-            .filter(|it| it.target == Target::Env("COUCHDB_PASSWORD".to_owned()));
-        let of: Vec<&str> = variables.map(|it| it.container.as_str()).collect();
+            .filter(|binding| binding.target == Target::Env("COUCHDB_PASSWORD".to_owned()));
+        let of: Vec<&str> = variables
+            .map(|binding| binding.container.as_str())
+            .collect();
         assert_eq!(of, ["executor", "couchdb"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The same for release 6.7: it reads `config.toml`, and listens where that says.
+//! `executor_evm` for release 6.7, which reads its port and other settings from `config.toml`.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Need, Phase};
 use chain_plugin_sdk::serde_json::json;
@@ -13,7 +13,7 @@ use crate::{SERVICE, port};
 /// The plugin for release 6.7.
 #[derive(Debug)]
 pub struct Executor {
-    /// Id of the node with which what holds for all is said.
+    /// The ID of the first node. Chain-wide warnings are reported only for this node.
     first: Option<String>,
 }
 
@@ -32,7 +32,10 @@ impl Plugin for Executor {
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
-        let first = Nodes::new(topology).own().next().map(|it| it.id.clone());
+        let first = Nodes::new(topology)
+            .own()
+            .next()
+            .map(|node| node.id.clone());
         Ok(Self { first })
     }
 
@@ -52,7 +55,7 @@ impl Plugin for Executor {
         let container = ServiceContainer::new(SERVICE, &command, vec![port()]);
         let mut rendered = container.rendered(at).build();
         if self.first.as_ref() == Some(&at.call.subject) {
-            // It hashes each header itself, and ends when the controller's hash is another.
+            // The executor hashes each block header itself, and exits if the controller's hash differs.
             let features = "secp256k1,sha3hash,hashlib-keccak";
             rendered
                 .notes

@@ -1,8 +1,8 @@
-//! `executor_evm` for CITA-Cloud v4.0.0: the EVM, with its state in `data/` of the node's folder.
+//! The `executor_evm` plugin for CITA-Cloud v4.0.0. The EVM stores its state in `data/` in the node's folder.
 //!
-//! It has no image of its own generation: the first tag is v5.0.0, whose predecessor of April 2021 was only ever
-//! `latest`. Both take the same command, ignore `-p`, and listen on 0.0.0.0:50002. They differ in their logs: v5.0.0
-//! reads `executor-log4rs.yaml`, the older one writes `logs/citacloud-executor.log` unless told `--stdout`.
+//! No v4.0.0 image exists. The first tag is v5.0.0, and the April 2021 build was published only as `latest`. Both builds take the same
+//! command, ignore `-p`, and listen on 0.0.0.0:50002. They differ in logging: v5.0.0 reads `executor-log4rs.yaml`, while the older
+//! build writes to `logs/citacloud-executor.log` unless it gets `--stdout`.
 
 mod current;
 
@@ -20,10 +20,10 @@ use serde::{Deserialize, Serialize};
 
 const SERVICE: Service = Service::Executor;
 
-/// The folder of the virtual machine's state, which `RocksDB` creates files in.
+/// The folder in which `RocksDB` stores the EVM state.
 const STATE: &str = "data";
 
-/// The plugin.
+/// A session of the plugin for releases before 6.7.
 #[derive(Debug)]
 pub struct Executor;
 

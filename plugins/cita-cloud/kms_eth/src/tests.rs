@@ -1,4 +1,4 @@
-//! The address of the vectors, and a database that only a kms of this family opens.
+//! Checks the address against the test vectors, and that only an `eth` KMS can open the database.
 
 use super::*;
 use chain_plugin_sdk::TestHost;
@@ -13,19 +13,22 @@ fn its_account_has_the_address_of_the_vectors_and_is_opened_by_its_own_family() 
     let topology = TestHost::topology(&[("chain", "chain"), ("node", "node/node0")]);
     let kms = Kms::open(topology).unwrap();
     let host = TestHost::new();
-    // With a password of its own the first bytes of the test's host are the key.
+    // With an explicit password, the key is the first bytes of the test host's entropy.
     let call = TestHost::call("node/node0", "kms", &json!({"password": "own"}), &[]);
     let born = kms.provision(&host.at(&call)).unwrap();
     let facts: Value = from_str(&born.facts).unwrap();
     let vectors: Value = from_str(VECTORS).unwrap();
     let cases = vectors["identity"]["cases"].as_array().unwrap();
-    let case = cases.iter().find(|it| it["name"] == "counting").unwrap();
+    let case = cases
+        .iter()
+        .find(|entry| entry["name"] == "counting")
+        .unwrap();
     let address = case["eth"]["address"].as_str().unwrap();
     let expected = format!("0x{}", address.trim_start_matches("0x"));
     assert_eq!(facts["address"], expected);
 
     let password = Password::parse("own").unwrap();
-    let database = born.keep.iter().find(|it| it.name == "kms.db").unwrap();
+    let database = born.keep.iter().find(|item| item.name == "kms.db").unwrap();
     let open = |family| kms_db::open(&database.bytes, family, &password, Generation::V4, 1);
     assert!(open(Family::Eth).is_ok());
     let refused = KmsDbError::Family("eth".to_owned(), Family::Sm);

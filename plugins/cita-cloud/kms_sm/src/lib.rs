@@ -1,6 +1,6 @@
-//! `kms_sm` of CITA-Cloud v4.0.0 and v5.0.0: the SM2 account of a node.
+//! The `kms_sm` plugin for CITA-Cloud v4.0.0 and v5.0.0, which provides a node's SM2 account.
 //!
-//! What it does is in `cita_cloud_service::kms`, which both kms share.
+//! The implementation is in `cita_cloud_service::kms`, which both KMS plugins share.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
@@ -24,7 +24,7 @@ static KIND: Kind = Kind {
     },
 };
 
-/// The plugin.
+/// A session of the `kms_sm` plugin.
 #[derive(Debug)]
 pub struct Kms(kms::Kms);
 
@@ -34,7 +34,7 @@ impl Plugin for Kms {
     }
 
     fn warm() {
-        // The first key of a curve computes its table of base points.
+        // Deriving the first key precomputes the curve's base point table.
         std::hint::black_box(public_key(KIND.family, &[1; 32]));
     }
 
@@ -51,7 +51,7 @@ impl Plugin for Kms {
     }
 }
 
-/// A change that the super admin signs.
+/// A running operation, such as a change that the super admin signs.
 #[derive(Debug)]
 pub struct Operation(AdminOperation);
 

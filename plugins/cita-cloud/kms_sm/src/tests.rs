@@ -1,4 +1,4 @@
-//! A `kms.db` that `SQLite` reads and the password opens; passwords that would not do.
+//! Checks that `SQLite` can read `kms.db`, that the password decrypts it, and that invalid passwords are rejected.
 
 use super::*;
 use chain_plugin_sdk::serde_json::{Value, from_str, json};
@@ -79,7 +79,7 @@ fn what_is_secret_is_marked_so_and_files_have_no_newline() {
     let secret: Vec<(&str, bool)> = born
         .keep
         .iter()
-        .map(|it| (it.name.as_str(), it.secret))
+        .map(|stored| (stored.name.as_str(), stored.secret))
         .collect();
     assert_eq!(
         secret,
@@ -172,7 +172,7 @@ fn the_database_is_copied_once_and_the_password_is_mounted() {
         let binding = rendered
             .bindings
             .iter()
-            .find(|it| it.target == target)
+            .find(|candidate| candidate.target == target)
             .unwrap();
         let Source::File(of) = &binding.source else {
             panic!("a volume")
@@ -215,12 +215,12 @@ fn each_release_opens_its_own_databases_and_only_the_later_one_keeps_the_admins_
         let open = |generation| kms_db::open(database, Family::Sm, &password, generation, 1);
         let private = open(own).unwrap();
         assert_eq!(open(other).unwrap_err(), kms_db::KmsDbError::Generation);
-        let key = born.keep.iter().find(|it| it.name == ADMIN_KEY);
+        let key = born.keep.iter().find(|stored| stored.name == ADMIN_KEY);
         let expected = (release == "v5.0.0").then(|| {
             let digits = private.iter().map(|byte| format!("{byte:02x}"));
             digits.collect::<String>().into_bytes()
         });
-        assert_eq!(key.map(|it| it.bytes.clone()), expected);
+        assert_eq!(key.map(|stored| stored.bytes.clone()), expected);
     }
 }
 

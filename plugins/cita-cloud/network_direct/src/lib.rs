@@ -1,7 +1,7 @@
-//! `network_direct` of CITA-Cloud v5.0.0: messages between the nodes over plain TCP, for networks that are private already.
+//! The `network_direct` plugin for CITA-Cloud v5.0.0, which connects nodes over plain TCP. Use it only on private networks.
 //!
-//! It reads the file of `network_p2p` and is started in the same way, but has no key. It resolves the names of its peers once,
-//! when it starts, and exits when one does not resolve.
+//! The service has the same configuration file and command as `network_p2p`, but no key. It resolves its peers' names once at startup,
+//! and exits if a name does not resolve.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::{
@@ -18,7 +18,7 @@ const NAME: &str = "network_direct";
 
 const SERVICE: Service = Service::Network;
 
-/// The plugin.
+/// A session of the `network_direct` plugin.
 #[derive(Debug)]
 pub struct Network {
     peers: Peers,

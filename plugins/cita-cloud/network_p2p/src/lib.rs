@@ -1,8 +1,8 @@
-//! `network_p2p` of CITA-Cloud v4.0.0 and v5.0.0: messages between the nodes, in sessions that are encrypted by a key per node.
+//! The `network_p2p` plugin for CITA-Cloud v4.0.0 and v5.0.0, which connects nodes over encrypted sessions, with one key per node.
 //!
-//! Peers are the Services of all other nodes. The service resolves their names once, when it starts, and exits when one does
-//! not resolve. A new node changes the list of every other one, which takes effect at their next start; until then the new
-//! node dials the old ones, and a session works in both directions.
+//! A node's peers are the Services of all other nodes. The service resolves their names once at startup, and exits if a name does not
+//! resolve. Existing nodes see a new node in their peer list only after their next start. Until then the new node dials them, which is
+//! enough because sessions are bidirectional.
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Port};
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
@@ -30,13 +30,13 @@ const IMAGES: Images = Images {
     v5: "citacloud/network_p2p:v5.0.0",
 };
 
-/// The secret key of a node's sessions.
+/// The secret item with a node's session key.
 const KEY: &str = "network-key";
 
-/// Its public half. Public items can be read on later runs, so this one also tells that the key exists.
+/// The public item with the matching public key. Later runs can read it, so it also records that the key exists.
 const PUBLIC_KEY: &str = "network-public-key";
 
-/// The plugin.
+/// A session of the `network_p2p` plugin.
 #[derive(Debug)]
 pub struct Network {
     peers: Peers,
@@ -82,7 +82,7 @@ impl Plugin for Network {
     }
 
     fn warm() {
-        // The first key of a curve computes its table of base points.
+        // Deriving the first key precomputes the curve's base point table.
         let key = NetworkKey::generate(&mut |length| vec![1; length as usize]);
         std::hint::black_box(key.map(|key| key.public_key())).ok();
     }
@@ -153,7 +153,7 @@ struct Options {
     key: Option<String>,
 }
 
-/// Makes a key, or takes that of the user. Returns the items to keep, and its public half.
+/// Generates a key, or imports the user's key. Returns the items to store and the public key.
 fn create_key(at: &CallContext<'_>) -> Result<(Vec<Item>, String), Diagnostics> {
     let options: Options = at.options()?;
     let key = match options.key {

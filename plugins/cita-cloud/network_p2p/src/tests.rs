@@ -1,4 +1,4 @@
-//! The golden peer lists, and a key that is born once.
+//! Checks the peer lists against golden files, and that a key is generated only once.
 
 use super::*;
 use chain_plugin_sdk::serde_json::{Value, from_str, json};
@@ -58,7 +58,7 @@ fn config(rendered: &Rendered) -> &str {
 fn bound<'a>(rendered: &'a Rendered, path: &str) -> &'a Binding {
     let target = Target::Path(path.to_owned());
     let mut all = rendered.bindings.iter();
-    all.find(|it| it.target == target).unwrap()
+    all.find(|binding| binding.target == target).unwrap()
 }
 
 #[test]

@@ -27,13 +27,13 @@ pub const RENEW: &str = "cert-renew";
 
 const DAY_SECONDS: i64 = 86_400;
 
-/// Days before its expiry from which a certificate causes a warning.
+/// How many days before its expiry a certificate starts to cause a warning.
 const WARNING_DAYS: i64 = 30;
 
 /// Milliseconds that one renewal may take, including the restart of the node.
 const RENEW_TIMEOUT_MS: u32 = 30 * 60 * 1000;
 
-/// The entries of the descriptor. A certificate is stored together with its key, so both operations read that secret.
+/// Returns the operations for the descriptor. A certificate is stored with its key, so both operations read that secret.
 pub fn operations() -> Vec<descriptor::Operation> {
     let check = descriptor::Operation {
         name: CHECK.to_owned(),
@@ -109,7 +109,7 @@ impl Operate for Operation {
     }
 }
 
-/// Seconds until a node's certificate expires; negative afterward. `None` if the certificate cannot be read.
+/// Returns the seconds until a node's certificate expires (negative if it has expired), or `None` if it cannot be read.
 fn seconds_left(host: &dyn Host, node: &Subject, now: i64) -> Option<i64> {
     let bytes = host.kept(&reference(SERVICE.name(), &node.id, tls::TLS))?;
     let table = DeTable::parse(std::str::from_utf8(&bytes).ok()?).ok()?;

@@ -1,7 +1,7 @@
-//! `network_zenoh` of CITA-Cloud 6.7: messages between the nodes over QUIC, with certificates of the chain's own authority.
+//! The `network_zenoh` plugin for CITA-Cloud 6.7, which connects nodes over QUIC with certificates from the chain's own CA.
 //!
-//! A node dials the others by the names of their Services, and their certificates must bear these names. The list of peers is
-//! one file for the whole chain, which the service rereads every minute: a new node restarts no other one.
+//! Nodes dial each other by Service name, so their certificates must contain those names. The whole chain shares one peer list, which
+//! the service rereads every minute, so adding a node restarts no other node.
 
 mod expiry;
 mod own;
@@ -28,16 +28,16 @@ pub use crate::expiry::Operation;
 
 const SERVICE: Service = Service::Network;
 
-/// Its section of `config.toml`.
+/// The service's section in `config.toml`.
 const SECTION: &str = "network_zenoh";
 
-/// What its section has in common for all nodes: the chain's id, and every node as a peer.
+/// The file with the settings that all nodes share: the chain ID and the peer list.
 const PEERS: &str = "peers.toml";
 
-/// Name of the port between nodes, in endpoints.
+/// The endpoint name of the peer-to-peer port.
 const P2P: &str = "network";
 
-/// The plugin.
+/// A session of the `network_zenoh` plugin.
 #[derive(Debug)]
 pub struct Network {
     nodes: Nodes,
@@ -128,7 +128,7 @@ impl Plugin for Network {
             });
         }
         let node = self.nodes.subject(&at.call.subject)?;
-        let module = |it: Service| json!({"hostname": "localhost", "module_name": it.name(), "port": it.grpc_port()});
+        let module = |service: Service| json!({"hostname": "localhost", "module_name": service.name(), "port": service.grpc_port()});
         let section = json!({
             "domain": "",
             "enable_metrics": true,
@@ -183,7 +183,7 @@ impl Network {
         tls::certificate(at, authority, node)
     }
 
-    /// The name by which the others dial a node, and its line in the list of peers.
+    /// Returns the host name by which other nodes dial `node`, and its line in the peer list.
     fn peer(&self, node: &Subject) -> Result<(String, String), Diagnostics> {
         let (host, port) = self.nodes.address(None, node, P2P)?;
         let domain = Value::String(host.clone());
@@ -191,7 +191,7 @@ impl Network {
         Ok((host, line))
     }
 
-    /// The lines that all nodes have in their section. Each leaves its own out.
+    /// Renders the shared lines of the section. Each node omits its own peer entry at startup.
     fn peers(&self, at: &CallContext<'_>) -> Result<String, Diagnostics> {
         let chain: ChainFacts = at.fact(CHAIN, "controller")?;
         let id = chain.chain_id.trim_start_matches("0x");

@@ -1,5 +1,5 @@
-//! Certificates that are there already: of the chain's authority (`ca_cert/` of `cloud-config`), and of a node, as files or in the
-//! `config.toml` that `cloud-config` wrote for it.
+//! Imports existing certificates: the chain's CA (`ca_cert/` in `cloud-config`), and a node's certificate, either from separate files
+//! or from the node's `config.toml`.
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, error};
@@ -45,7 +45,7 @@ fn refuse(path: &str, why: impl std::fmt::Display) -> Diagnostics {
     vec![error("certificate", path, why.to_string())]
 }
 
-/// The authority that the user gives the chain; without its key it signs nothing here.
+/// Returns the CA that the user provided, if any. Without the CA's key, the plugin cannot issue certificates.
 pub fn authority(
     at: &CallContext<'_>,
 ) -> Result<Option<(Certificate, Option<PrivateKey>)>, Diagnostics> {
@@ -78,8 +78,8 @@ pub fn authority(
     Ok(Some((certificate, key)))
 }
 
-/// The certificate that the user gives the node of this call. It is of `authority`, and has one of the `names` by which the others
-/// may dial the node.
+/// Returns the certificate and key that the user provided for the current node, if any.
+/// The certificate must be issued by `authority` and contain at least one of `names`.
 pub fn certificate(
     at: &CallContext<'_>,
     authority: &Certificate,
@@ -128,7 +128,7 @@ pub fn certificate(
     Ok(Some((certificate, key)))
 }
 
-/// Certificate and key in the section `network_zenoh` of a `config.toml`.
+/// Extracts the certificate and key from the `network_zenoh` section of a `config.toml`.
 fn from_config(text: &str) -> Result<(String, String), Diagnostics> {
     let path = "/config";
     let config = DeTable::parse(text)

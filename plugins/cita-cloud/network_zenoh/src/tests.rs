@@ -1,4 +1,4 @@
-//! Certificates that bear the names by which nodes are dialled, and one list of peers for all.
+//! Checks that certificates contain the names by which nodes are dialed, and that all nodes share one peer list.
 
 use super::*;
 use chain_plugin_sdk::serde_json::{Value, from_str, json};
@@ -10,7 +10,9 @@ use cita_cloud_service::fixture;
 use fabric_identity::Certificate;
 
 fn network(nodes: usize) -> Network {
-    let ids: Vec<String> = (0..nodes).map(|it| format!("node/node{it}")).collect();
+    let ids: Vec<String> = (0..nodes)
+        .map(|index| format!("node/node{index}"))
+        .collect();
     let mut all = vec![("chain", "chain")];
     all.extend(ids.iter().map(|id| ("node", id.as_str())));
     let mut topology = TestHost::topology(&all);
@@ -25,12 +27,12 @@ fn network(nodes: usize) -> Network {
     Network::open(topology).unwrap()
 }
 
-/// The host with what the plugin keeps about the chain and its nodes.
+/// Provisions the chain and its nodes, and returns the results and a host that stores them.
 fn host(network: &Network, nodes: usize) -> (TestHost, Vec<Provisioned>) {
     let facts = json!({"chainId": format!("0x{}", "63".repeat(32)), "blockInterval": 3, "genesisHash": "0x0"});
     let mut host = TestHost::new().fact(CHAIN, "controller", &facts);
     let mut all = Vec::new();
-    let nodes = (0..nodes).map(|it| format!("node/node{it}"));
+    let nodes = (0..nodes).map(|index| format!("node/node{index}"));
     for id in [CHAIN.to_owned()].into_iter().chain(nodes) {
         let call = TestHost::call(&id, "network", &json!({}), &[]);
         let given = network.provision(&host.at(&call)).unwrap();
@@ -41,7 +43,11 @@ fn host(network: &Network, nodes: usize) -> (TestHost, Vec<Provisioned>) {
 }
 
 fn kept(given: &Provisioned, name: &str) -> String {
-    let item = given.keep.iter().find(|it| it.name == name).unwrap();
+    let item = given
+        .keep
+        .iter()
+        .find(|stored| stored.name == name)
+        .unwrap();
     String::from_utf8(item.bytes.clone()).unwrap()
 }
 
@@ -150,7 +156,7 @@ fn an_authority_and_certificates_that_are_there_already_are_taken_over() {
     let given = |id: &str, options: &Value| {
         let host = TestHost::new().kept(CHAIN, "network", &taken.keep);
         let call = TestHost::call(id, "network", options, &[]);
-        // A session reads the authority once.
+        // Open a new session, because each session reads the CA only once.
         self::network(2).provision(&host.at(&call))
     };
     for options in [&files, &json!({"config": config})] {
@@ -171,7 +177,7 @@ fn an_authority_and_certificates_that_are_there_already_are_taken_over() {
 /// The time of [`TestHost::call`], in seconds.
 const NOW: i64 = 1_618_560_000;
 
-/// A host whose nodes have imported certificates that expire in so many days.
+/// Returns a host whose nodes have imported certificates that expire after these numbers of days.
 fn host_with_lifetimes(days: &[i64]) -> TestHost {
     use fabric_identity::issue::Issuer;
     use fabric_identity::validity::Validity;

@@ -14,13 +14,13 @@ use fabric_identity::{Certificate, PrivateKey};
 
 use crate::{P2P, own};
 
-/// Kept about the chain.
+/// The chain-level item with the CA certificate.
 pub const CA_CERTIFICATE: &str = "ca_cert.pem";
-/// Kept about the chain, secret.
+/// The chain-level secret item with the CA key.
 pub const CA_KEY: &str = "ca_key.pem";
-/// Kept about a node: the names that its certificate bears, one on each line.
+/// The per-node item that lists the names in the node's certificate, one per line.
 pub const NAMES: &str = "tls_names";
-/// Kept about a node, secret: its certificate and key, and the authority's certificate, as lines of its section.
+/// The per-node secret item with the node's certificate and key and the CA certificate, as lines for `config.toml`.
 pub const TLS: &str = "tls.toml";
 
 /// 1975-01-01 to 4096-01-01, in seconds since 1970.
@@ -31,12 +31,12 @@ const VALIDITY: Validity = Validity {
 
 const PEM: &str = "application/x-pem-file";
 
-/// Computes the table of base points that the curve's first key needs.
+/// Precomputes the curve's base point table, which the first key needs.
 pub fn warm() {
     fabric_identity::warm();
 }
 
-/// For `map_err`: what went wrong when a certificate was made.
+/// Converts a certificate error to diagnostics, for use with `map_err`.
 fn fault(why: impl std::fmt::Display) -> Diagnostics {
     vec![error("certificate", "", why.to_string())]
 }
@@ -50,7 +50,7 @@ fn item(name: &str, text: &str, secret: bool, media: &str) -> Item {
     }
 }
 
-/// Country and town, which this authority does not name.
+/// Returns an empty location, because this CA's names have no country or city.
 const fn nowhere() -> Place {
     Place {
         country: None,
@@ -61,7 +61,7 @@ const fn nowhere() -> Place {
     }
 }
 
-/// Makes the authority once, or takes that of the user.
+/// Generates or imports the CA, unless the chain already has one.
 pub fn authority(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
     if at.kept(CA_CERTIFICATE).is_some() {
         return Ok(Vec::new());
@@ -87,17 +87,17 @@ pub fn authority(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
     ])
 }
 
-/// The authority, read once in a session: parsing a key is costly.
+/// The parsed CA. It is cached for the session because parsing a key is slow.
 #[derive(Debug)]
 pub struct Authority {
     pem: String,
     certificate: Certificate,
-    /// None when the user has it elsewhere.
+    /// The CA's key, or `None` if the user keeps it outside the cluster.
     key: Option<PrivateKey>,
 }
 
 impl Authority {
-    /// Reads what the chain keeps. Only the call for a new node or for a renewal may.
+    /// Reads the stored CA. The host allows this only in a call for a new node or a renewal.
     pub fn read(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         let text = |name: &str| {
             let bytes = at.host.kept(&at.own_of(CHAIN, name));
@@ -107,7 +107,7 @@ impl Authority {
             text(CA_CERTIFICATE).ok_or_else(|| fault("the chain's CA certificate is missing"))?;
         let key = match text(CA_KEY) {
             Some(key) => Some(PrivateKey::parse_pem(&key).map_err(fault)?),
-            // A chain that began without it is lent it for new nodes.
+            // If the chain does not store the key, the user can pass it as an option to add nodes.
             None => own::authority(at)?.and_then(|(_, key)| key),
         };
         Ok(Self {
@@ -118,12 +118,12 @@ impl Authority {
     }
 }
 
-/// Whether a node has its certificate.
+/// Returns whether the current node already has a certificate.
 pub fn is_certified(at: &CallContext<'_>) -> bool {
     at.kept(NAMES).is_some()
 }
 
-/// Makes the certificate of a node, or takes that of the user.
+/// Issues a certificate for a node, or imports the user's certificate.
 pub fn certificate(
     at: &CallContext<'_>,
     authority: &Authority,
@@ -164,7 +164,7 @@ pub fn certificate(
     Ok(kept(authority, &certificate, &key, &names))
 }
 
-/// What is kept about a node.
+/// Returns the items to store for a node.
 fn kept(
     authority: &Authority,
     certificate: &Certificate,
@@ -183,10 +183,12 @@ fn kept(
     ]
 }
 
-/// The names by which a node is dialled: its Service, from its own namespace and from others, and its host outside of the
-/// cluster when the user gives one.
+/// Returns the names by which a node is dialed: its Service name with and without the namespace, and its external host, if any.
 fn names(node: &Subject) -> Vec<String> {
-    let endpoint = node.endpoints.iter().find(|it| it.port == P2P);
+    let endpoint = node
+        .endpoints
+        .iter()
+        .find(|candidate| candidate.port == P2P);
     let Some(endpoint) = endpoint else {
         return Vec::new();
     };

@@ -8,9 +8,9 @@ use plugin_pods::descriptor::text_item;
 use plugin_pods::fault::{refuse, refuse_with};
 use serde::Deserialize;
 
-/// Kept about the chain, secret: the password as a line of the table.
+/// The chain-level secret item with the secret access key, as a line for `config.toml`.
 pub const PASSWORD: &str = "cloud_storage.toml";
-/// Kept about the chain: whose password it is.
+/// The chain-level item with the access key ID that belongs to the stored secret.
 pub const KEY_ID: &str = "cloud_storage_key_id";
 
 /// The options of the storage.
@@ -46,8 +46,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// The options of this call. An object store without a bucket, or a bucket without a store, is refused: the service would end
-    /// with `not implemented`, or write to nowhere.
+    /// Parses the options of the current call. Rejects an object store without a bucket, and a bucket without an object store.
+    /// The service would exit with `not implemented`, or write nothing.
     pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         let options: Self = at.options()?;
         let given = [
@@ -92,7 +92,7 @@ impl Options {
         self.root.as_deref().unwrap_or(chain)
     }
 
-    /// The table `cloud_storage`. The password is put in when the service starts; without a store all values are empty.
+    /// Returns the `cloud_storage` table, whose values are empty without an object store. The secret is inserted at startup.
     pub fn table(&self, chain: &str) -> Value {
         let text = |value: &Option<String>| value.clone().unwrap_or_default();
         let mut table = json!({
@@ -116,7 +116,7 @@ impl Options {
         table
     }
 
-    /// What no other chain may write to; none without an object store.
+    /// Returns the storage location that this chain claims exclusively, or `None` without an object store.
     pub fn place(&self, chain: &str) -> Option<String> {
         let part = |value: &Option<String>| value.clone().unwrap_or_default();
         (!self.is_local()).then(|| {
@@ -126,7 +126,7 @@ impl Options {
         })
     }
 
-    /// Keeps the password, once.
+    /// Returns the items that store the secret access key, unless it is already stored.
     pub fn password(&self, at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
         if self.is_local() || at.kept(KEY_ID).is_some() {
             return Ok(Vec::new());

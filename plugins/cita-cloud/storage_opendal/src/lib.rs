@@ -1,7 +1,7 @@
-//! `storage_opendal` of CITA-Cloud 6.7: a cache in memory, `RocksDB` in the node's folder, and an object store behind it.
+//! The `storage_opendal` plugin for CITA-Cloud 6.7. Its tiers are a memory cache, `RocksDB` in the node's folder, and an object store.
 //!
-//! With an object store a node keeps its last 90,000 blocks and reads older ones from there. All nodes of a chain write to one
-//! place, one after the other. The password of the store is kept about the chain.
+//! With an object store, a node keeps its last 90,000 blocks locally and reads older blocks from the store. All nodes of a chain take
+//! turns writing to the same location. The store's secret is stored once per chain.
 
 mod cloud;
 
@@ -21,10 +21,10 @@ use crate::cloud::Options;
 
 const SERVICE: Service = Service::Storage;
 
-/// The section of the object store.
+/// The `config.toml` section for the object store.
 const CLOUD_SECTION: &str = "storage_opendal.cloud_storage";
 
-/// The plugin.
+/// A session of the `storage_opendal` plugin.
 #[derive(Debug)]
 pub struct Storage {
     chain: String,
@@ -102,7 +102,7 @@ impl Plugin for Storage {
     }
 }
 
-/// A warning when blocks shall be exported by an image that does not know how: the setting is younger than the usual one.
+/// Returns a warning if the `exporter` option is set but the image has the default tag, which predates that feature.
 fn exporter_warning(at: &CallContext<'_>, options: &Options) -> Option<Diagnostic> {
     let image = at.image(SERVICE.name());
     if options.exporter.is_none() || !image.ends_with(&format!(":{TAG}")) {

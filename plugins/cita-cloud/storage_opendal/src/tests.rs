@@ -1,4 +1,4 @@
-//! Local and cloud back ends, and what a half-told store is answered with.
+//! Tests the local and cloud backends, and the errors for incomplete object store settings.
 
 use super::*;
 use chain_plugin_sdk::serde_json::{Value, from_str};

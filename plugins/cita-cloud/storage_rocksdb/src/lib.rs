@@ -1,4 +1,4 @@
-//! `storage_rocksdb` of CITA-Cloud v5.0.0: a node's blocks in `RocksDB`, in `chain_data/` of the node's folder.
+//! The `storage_rocksdb` plugin for CITA-Cloud v5.0.0, which stores blocks with `RocksDB` in `chain_data/` in the node's folder.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::{
@@ -10,7 +10,7 @@ use cita_cloud_service::{Grpc, Release, Run, facts};
 
 const SERVICE: Service = Service::Storage;
 
-/// The plugin.
+/// A session of the `storage_rocksdb` plugin.
 #[derive(Debug)]
 pub struct Storage;
 

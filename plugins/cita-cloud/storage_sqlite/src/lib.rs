@@ -1,6 +1,6 @@
-//! `storage_sqlite` of CITA-Cloud v4.0.0 and v5.0.0: the database `storage.db` in the node's folder.
+//! The `storage_sqlite` plugin for CITA-Cloud v4.0.0 and v5.0.0, which stores blocks in `storage.db` in the node's folder.
 //!
-//! Has no keys or other items to keep. The service listens on the loopback interface.
+//! The plugin stores no keys or other items. The service listens on the loopback interface.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::{
@@ -19,7 +19,7 @@ const IMAGES: Images = Images {
     v5: "citacloud/storage_sqlite:v5.0.0",
 };
 
-/// The plugin.
+/// A session of the `storage_sqlite` plugin.
 #[derive(Debug, Default)]
 pub struct Storage {
     release: Release,

@@ -1,7 +1,7 @@
-//! `storage_tikv` of CITA-Cloud v4.0.0: a node's blocks in a cluster of `TiKV` that is there already.
+//! The `storage_tikv` plugin for CITA-Cloud v4.0.0, which stores a node's blocks in an existing `TiKV` cluster.
 //!
-//! The service writes its keys as they are, without the name of a chain or node. Two nodes with one cluster would overwrite each
-//! other's heights and state roots, and stop without a word. So each node names a cluster of its own, and no other chain may.
+//! The service does not prefix its keys with a chain or node name. Two nodes that share a cluster would overwrite each other's heights
+//! and state roots, and silently halt. Each node therefore needs a dedicated cluster, which no other chain may use.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 const SERVICE: Service = Service::Storage;
 
-/// The plugin.
+/// A session of the `storage_tikv` plugin.
 #[derive(Debug)]
 pub struct Storage {
     nodes: Nodes,
@@ -33,7 +33,7 @@ struct Options {
     endpoints: String,
 }
 
-/// What it says about a node.
+/// The plugin's facts about a node.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct TikvFacts {
@@ -45,7 +45,7 @@ fn port() -> Port {
     container::grpc(SERVICE, "storage", "pod", "grpc")
 }
 
-/// Stands for the name of the node's `StatefulSet` in the option.
+/// The placeholder for the name of the node's `StatefulSet` in the `endpoints` option.
 const NODE: &str = "{node}";
 
 impl Plugin for Storage {
@@ -79,7 +79,7 @@ impl Plugin for Storage {
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let endpoints = self.endpoints(at)?;
         let this = self.nodes.subject(&at.call.subject)?;
-        for other in self.nodes.own().filter(|it| it.id != this.id) {
+        for other in self.nodes.own().filter(|node| node.id != this.id) {
             let theirs = at.fact::<TikvFacts>(&other.id, &at.call.role);
             if theirs.is_ok_and(|theirs| theirs.endpoints == endpoints) {
                 let message = format!(
@@ -96,14 +96,14 @@ impl Plugin for Storage {
             run: Run::new("storage", &command).folder("logs"),
             ports: vec![port()],
         };
-        // A name without dots means another cluster in each namespace.
+        // Include the namespace, because a host name without dots refers to a different `TiKV` cluster in each namespace.
         let claim = format!("tikv/{}/{}/{endpoints}", this.cluster, this.namespace);
         Ok(container.rendered(at)?.claim(claim).build())
     }
 }
 
 impl Storage {
-    /// The endpoints of a node, without blanks and in one order, so that one cluster has one name.
+    /// Returns a node's endpoints, trimmed and sorted, so that the same cluster always yields the same string.
     fn endpoints(&self, at: &CallContext<'_>) -> Result<String, Diagnostics> {
         let options: Options = at.options()?;
         let node = workload_of(self.nodes.subject(&at.call.subject)?);
@@ -111,7 +111,7 @@ impl Storage {
         let mut all: Vec<&str> = given
             .split(',')
             .map(str::trim)
-            .filter(|it| !it.is_empty())
+            .filter(|endpoint| !endpoint.is_empty())
             .collect();
         all.sort_unstable();
         all.dedup();

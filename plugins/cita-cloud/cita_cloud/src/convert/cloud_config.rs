@@ -1,7 +1,7 @@
-//! `config.toml` of a node, as `cloud-config` 6.7 writes it, read as the chain that it is of.
+//! Converts one node's `config.toml`, as written by `cloud-config` 6.7, to the spec of its chain.
 //!
-//! The file names all nodes by their folders, which lie side by side. Each node's account and certificate are taken from there, so
-//! that the chain has the same validators. A section that this release does not have means another release, and is refused.
+//! The file lists all nodes, whose folders are siblings. The spec imports each node's account and certificate from its folder, so that
+//! the chain keeps the same validators. An unknown section indicates another release, and is an error.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +10,10 @@ use chain_plugin_sdk::{Blob, Diagnostic, Diagnostics, Severity, error, warning};
 use cita_cloud_service::{STACK, v6};
 use toml::de::{DeTable, DeValue};
 
-/// The format.
+/// The format name for the files of `cloud-config`.
 pub const CLOUD_CONFIG: &str = "cloud-config";
 
-/// Sections of the file, with the plugin that each belongs to, or none.
+/// The known sections, each with the role and plugin that it selects, if any.
 const SECTIONS: [(&str, Option<(&str, &str)>); 8] = [
     ("network_zenoh", Some(("network", "network_zenoh"))),
     (
@@ -28,7 +28,7 @@ const SECTIONS: [(&str, Option<(&str, &str)>); 8] = [
     ("system_config", None),
 ];
 
-/// Settings that become options: section, key, role of the plugin ("" for the stack), option.
+/// The settings that become options, as (section, key, role, option). An empty role means the stack.
 const SETTINGS: [(&str, &str, &str, &str); 10] = [
     (
         "genesis_block",
@@ -57,7 +57,7 @@ const SETTINGS: [(&str, &str, &str, &str); 10] = [
     ),
 ];
 
-/// Keys of `cloud_storage`, and the options of the same meaning. The key itself is a secret, and is named by its file.
+/// Maps the keys of `cloud_storage` to options. The secret access key is omitted, because the user must pass it as a file.
 const CLOUD_STORAGE: [(&str, &str); 6] = [
     ("service_type", "backend"),
     ("endpoint", "endpoint"),
@@ -67,7 +67,7 @@ const CLOUD_STORAGE: [(&str, &str); 6] = [
     ("access_key_id", "accessKeyId"),
 ];
 
-/// Reads the file of one node.
+/// Converts one node's `config.toml` to a chain spec.
 pub fn read(files: &[Blob]) -> Result<(String, Diagnostics), Diagnostics> {
     let [file] = files else {
         let message = format!("expected one file, got {}", files.len());
@@ -108,7 +108,7 @@ pub fn read(files: &[Blob]) -> Result<(String, Diagnostics), Diagnostics> {
             None => continue,
         };
         let value = match (option, value) {
-            // Written without 0x there.
+            // `cloud-config` writes the address without `0x`.
             ("superAdmin", Value::String(text)) => {
                 json!(format!("0x{}", text.trim_start_matches("0x")))
             }
@@ -135,7 +135,7 @@ pub fn read(files: &[Blob]) -> Result<(String, Diagnostics), Diagnostics> {
         options.insert("authorityCertificate".to_owned(), authority);
     }
     let (chain, nodes) = reader.nodes(network)?;
-    // As in the quick start of CITA-Cloud. The certificates have these names.
+    // CITA-Cloud's quick start names nodes `CHAIN-node0`. Keep those names, because the certificates contain them.
     let mut names = nodes.iter().map(|node| node.get("name")).enumerate();
     if names.any(|(place, name)| name == Some(&json!(format!("node{place}")))) {
         stack.insert("wholeNodeNames".to_owned(), json!(true));
@@ -159,7 +159,7 @@ pub fn read(files: &[Blob]) -> Result<(String, Diagnostics), Diagnostics> {
     Ok((chain.to_string(), notes(is_local)))
 }
 
-/// The options of the storage: its object store and its exporter, as far as it has them.
+/// Returns the storage options for the object store and the exporter, if they are configured.
 fn storage_options(section: &DeTable<'_>) -> Map<String, Value> {
     let given = |table: &str, key: &str, option: &str| {
         let value = value(section.get(table)?.get_ref().as_table()?, key)?;
@@ -173,7 +173,7 @@ fn storage_options(section: &DeTable<'_>) -> Map<String, Value> {
         .collect()
 }
 
-/// What the user must know before the chain runs here.
+/// Returns the notes that the user must read before starting the converted chain.
 fn notes(is_local: bool) -> Diagnostics {
     let mut notes = vec![Diagnostic {
         severity: Severity::Info,
@@ -192,13 +192,14 @@ fn notes(is_local: bool) -> Diagnostics {
     notes
 }
 
-/// A plain value as JSON, and a list of texts as one with commas; none for others.
+/// Converts a scalar to JSON, and an array of strings to a comma-separated string. Returns `None` for other values.
 pub(super) fn value(table: &DeTable<'_>, key: &str) -> Option<Value> {
     match table.get(key)?.get_ref() {
         DeValue::String(text) => Some(json!(&**text)),
         DeValue::Integer(number) => Some(json!(number.as_str().parse::<u64>().ok()?)),
         DeValue::Array(list) => {
-            let texts: Option<Vec<&str>> = list.iter().map(|it| it.get_ref().as_str()).collect();
+            let texts: Option<Vec<&str>> =
+                list.iter().map(|item| item.get_ref().as_str()).collect();
             Some(json!(texts?.join(",")))
         }
         DeValue::Boolean(flag) => Some(json!(flag)),
@@ -217,7 +218,7 @@ impl Reader<'_> {
         vec![error(CLOUD_CONFIG, path, message)]
     }
 
-    /// The chain's name, and all nodes with their files. A node is called `<chain>-<domain>`, and so is its folder.
+    /// Returns the chain's name and the spec entries of all nodes. Each node's domain and folder are named `<chain>-<suffix>`.
     fn nodes(&self, network: &DeTable<'_>) -> Result<(String, Vec<Value>), Diagnostics> {
         let domain = |table: &DeTable<'_>| match value(table, "domain") {
             Some(Value::String(domain)) => Some(domain),
@@ -245,7 +246,7 @@ impl Reader<'_> {
             };
             short.push(rest.to_owned());
         }
-        // Numbers in their order, then names.
+        // Sort numeric names first, in numeric order.
         short.sort_by_key(|name| (name.parse::<u32>().unwrap_or(u32::MAX), name.clone()));
         let nodes = short.iter().enumerate().map(|(place, name)| {
             let folder = format!("../{chain}-{name}");
@@ -256,7 +257,7 @@ impl Reader<'_> {
                 }},
                 "network": {"options": {"configFile": format!("{folder}/config.toml")}},
             }});
-            // Nodes without a name are counted from 0, and are called as these are.
+            // Omit the name if it equals the node's index, because unnamed nodes are numbered from 0.
             if *name != place.to_string()
                 && let Some(node) = node.as_object_mut()
             {

@@ -1,7 +1,7 @@
 //! Converts a running chain of `runner_k8s`, so that `kubectl chain take-over` can move its nodes.
 //!
-//! Both tools use the same folders, labels and Service names. So the original Services reach the pods of both tools, and the chain
-//! has none until all nodes have moved.
+//! Both tools use the same folders, labels and Service names, so the original Services reach the pods of both tools.
+//! The chain therefore renders no Services until all nodes have moved.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -72,13 +72,16 @@ struct Objects(Vec<Value>);
 impl Objects {
     fn find(&self, kind: &str, name: &str) -> Option<&Value> {
         let mut all = self.0.iter();
-        all.find(|it| text(it, "/kind") == kind && text(it, "/metadata/name") == name)
+        all.find(|object| text(object, "/kind") == kind && text(object, "/metadata/name") == name)
     }
 
     /// Returns the Deployments in the order of their nodes, and the chain's name.
     fn deployments(&self) -> Result<(Vec<&Value>, &str), Diagnostics> {
-        let all = self.0.iter().filter(|it| text(it, "/kind") == "Deployment");
-        let chains = all.map(|it| text(it, "/metadata/labels/chain_name"));
+        let all = self
+            .0
+            .iter()
+            .filter(|object| text(object, "/kind") == "Deployment");
+        let chains = all.map(|object| text(object, "/metadata/labels/chain_name"));
         let chains: Vec<&str> = chains.filter(|name| !name.is_empty()).collect();
         let first = chains.first().copied();
         let Some(chain) = first.filter(|first| chains.iter().all(|name| name == first)) else {
@@ -161,7 +164,7 @@ pub fn apply(chain: &mut Value, files: &[Blob]) -> Result<Diagnostics, Diagnosti
     }
     for (container, option) in [("debug", "needDebug"), ("monitor-process", "needMonitor")] {
         let mut all = deployments.iter();
-        if all.any(|it| !in_pod(it, "containers", container).is_null()) {
+        if all.any(|deployment| !in_pod(deployment, "containers", container).is_null()) {
             set(&mut spec, &format!("/options/{option}"), json!(true));
         }
     }
@@ -231,7 +234,7 @@ fn check_images(spec: &Value, deployment: &Value) -> Result<(), Diagnostics> {
 fn patch(name: &str, folder: &str) -> Value {
     let script = PREPARE.lines().filter(|line| !line.starts_with('#'));
     let script: String = script.flat_map(|line| [line, "\n"]).collect();
-    // That probe waits for a block, but the original Services lead only to ready pods.
+    // The default probe waits for a block, but the original Services route only to ready pods.
     let consensus = json!({"name": "consensus", "readinessProbe": null});
     let init = json!({
         "name": "chain-init",

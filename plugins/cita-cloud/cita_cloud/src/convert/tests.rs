@@ -1,8 +1,8 @@
-//! The file of the original, as it was published and as people changed it.
+//! Tests the conversion of `service-config.toml`, both as published and with typical user changes.
 
 use super::*;
 
-/// As the original came, with what it had commented out.
+/// The file as published with `runner_k8s`, including its commented-out entries.
 const PUBLISHED: &str = r#"
 [[services]]
 name = "network"
@@ -40,7 +40,7 @@ fn read(text: &str) -> Result<(Value, Vec<String>), Diagnostics> {
         bytes: text.as_bytes().to_vec(),
     };
     let (chain, notes) = Converter::read(SERVICE_CONFIG, vec![file])?;
-    let told = notes.into_iter().map(|it| it.message).collect();
+    let told = notes.into_iter().map(|note| note.message).collect();
     Ok((
         chain_plugin_sdk::serde_json::from_str(&chain).unwrap(),
         told,
@@ -128,7 +128,7 @@ fn other_commands_and_keys_have_no_effect() {
         "line 31: /is_need_network_key: ignored: unknown key",
     ] {
         assert!(
-            notes.iter().any(|it| it.contains(part)),
+            notes.iter().any(|note| note.contains(part)),
             "{part}: {notes:#?}"
         );
     }
@@ -178,7 +178,10 @@ fn other_implementations_are_their_plugins_and_a_tikv_keeps_its_place() {
         services["storage"],
         json!({"plugin": "storage_tikv", "options": {"endpoints": "basic-pd:2379"}})
     );
-    assert!(!notes.iter().any(|it| it.contains("ignored")), "{notes:#?}");
+    assert!(
+        !notes.iter().any(|note| note.contains("ignored")),
+        "{notes:#?}"
+    );
 }
 
 #[test]
@@ -187,7 +190,7 @@ fn the_chaincode_executor_keeps_its_image_without_a_warning() {
         let (chain, notes) = read(&PUBLISHED.replace("executor_evm", image)).unwrap();
         let executor = &chain["spec"]["services"]["executor"];
         assert_eq!(executor["image"], format!("citacloud/{image}"));
-        assert!(notes.iter().all(|it| !it.contains("/services/2")));
+        assert!(notes.iter().all(|note| !note.contains("/services/2")));
     }
 }
 

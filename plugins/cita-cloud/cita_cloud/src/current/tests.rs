@@ -1,4 +1,4 @@
-//! Release 6.7: one configuration per node, no file exchange, and what is open to whom.
+//! Tests release 6.7: one configuration file per node, no Syncthing, and the network access rules.
 
 use std::collections::BTreeMap;
 
@@ -57,10 +57,15 @@ fn objects(rendered: &Rendered) -> BTreeMap<String, Value> {
     let objects = rendered
         .fragments
         .iter()
-        .filter(|it| it.place != Place::Pod);
+        .filter(|fragment| fragment.place != Place::Pod);
     objects
-        .map(|it| serde_json::from_str::<Value>(&it.body).unwrap())
-        .map(|it| (it["metadata"]["name"].as_str().unwrap().to_owned(), it))
+        .map(|fragment| serde_json::from_str::<Value>(&fragment.body).unwrap())
+        .map(|object| {
+            (
+                object["metadata"]["name"].as_str().unwrap().to_owned(),
+                object,
+            )
+        })
         .collect()
 }
 
@@ -107,7 +112,7 @@ fn metrics_are_for_pods_of_the_cluster_and_what_services_say_to_each_other_for_n
         .unwrap();
     let ports = |rule: &Value| -> Vec<u64> {
         let ports = rule["ports"].as_array().unwrap().iter();
-        ports.map(|it| it["port"].as_u64().unwrap()).collect()
+        ports.map(|entry| entry["port"].as_u64().unwrap()).collect()
     };
     assert_eq!(ports(&rules[0]), [40000]);
     assert_eq!(ports(&rules[1]), [50004, 50002]);
@@ -135,14 +140,21 @@ fn connect_returns_services_of_all_ready_nodes() {
 #[test]
 fn any_node_can_be_removed_and_none_has_a_file_exchange() {
     let existing = subjects(3, &[]);
-    let node = existing.iter().find(|it| it.id == "node/node0").unwrap();
-    assert!(node.endpoints.iter().all(|it| it.port != "sync"));
+    let node = existing
+        .iter()
+        .find(|subject| subject.id == "node/node0")
+        .unwrap();
+    assert!(
+        node.endpoints
+            .iter()
+            .all(|endpoint| endpoint.port != "sync")
+    );
     let mut fewer = chain(2);
     for (entry, name) in fewer.nodes.iter_mut().zip(["node1", "node2"]) {
         entry.name = Some(name.to_owned());
     }
     let left = expand(&fewer, &existing, &BTreeMap::new(), BORN).unwrap();
-    assert!(!left.iter().any(|it| it.id == "node/node0"));
+    assert!(!left.iter().any(|subject| subject.id == "node/node0"));
 }
 
 #[test]
@@ -152,7 +164,7 @@ fn a_node_keeps_its_port_when_one_before_it_goes() {
         objects["test-chain-1-executor"]["spec"]["ports"][0]["nodePort"].as_u64()
     };
     let mut left = subjects(2, &[]);
-    left.retain(|it| it.id != "node/node0");
+    left.retain(|subject| subject.id != "node/node0");
     assert_eq!(port(left), Some(30014));
     assert_eq!(port(subjects(2, &[])), Some(30014));
 }

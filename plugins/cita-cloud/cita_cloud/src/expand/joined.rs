@@ -1,5 +1,5 @@
-//! Ordinals of nodes that raft of v4.0.0 cannot count from 0, since other parties have nodes, too: see
-//! [`raft_numbers`]. Names go on from 0 for each party, as ever.
+//! Assigns ordinals to v4.0.0 nodes that Raft cannot number from 0, because another party already uses those numbers.
+//! See [`raft_numbers`]. Node names still start at `node0` in each party.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use cita_cloud_service::{CHAIN, raft_numbers};
 use plugin_pods::names::node as name_of;
 use plugin_pods::places::{PlannedNode, existing_nodes};
 
-/// Gives new nodes ordinals from the block of this party, if it has one.
+/// Gives new nodes ordinals from this party's block of numbers, if the party uses a block.
 pub fn renumber(
     spec: &ExpandSpec,
     existing: &[Subject],
@@ -21,7 +21,7 @@ pub fn renumber(
     if !is_apart(spec, existing, &own) {
         return;
     }
-    let known = own.iter().map(|it| it.ordinal);
+    let known = own.iter().map(|node| node.ordinal);
     let (joined, counted): (Vec<u32>, Vec<u32>) =
         known.partition(|ordinal| *ordinal >= raft_numbers::FIRST_JOINED);
     let first = joined
@@ -30,9 +30,10 @@ pub fn renumber(
         .unwrap_or_else(|| raft_numbers::first_of_party(now_ms));
     let after_known = joined.last().map_or(first, |last| last.saturating_add(1));
     let mut ordinal = next.get("node").copied().unwrap_or(0).max(after_known);
-    // Nodes of an earlier version of this stack were counted from 0.
+    // An earlier version of this stack numbered nodes from 0. New names continue after those nodes.
     let names_before = counted.last().map_or(0, |last| last.saturating_add(1));
-    let is_new = |place: &&mut PlannedNode<'_>| own.iter().all(|it| it.ordinal != place.ordinal);
+    let is_new =
+        |place: &&mut PlannedNode<'_>| own.iter().all(|node| node.ordinal != place.ordinal);
     for place in places.iter_mut().filter(is_new) {
         place.ordinal = ordinal;
         if place.entry.name.is_none() {
@@ -44,17 +45,17 @@ pub fn renumber(
     places.sort_by_key(|place| place.ordinal);
 }
 
-/// Whether others count from 0: the party that founded the chain, or the validators that the user names.
+/// Returns whether the numbers from 0 are taken, by the founding party or by the validators in `authorities`.
 fn is_apart(spec: &ExpandSpec, existing: &[Subject], own: &[&Subject]) -> bool {
     let named = spec.options.get("authorities");
     if named.is_some_and(|named| !named.is_null()) {
         return true;
     }
-    let chain = existing.iter().find(|it| it.id == CHAIN);
+    let chain = existing.iter().find(|subject| subject.id == CHAIN);
     let founded = own
         .iter()
         .any(|node| chain.is_some_and(|chain| node.born_ms == chain.born_ms));
-    !founded && spec.foreign.iter().any(|it| it.kind == "node")
+    !founded && spec.foreign.iter().any(|subject| subject.kind == "node")
 }
 
 #[cfg(test)]
@@ -67,7 +68,7 @@ mod tests {
     use crate::names;
     use crate::tests::{BORN, spec};
 
-    /// A party that joins a chain which another one founded at [`BORN`].
+    /// Returns the spec and subjects of a party that joins a chain founded at [`BORN`].
     fn joining(nodes: usize) -> (ExpandSpec, Vec<Subject>) {
         let mut spec = spec(nodes);
         spec.foreign = vec![ForeignSpec {
@@ -81,9 +82,9 @@ mod tests {
     }
 
     fn told(subjects: &[Subject]) -> Vec<(&str, u32, &str)> {
-        let nodes = subjects.iter().filter(|it| it.kind == "node");
+        let nodes = subjects.iter().filter(|subject| subject.kind == "node");
         nodes
-            .map(|it| (it.name.as_str(), it.ordinal, names::workload_of(it)))
+            .map(|node| (node.name.as_str(), node.ordinal, names::workload_of(node)))
             .collect()
     }
 
@@ -102,13 +103,13 @@ mod tests {
             ("node1", first + 1, "test-chain-1"),
         ];
         assert_eq!(told(&subjects), two);
-        // The same at the next run, whenever that is; a node more goes on from there.
+        // Ordinals stay the same in later runs, and a new node gets the next ordinal.
         let next = next_of(first + 2);
         let (more, _) = joining(3);
         let grown = expand(&more, &subjects, &next, now + 5).unwrap();
         assert_eq!(told(&grown)[..2], two);
         assert_eq!(told(&grown)[2], ("node2", first + 2, "test-chain-2"));
-        // Nobody counts them, so any may go.
+        // Raft does not number these nodes consecutively, so any of them may be removed.
         let mut last = spec;
         last.nodes.truncate(1);
         last.nodes[0].name = Some("node1".to_owned());
@@ -124,7 +125,7 @@ mod tests {
         let (more, _) = joining(3);
         let grown = expand(&more, &alone, &next_of(2), BORN + 9).unwrap();
         assert_eq!(told(&grown)[2], ("node2", 2, "test-chain-2"));
-        // An earlier version gave these ordinals; they stay, and whoever comes now is apart.
+        // Ordinals from an earlier version stay the same. New nodes get ordinals from the party's block.
         let (spec, mut chain) = joining(2);
         let mut old = expand(&crate::tests::spec(1), &[], &BTreeMap::new(), BORN + 1).unwrap();
         chain.append(&mut old.split_off(1));

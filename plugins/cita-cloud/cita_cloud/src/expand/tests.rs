@@ -1,4 +1,4 @@
-//! Subjects are append-stable, and only the last node goes.
+//! Checks that adding nodes leaves existing subjects unchanged, and that only the last node can be removed.
 
 use super::*;
 use crate::tests::{BORN, spec};
@@ -11,7 +11,7 @@ fn none() -> BTreeMap<String, u32> {
 fn nodes(subjects: &[Subject]) -> Vec<(&str, u32, u64)> {
     let nodes = subjects.iter().filter(|subject| subject.kind == "node");
     nodes
-        .map(|it| (it.name.as_str(), it.ordinal, it.born_ms))
+        .map(|node| (node.name.as_str(), node.ordinal, node.born_ms))
         .collect()
 }
 
@@ -49,7 +49,13 @@ fn three_nodes_become_chain_admin_and_the_originals_names() {
     let endpoints: Vec<(&str, &str, u16)> = node
         .endpoints
         .iter()
-        .map(|it| (it.port.as_str(), it.service.as_str(), it.number))
+        .map(|endpoint| {
+            (
+                endpoint.port.as_str(),
+                endpoint.service.as_str(),
+                endpoint.number,
+            )
+        })
         .collect();
     assert_eq!(
         endpoints,
@@ -98,7 +104,7 @@ fn only_the_last_node_can_be_removed() {
         message.contains("node b cannot be removed") && message.contains("raft"),
         "{message}"
     );
-    // A count keeps the oldest.
+    // Lowering the node count keeps the oldest nodes.
     assert_eq!(
         nodes(&expand(&spec(1), &born, &none(), 1).unwrap()),
         [("a", 0, BORN)]
@@ -131,7 +137,12 @@ fn names_that_kubernetes_refuses_are_refused_where_they_stand() {
 fn a_super_admin_of_ones_own_needs_no_account_but_an_account_stays() {
     let mut own = spec(1);
     own.options = json!({"superAdmin": "0x88b3fd84e3b10ac04cd04def0876cb513452c74e"});
-    let ids = |subjects: &[Subject]| subjects.iter().filter(|it| it.kind == "account").count();
+    let ids = |subjects: &[Subject]| {
+        subjects
+            .iter()
+            .filter(|subject| subject.kind == "account")
+            .count()
+    };
     assert_eq!(ids(&expand(&own, &[], &none(), BORN).unwrap()), 0);
     let born = expand(&spec(1), &[], &none(), BORN).unwrap();
     assert_eq!(ids(&expand(&own, &born, &none(), BORN).unwrap()), 1);
@@ -168,7 +179,7 @@ fn nodes_of_a_cluster_take_its_namespace_and_host() {
 }
 
 #[test]
-fn a_node_is_dialled_by_its_whole_name_on_request() {
+fn a_node_is_dialed_by_its_whole_name_on_request() {
     let mut spec = named(&["node0"]);
     spec.options = json!({"wholeNodeNames": true});
     let node = expand(&spec, &[], &none(), BORN).unwrap().pop().unwrap();

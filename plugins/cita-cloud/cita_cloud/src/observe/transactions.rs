@@ -8,7 +8,7 @@ use cita_cloud_service::query::{self, Header};
 /// The maximum number of blocks to report in one call.
 const MAX_BLOCKS: u64 = 10;
 
-/// The newest transactions in the blocks after `cursor`, up to `height`, which is the block `latest`.
+/// Returns the newest transactions in the blocks after `cursor`, up to `height`. `latest` is the header at that height.
 ///
 /// Returns `None` if there is no new block or the node does not answer.
 pub async fn recent(

@@ -1,4 +1,4 @@
-//! The hook against answers as the host brings them.
+//! Tests the `status` hook with simulated responses.
 
 use super::*;
 use chain_plugin_sdk::serde_json::Value;
@@ -45,13 +45,13 @@ fn at(height: u8) -> Outcome {
     )
 }
 
-/// Plays heights until the run is done; gives the table and the number of questions.
+/// Answers each height request with `outcome` until the run finishes. Returns the table and the number of requests.
 fn play(run: AsyncOperation, outcome: impl FnMut(u32) -> Outcome) -> (Value, u32) {
     let (table, asked, _) = play_all(run, None, outcome);
     (table, asked)
 }
 
-/// The same, with what is wrong. `interval` is what the controller tells, if it does.
+/// Like [`play`], but also returns the errors. `interval` is the block interval that the controller reports, if any.
 fn play_all(
     mut run: AsyncOperation,
     interval: Option<u8>,
@@ -63,8 +63,8 @@ fn play_all(
         let steps = match turn {
             Turn::Done(report) => {
                 let errors = report.notes.into_iter();
-                let errors = errors.filter(|it| it.severity == Severity::Error);
-                let errors = errors.map(|it| it.message).collect();
+                let errors = errors.filter(|note| note.severity == Severity::Error);
+                let errors = errors.map(|note| note.message).collect();
                 return (serde_json::from_str(&report.table).unwrap(), asked, errors);
             }
             Turn::Failed(faults) => panic!("{faults:?}"),

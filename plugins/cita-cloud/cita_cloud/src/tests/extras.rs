@@ -1,4 +1,4 @@
-//! What a chain has when it is asked for: a monitor, a container for people, a fixed block of ports.
+//! Tests the optional features: monitoring, the debug container, and fixed port blocks.
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn a_monitor_is_reached_at_the_ports_that_are_kept_for_it() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| it["nodePort"].as_u64().unwrap())
+        .map(|entry| entry["nodePort"].as_u64().unwrap())
         .collect();
     assert_eq!(ports, [30010, 30011]);
     let containers = pods(&rendered);
@@ -34,10 +34,13 @@ fn a_block_of_ports_is_known_before_any_cluster_gave_one() {
     let outside: Vec<Option<&str>> = subjects[3]
         .endpoints
         .iter()
-        .map(|it| it.outside.as_deref())
+        .map(|endpoint| endpoint.outside.as_deref())
         .collect();
     let expected = [31009, 31010, 31012, 31011].map(|port| format!("a.example:{port}"));
-    assert_eq!(outside, expected.each_ref().map(|it| Some(it.as_str())));
+    assert_eq!(
+        outside,
+        expected.each_ref().map(|address| Some(address.as_str()))
+    );
     let rendered = render(&chain, "node/node0");
     let service = &objects(&rendered)["Service/test-chain-0-all"]["spec"];
     assert_eq!(service["ports"][0]["nodePort"], 31000);
@@ -48,7 +51,7 @@ fn a_block_of_ports_is_known_before_any_cluster_gave_one() {
             .iter()
             .any(|claim| claim == "nodeport//31002")
     );
-    // A balancer has them as its own.
+    // A load balancer uses the block's ports as its Service ports.
     chain.expose = json!({"type": "LoadBalancer"});
     let rendered = render(&chain, "node/node0");
     let port = &objects(&rendered)["Service/test-chain-0-all"]["spec"]["ports"][0];
