@@ -1,4 +1,4 @@
-//! Reads `beach.yaml`, the file of a made-up older tool:
+//! Reads `beach.yaml`, the configuration file of a fictional older tool:
 //!
 //! ```yaml
 //! beach:
@@ -15,7 +15,7 @@ use serde::Deserialize;
 /// Name of the format.
 const BEACH: &str = "beach";
 
-/// The format, for the descriptor.
+/// Returns the format for the plugin descriptor.
 pub fn format() -> Format {
     Format {
         name: BEACH.into(),
@@ -26,7 +26,7 @@ pub fn format() -> Format {
     }
 }
 
-/// The converter.
+/// Converts `beach.yaml` to a chain spec.
 pub struct BeachReader;
 
 #[derive(Deserialize)]
@@ -60,7 +60,10 @@ impl Convert for BeachReader {
             circles,
             nodes,
         } = found?;
-        let nodes: Vec<_> = nodes.iter().map(|it| json!({"name": it.name})).collect();
+        let nodes: Vec<_> = nodes
+            .iter()
+            .map(|node| json!({"name": node.name}))
+            .collect();
         let chain = json!({
             "metadata": {"name": name},
             "spec": {"stack": "pebble", "nodes": nodes, "circles": circles},
@@ -69,17 +72,18 @@ impl Convert for BeachReader {
     }
 }
 
-/// The host has decoded the text, and every line stands where the user has it.
+/// Parses the file. The host has already decoded the text and preserved its line numbers, so errors can cite them.
 fn read(file: &Blob) -> Result<Beach, Diagnostics> {
     let refuse = |line: usize, what: String| {
         let message = format!("{}, line {line}: {what}", file.name);
         vec![error(BEACH, "", message)]
     };
     let text = String::from_utf8_lossy(&file.bytes);
-    let tree = yaml::Node::parse(&text).map_err(|it| refuse(it.mark.line, it.to_string()))?;
+    let tree =
+        yaml::Node::parse(&text).map_err(|cause| refuse(cause.mark.line, cause.to_string()))?;
     let File { beach } = tree
         .read()
-        .map_err(|it| refuse(it.mark.line, it.to_string()))?;
+        .map_err(|cause| refuse(cause.mark.line, cause.to_string()))?;
     Ok(beach)
 }
 

@@ -1,4 +1,4 @@
-//! Makes the subjects of a chain out of the user's spec: circles, and the nodes, which are distributed over them in turn.
+//! Expands the user's spec into subjects: circles, and nodes that are assigned to the circles round-robin.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -49,7 +49,7 @@ impl Stack for PebbleStack {
             subject.endpoints = spec
                 .services
                 .iter()
-                .flat_map(|it| &it.ports)
+                .flat_map(|plugin| &plugin.ports)
                 .filter(|port| port.reach != "pod")
                 .map(|port| Endpoint {
                     port: port.name.clone(),
@@ -78,7 +78,7 @@ struct SubjectFactory<'a> {
 impl SubjectFactory<'_> {
     /// Returns a subject. An existing subject keeps its ordinal and creation time; a new subject gets the next ordinal.
     fn subject(&mut self, kind: &str, id: &str, name: &str, parent: Option<&str>) -> Subject {
-        let (ordinal, born_ms) = match self.born.iter().find(|it| it.id == id) {
+        let (ordinal, born_ms) = match self.born.iter().find(|existing| existing.id == id) {
             Some(old) => (old.ordinal, old.born_ms),
             None => {
                 let next = self.next.entry(kind.to_owned()).or_default();
@@ -103,8 +103,8 @@ impl SubjectFactory<'_> {
         }
     }
 
-    /// The circle of a node. A node that exists stays in its circle; a new one gets the circle that the user names, or else the
-    /// next in turn.
+    /// Returns the circle of a node. An existing node stays in its circle.
+    /// A new node gets the circle that the user names, or else the next circle in round-robin order.
     fn circle_of(
         &self,
         index: usize,
@@ -123,9 +123,9 @@ impl SubjectFactory<'_> {
                 ]);
             }
         };
-        let old = self.born.iter().find_map(|it| {
-            let (circle, node) = it.id.strip_prefix("node/")?.split_once('/')?;
-            (it.kind == "node" && node == name).then_some(circle)
+        let old = self.born.iter().find_map(|existing| {
+            let (circle, node) = existing.id.strip_prefix("node/")?.split_once('/')?;
+            (existing.kind == "node" && node == name).then_some(circle)
         });
         match (old, wanted) {
             (Some(old), Some(wanted)) if old != wanted => Err(vec![error(
@@ -133,7 +133,7 @@ impl SubjectFactory<'_> {
                 &pointer,
                 format!("{name} is in circle {old} and cannot move to {wanted}"),
             )]),
-            (Some(old), _) if !circles.iter().any(|it| it == old) => Err(vec![error(
+            (Some(old), _) if !circles.iter().any(|circle| circle == old) => Err(vec![error(
                 "circle",
                 "/circles",
                 format!("cannot remove circle {old}: remove its node {name} first"),
@@ -145,7 +145,7 @@ impl SubjectFactory<'_> {
     }
 }
 
-/// The circles' names, from `circles: 2`, `circles: "2"` or `circles: [inner, outer]`; one circle when the key is missing.
+/// Parses the circle names from `circles: 2`, `circles: "2"` or `circles: [inner, outer]`. The default is one circle.
 fn circles(given: Option<&Value>) -> Result<Vec<String>, Diagnostics> {
     let refuse = || {
         vec![error(
@@ -185,7 +185,7 @@ mod tests {
     }
 
     fn ids(subjects: &[Subject]) -> Vec<&str> {
-        subjects.iter().map(|it| it.id.as_str()).collect()
+        subjects.iter().map(|subject| subject.id.as_str()).collect()
     }
 
     #[test]

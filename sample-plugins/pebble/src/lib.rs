@@ -1,8 +1,7 @@
-//! The stack `pebble`, a made-up blockchain: the nodes of a chain are grouped into circles.
+//! The `pebble` stack, a fictional blockchain whose nodes are grouped into circles.
 //!
-//! Its subjects are the chain, the circles, and the nodes of each circle. A circle has a secret root key, and each of its nodes a
-//! badge that is derived from that key. The containers come from the plugins in the roles `talker` (the client) and `chorus`
-//! (the consensus).
+//! Its subjects are the chain, the circles, and the nodes of each circle. Each circle has a secret root key, from which each of its
+//! nodes gets a badge. The containers come from the plugins in the `talker` (client) and `chorus` (consensus) roles.
 
 mod convert;
 mod expand;
@@ -19,7 +18,7 @@ pub use session::Pebble;
 
 chain_plugin_sdk::export_plugin!(Pebble, stack = PebbleStack, convert = BeachReader);
 
-/// The descriptor of the stack.
+/// Returns the stack's descriptor.
 pub fn descriptor() -> Descriptor {
     // `kubectl chain plugin info` shows the description to plugin authors.
     let fact = |kind: &str, key: &str, description: &str| {

@@ -1,4 +1,4 @@
-//! What the stack makes for circles and nodes: root keys, badges, Services, and the settings of the pods.
+//! Generates the root keys, badges, Services and pod settings for circles and nodes.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::serde_json::{Value, json};
@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 /// The pod label with the name of the circle that the node belongs to.
 pub const CIRCLE_LABEL: &str = "pebble.example/circle";
 
-/// A session.
+/// A session of the `pebble` stack plugin.
 pub struct Pebble {
     all: Topology,
 }
@@ -21,7 +21,7 @@ impl Pebble {
         self.all
             .subjects
             .iter()
-            .find(|it| it.id == id)
+            .find(|subject| subject.id == id)
             .ok_or_else(|| vec![error("subject", "", format!("subject {id} not found"))])
     }
 }
@@ -87,7 +87,7 @@ impl Plugin for Pebble {
         let ports: Vec<Value> = subject
             .endpoints
             .iter()
-            .map(|it| json!({"name": it.port, "port": it.number, "targetPort": it.port}))
+            .map(|endpoint| json!({"name": endpoint.port, "port": endpoint.number, "targetPort": endpoint.port}))
             .collect();
         Ok(RenderedBuilder::new()
             .object(&json!({
@@ -105,16 +105,16 @@ impl Plugin for Pebble {
 }
 
 impl Pebble {
-    /// One Service in front of all nodes of a circle.
+    /// Renders one Service that selects all nodes of a circle.
     fn render_circle(&self, subject: &Subject) -> Rendered {
-        let inside = |it: &&Subject| it.parent.as_deref() == Some(&subject.id);
+        let inside = |node: &&Subject| node.parent.as_deref() == Some(&subject.id);
         let Some(member) = self.all.subjects.iter().find(inside) else {
             return RenderedBuilder::new().build();
         };
         let ports: Vec<Value> = member
             .endpoints
             .iter()
-            .map(|it| json!({"name": it.port, "port": it.number, "targetPort": it.port}))
+            .map(|endpoint| json!({"name": endpoint.port, "port": endpoint.number, "targetPort": endpoint.port}))
             .collect();
         RenderedBuilder::new()
             .object(&json!({
@@ -136,7 +136,7 @@ fn item(name: &str, bytes: &[u8], secret: bool) -> Item {
     }
 }
 
-/// A hash that proves that a node belongs to the circle with this root key.
+/// Returns a hash that proves that a node belongs to the circle with this root key.
 fn badge(root: &[u8], node: &str) -> String {
     let mut hash = Sha256::new();
     hash.update(root);

@@ -1,4 +1,4 @@
-//! The operation `invite`: adds nodes to the chain by a change of the user's spec.
+//! The `invite` operation, which adds nodes to the chain by amending the user's spec.
 //!
 //! The operation only gives the host a patch. The host merges it into the spec and applies the chain, which runs `join` for
 //! each new node.

@@ -1,7 +1,7 @@
-//! The operation `join`: before a node is added, it gets a seat from one of the older nodes.
+//! The `join` operation, which gets a seat for a new node from an existing node.
 //!
-//! `pebble join ID` prints `seat N`, with the same N on every node and every time, so an interrupted operation can safely run
-//! again. All older nodes are asked in parallel and the first answer counts, so one that does not answer delays nothing.
+//! `pebble join ID` always prints `seat N` with the same N on every node, so an interrupted operation is safe to rerun.
+//! The operation queries all existing nodes in parallel and uses the first response, so an unresponsive node causes no delay.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, first_ok};
 use chain_plugin_sdk::serde_json::{self, json};

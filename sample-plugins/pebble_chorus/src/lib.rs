@@ -1,8 +1,8 @@
-//! The consensus of `pebble`: members take turns, each by the number of its seat.
+//! The consensus plugin for `pebble`. Members take turns in the order of their seat numbers.
 //!
-//! It reads the secret `seed` of the client plugin (`talker`), if the user grants that: its container signs with it, and when a
-//! node is new, a public `pledge` is derived from it. A node that is added later gets its seat from an older one, by the
-//! operation `join`.
+//! If the user grants access, the plugin reads the secret `seed` of the client plugin (`talker`). Its container signs with the seed,
+//! and each new node gets a public `pledge` derived from it. A node that is added later gets its seat from an existing node through the
+//! `join` operation.
 
 mod invite;
 mod join;
@@ -48,7 +48,7 @@ impl Operate for RunningOperation {
     }
 }
 
-/// A session.
+/// A session of the consensus plugin.
 pub struct Chorus {
     all: Topology,
 }
@@ -185,12 +185,12 @@ impl Plugin for Chorus {
             .all
             .subjects
             .iter()
-            .filter(|it| it.kind == "node")
+            .filter(|subject| subject.kind == "node")
             .collect();
-        founders.sort_by_key(|it| it.ordinal);
+        founders.sort_by_key(|node| node.ordinal);
         let order = founders
             .iter()
-            .map(|it| context.fact(&it.id, "talker").map(|Identity { id }| id))
+            .map(|node| context.fact(&node.id, "talker").map(|Identity { id }| id))
             .collect::<Result<_, _>>()?;
         let facts = json!(Facts {
             order,
@@ -231,7 +231,7 @@ impl Plugin for Chorus {
 }
 
 impl Chorus {
-    /// The seat of a node: the one that `join` stored, or for a node of the genesis its place in the order.
+    /// Returns a node's seat: the seat that `join` stored or, for a founder, its position in the genesis order.
     fn seat(&self, context: &CallContext<'_>) -> Result<Option<u32>, Diagnostics> {
         let node = &context.call.subject;
         if let Some(State { seat }) = stored_state(context.host, node) {
@@ -248,7 +248,7 @@ pub(crate) fn stored_state(host: &dyn Host, node: &str) -> Option<State> {
     serde_json::from_str(&host.state(node)?).ok()
 }
 
-/// A public hash of a seed.
+/// Derives the public pledge by hashing a seed.
 pub fn pledge_of(seed: &[u8]) -> String {
     let hash = Sha256::new()
         .chain_update(b"pebble pledge")

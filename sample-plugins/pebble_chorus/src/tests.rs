@@ -22,7 +22,7 @@ fn all() -> Topology {
         chain: "demo".into(),
         stack: "pebble".into(),
         release: "first".into(),
-        // Not in the order of ordinals, as a host may give them.
+        // The host may list subjects in any order.
         subjects: vec![node(1), node(0), node(2)],
         host_features: vec![],
         extra: "{}".into(),
@@ -133,7 +133,7 @@ fn lost(number: u32) -> Vec<(u32, Outcome)> {
 
 fn steps(turn: Result<Turn, Vec<(u32, Outcome)>>) -> Vec<(String, Act)> {
     match turn.unwrap() {
-        Turn::Steps(steps) => steps.into_iter().map(|it| (it.on, it.act)).collect(),
+        Turn::Steps(steps) => steps.into_iter().map(|step| (step.on, step.act)).collect(),
         other => panic!("steps expected, not {other:?}"),
     }
 }
@@ -150,19 +150,22 @@ fn all_are_asked_at_once_and_the_first_seat_is_remembered() {
     let host = host();
     let mut run = RunningOperation::start(all(), request(), &host).unwrap();
     let asked = steps(run.ended(vec![], &host));
-    let asked: Vec<_> = asked.iter().map(|(on, it)| (&**on, command(it))).collect();
+    let asked: Vec<_> = asked
+        .iter()
+        .map(|(on, act)| (&**on, command(act)))
+        .collect();
     let expected = "pebble join id2".to_owned();
     assert_eq!(
         asked,
         [("node/x/n0", expected.clone()), ("node/x/n1", expected)]
     );
-    // The second answers, the first has not yet.
+    // The second node responds before the first.
     let [(on, Act::Remember(state))] = &steps(run.ended(answer(1, 0, "seat 17\n"), &host))[..]
     else {
         panic!()
     };
     assert_eq!((&**on, state.as_str()), ("node/x/n2", r#"{"seat":17}"#));
-    // It does so too late.
+    // The first node's late response is ignored.
     assert!(steps(run.ended(answer(0, 0, "seat 17\n"), &host)).is_empty());
     let done = run.ended(answer(2, 0, ""), &host).unwrap();
     assert!(matches!(done, Turn::Done(report) if report.text.contains("seat 17")));
@@ -191,7 +194,10 @@ fn whole_turns_will_do_as_well() {
     let both = [lost(0), answer(1, 0, "seat 3")].concat();
     let both = both.into_iter().map(|(_, outcome)| outcome).collect();
     assert_eq!(steps(Ok(run.next(both, &host))).len(), 1);
-    let own = answer(0, 0, "").into_iter().map(|(_, it)| it).collect();
+    let own = answer(0, 0, "")
+        .into_iter()
+        .map(|(_, outcome)| outcome)
+        .collect();
     assert!(matches!(run.next(own, &host), Turn::Done(_)));
 }
 

@@ -1,4 +1,4 @@
-//! The genesis file: the same for all nodes, so it is made once.
+//! The genesis file, which is generated once and shared by all nodes.
 
 use chain_plugin_sdk::serde_json;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// The facts of the consensus plugin about the chain.
 #[derive(Debug, Deserialize)]
 pub struct ConsensusFacts {
-    /// Ids of the founders, in the order in which they speak.
+    /// The IDs of the founders, in the order in which they take turns.
     pub order: Vec<String>,
     /// The rule by which the members take turns.
     pub kind: String,
@@ -15,7 +15,7 @@ pub struct ConsensusFacts {
 /// A circle in the genesis file.
 #[derive(Debug, Serialize)]
 pub struct Circle {
-    /// Name.
+    /// The name of the circle.
     pub name: String,
     /// Hash of the circle's secret root.
     pub motto: String,
@@ -29,7 +29,7 @@ pub struct Genesis {
     pub chain: String,
     /// Creation time in Unix milliseconds. It is a string because some JSON parsers round large numbers.
     pub born_ms: String,
-    /// The first message.
+    /// The chain's first message.
     pub greeting: String,
     /// All circles.
     pub circles: Vec<Circle>,
@@ -40,7 +40,7 @@ pub struct Genesis {
 }
 
 impl Genesis {
-    /// The bytes of the file.
+    /// Serializes the file as indented JSON.
     pub fn text(&self) -> serde_json::Result<String> {
         Ok(serde_json::to_string_pretty(self)? + "\n")
     }

@@ -1,4 +1,4 @@
-//! The operation `greet`: sends the chain's greeting to a node over TLS, with the certificate and key of the node itself.
+//! The `greet` operation, which sends the chain's greeting to a node over TLS, using the node's own certificate and key.
 //!
 //! The step only refers to the key: the host uses it for the connection, and the plugin never sees it.
 
@@ -18,7 +18,10 @@ impl Operate for Greet {
     fn start(all: Topology, what: Request, _host: &dyn Host) -> Result<Self, Diagnostics> {
         let Options { greeting, .. } = serde_json::from_str(&what.options)
             .map_err(|fault| vec![error("options", "", fault.to_string())])?;
-        let node = all.subjects.iter().find(|it| it.id == what.subject);
+        let node = all
+            .subjects
+            .iter()
+            .find(|subject| subject.id == what.subject);
         let name = node.map(|node| node.name.clone()).unwrap_or_default();
         let step = greeting_step(&what, name, greeting);
         Ok(Self(AsyncOperation::new(

@@ -1,7 +1,7 @@
-//! The client of `pebble`: makes the keys of nodes and the genesis file, and runs the container that talks to peers.
+//! The client plugin for `pebble`. It generates the node keys and the genesis file, and renders the container that talks to peers.
 //!
-//! A node's `seed` is a secret; its `id` is derived from it and public. The genesis file is made from what the consensus
-//! plugin (`chorus`) gives about the chain, and that plugin needs the ids: client -> consensus -> client.
+//! Each node has a secret `seed` and a public `id` derived from it. The consensus plugin (`chorus`) needs the IDs to publish its chain
+//! facts, and the genesis file needs those facts. So data flows from the client to the consensus plugin and back.
 
 mod genesis;
 mod greet;
@@ -25,7 +25,7 @@ pub use greet::Greet;
 
 chain_plugin_sdk::export_plugin!(Talker, operate = Greet);
 
-/// A session.
+/// A session of the client plugin.
 pub struct Talker {
     all: Topology,
 }
@@ -166,17 +166,17 @@ impl Plugin for Talker {
         let chain = self.of_kind("chain").next();
         let circles = self
             .of_kind("circle")
-            .map(|it| {
-                let Motto { motto } = context.fact(&it.id, "stack")?;
+            .map(|circle| {
+                let Motto { motto } = context.fact(&circle.id, "stack")?;
                 Ok(Circle {
-                    name: it.name.clone(),
+                    name: circle.name.clone(),
                     motto,
                 })
             })
             .collect::<Result<_, Diagnostics>>()?;
         let genesis = Genesis {
             chain: self.all.chain.clone(),
-            born_ms: chain.map_or(0, |it| it.born_ms).to_string(),
+            born_ms: chain.map_or(0, |subject| subject.born_ms).to_string(),
             greeting: options.greeting,
             circles,
             kind,
@@ -200,11 +200,11 @@ impl Plugin for Talker {
         let options: Options = context.options()?;
         let peers: Vec<String> = self
             .of_kind("node")
-            .filter(|it| it.id != context.call.subject)
-            .flat_map(|it| it.endpoints.iter().filter(|port| port.port == "talk"))
-            .map(|it| match &it.outside {
+            .filter(|node| node.id != context.call.subject)
+            .flat_map(|node| node.endpoints.iter().filter(|port| port.port == "talk"))
+            .map(|endpoint| match &endpoint.outside {
                 Some(outside) => outside.clone(),
-                None => format!("{}:{}", it.service, it.number),
+                None => format!("{}:{}", endpoint.service, endpoint.number),
             })
             .collect();
         let probe = json!({"tcpSocket": {"port": "ask"}, "periodSeconds": 5});
@@ -248,11 +248,14 @@ impl Plugin for Talker {
 
 impl Talker {
     fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Subject> {
-        self.all.subjects.iter().filter(move |it| it.kind == kind)
+        self.all
+            .subjects
+            .iter()
+            .filter(move |subject| subject.kind == kind)
     }
 }
 
-/// The public id that belongs to a seed.
+/// Derives a node's public ID from its seed.
 pub fn id_of(seed: &[u8]) -> String {
     let mut hash = Sha256::new();
     hash.update(b"pebble id");
@@ -273,7 +276,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The options as the host gives them when the user says nothing.
+/// Returns the default options, as the host would pass them.
 #[cfg(test)]
 fn default_options() -> chain_plugin_sdk::serde_json::Value {
     json!({"greeting": "hello", "logLevel": "info"})

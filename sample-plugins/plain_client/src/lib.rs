@@ -1,8 +1,8 @@
-//! Another client for the stack `quorum`: it works with the same consensus plugins as the built-in `goquorum`, but has its own
+//! An alternative client for the `quorum` stack. It works with the same consensus plugins as the built-in `goquorum`, but has its own
 //! genesis file and flags.
 //!
-//! All that it knows of the other plugins are the facts that the stack's schemas describe. Its keys are random bytes and no real
-//! key pairs, since the sample shows how plugins exchange facts.
+//! It knows other plugins only through the facts that the stack's schemas describe. The sample demonstrates how plugins exchange facts,
+//! so its keys are random bytes rather than real key pairs.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ struct GenesisFields {
     extra_data: String,
 }
 
-/// A session.
+/// A session of the client plugin.
 pub struct Plain {
     all: Topology,
 }
@@ -124,8 +124,13 @@ impl Plugin for Plain {
         let node = self.subject(&context.call.subject)?;
         let address =
             |from: usize| format!("0x{}", id.chars().skip(from).take(40).collect::<String>());
-        let service = node.endpoints.iter().find(|it| it.port == "p2p");
-        let place = service.map_or_else(String::new, |it| format!("{}:{}", it.service, it.number));
+        let service = node
+            .endpoints
+            .iter()
+            .find(|endpoint| endpoint.port == "p2p");
+        let place = service.map_or_else(String::new, |endpoint| {
+            format!("{}:{}", endpoint.service, endpoint.number)
+        });
         let facts = json!({
             "nodeId": id, "nodeAddress": address(0), "accountAddress": address(40),
             "enode": format!("enode://{id}@{place}"),
@@ -146,7 +151,7 @@ impl Plugin for Plain {
             "extra": consensus.genesis.extra_data,
         });
         let text = genesis.to_string() + "\n";
-        // The block that this client begins with: no accounts, and what the consensus says.
+        // Build the genesis block from the consensus plugin's fields, with no accounts.
         let block = json!({
             "alloc": {},
             "gasLimit": "0xe0000000",
@@ -207,7 +212,7 @@ impl Plugin for Plain {
 
 impl Plain {
     fn subject(&self, id: &str) -> Result<&Subject, Diagnostics> {
-        let found = self.all.subjects.iter().find(|it| it.id == id);
+        let found = self.all.subjects.iter().find(|subject| subject.id == id);
         found.ok_or_else(|| vec![error("subject", "", format!("subject {id} not found"))])
     }
 }
@@ -234,7 +239,7 @@ mod tests {
         .unwrap()
     }
 
-    /// What `qbft` gives about a chain of one node: the published vector's extra data.
+    /// Returns a host with `qbft`'s facts for a one-node chain. The extra data comes from a published test vector.
     fn host() -> TestHost {
         let extra = "0xf83aa00000000000000000000000000000000000000000000000000000000000000000d594d8dba507e85f116b1f7e231ca8525fc9008a6966c080c0";
         let mix_hash = "0x63746963616c2062797a616e74696e65206661756c7420746f6c6572616e6365";
