@@ -1,5 +1,5 @@
-//! The addresses at which a chain's Services are reached from other namespaces and clusters: those that the server
-//! assigned, not those in the manifests.
+//! Finds the addresses at which other namespaces and clusters reach a chain's Services. The addresses come from the live objects,
+//! because the API server assigns them.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,44 +15,42 @@ use super::object_api::ApiKind;
 use super::request::ListQuery;
 use super::routes::{as_ingress, http_kind};
 
-/// From where others reach the chain: `--reach`.
+/// Where the chain's peers connect from. The value of `--reach`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// From another cluster
+    /// From another cluster.
     Outside,
-    /// From another namespace of this cluster
+    /// From another namespace of this cluster.
     Cluster,
 }
 
-/// The Services and Ingresses with a chain's label, and the address of a cluster node for node ports.
+/// A chain's live Services and Ingresses, and the address of a Kubernetes node for node ports.
 #[derive(Debug, Clone, Default)]
 pub struct Addresses {
-    /// By namespace and name.
+    /// Keyed by namespace and name.
     services: BTreeMap<(String, String), Value>,
     ingresses: Vec<Value>,
     node_host: Option<String>,
 }
 
-/// One port of a Service in the cluster.
+/// A port of a Service.
 #[derive(Debug, Clone, Copy)]
 pub struct ServicePort<'a> {
-    /// Namespace of the Service.
+    /// The Service's namespace.
     pub namespace: &'a str,
-    /// Its name.
+    /// The Service's name.
     pub service: &'a str,
-    /// Name of the port.
+    /// The port name.
     pub port: &'a str,
-    /// Number of the port.
+    /// The port number.
     pub number: u16,
-    /// Whether it serves web sockets: then the URL of an Ingress has the scheme `ws` or `wss`.
+    /// Whether the port serves the WebSocket protocol. If so, its Ingress URL has the scheme `ws` or `wss`.
     pub web_socket: bool,
 }
 
 impl Addresses {
-    /// Reads them in `namespaces`. The host of node ports is an address of any cluster node, when nodes may be listed.
-    ///
-    /// # Errors
-    /// Services may not be listed, or the server does not answer.
+    /// Lists the chain's Services and Ingresses in `namespaces`. Node ports use the address of any Kubernetes node, if the user may
+    /// list nodes. Fails if the user may not list Services.
     pub async fn read(
         connection: &Connection,
         namespaces: &BTreeSet<String>,
@@ -87,11 +85,10 @@ impl Addresses {
         Ok(all)
     }
 
-    /// The address at which other parties reach a port: from outside by its Service, by another Service of the chain
-    /// with the same selector, or by an Ingress that has the path `/`. `host` replaces the cluster node's address for
-    /// node ports.
+    /// Returns the address at which other parties reach a port, as `host:port`. The address has a scheme if it uses TLS.
     ///
-    /// `host:port`; with a scheme before it when the port uses TLS.
+    /// An external address comes from the port's Service, from another Service of the chain with the same selector, or from an Ingress
+    /// with the path `/`. For node ports, `host` overrides the Kubernetes node's address.
     pub fn of(&self, inside: ServicePort<'_>, reach: Reach, host: Option<&str>) -> Option<String> {
         let place = (inside.namespace.to_owned(), inside.service.to_owned());
         let service = self.services.get(&place)?;
@@ -108,13 +105,14 @@ impl Addresses {
             .or_else(|| self.routes(inside).find_map(Route::whole_host))
     }
 
-    /// Where clients outside reach a port: as [`of`](Self::of) says, else the URL at which an Ingress leads to it.
+    /// Returns a port's address for external clients: the result of [`of`](Self::of), or else the URL of an Ingress that routes to the
+    /// port.
     pub fn for_clients(&self, inside: ServicePort<'_>, host: Option<&str>) -> Option<String> {
         let url = || self.routes(inside).find_map(Route::url);
         self.of(inside, Reach::Outside, host).or_else(url)
     }
 
-    /// Whether the address of a port from outside is pending: its Service is of type `LoadBalancer` and has none yet.
+    /// Returns whether a port's external address is pending, because its `LoadBalancer` Service has no address yet.
     pub fn is_awaited(&self, inside: ServicePort<'_>) -> bool {
         let place = (inside.namespace.to_owned(), inside.service.to_owned());
         let Some(service) = self.services.get(&place) else {
@@ -126,7 +124,7 @@ impl Addresses {
         })
     }
 
-    /// The external addresses of the load balancer that publishes a port. `None` without such a Service.
+    /// Returns the external addresses of the load balancer that publishes a port, or `None` if the port has no `LoadBalancer` Service.
     pub fn of_load_balancer(&self, inside: ServicePort<'_>) -> Option<Vec<&str>> {
         let place = (inside.namespace.to_owned(), inside.service.to_owned());
         let (place, service) = self.services.get_key_value(&place)?;
@@ -149,7 +147,7 @@ impl Addresses {
             .find_map(|service| self.outside(service, inside.port, inside.number, host))
     }
 
-    /// The Services of a namespace with the same selector.
+    /// Returns the Services in `namespace` that have the same selector as `service`.
     fn to_same_pods<'a>(
         &'a self,
         service: &'a Value,
@@ -158,10 +156,10 @@ impl Addresses {
         let same = move |(place, other): &(&(String, String), &Value)| {
             place.0 == namespace && select_same_pods(other, service)
         };
-        self.services.iter().filter(same).map(|(_, it)| it)
+        self.services.iter().filter(same).map(|(_, other)| other)
     }
 
-    /// All ways by which Ingresses lead to a port.
+    /// Returns all Ingress routes to a port.
     fn routes<'a>(&'a self, inside: ServicePort<'a>) -> impl Iterator<Item = Route<'a>> {
         routes(&self.ingresses, inside)
     }
@@ -179,8 +177,7 @@ impl Addresses {
             return Some(host_port(host, text(port.get("port"))?));
         }
         let node_port = text(port.get("nodePort")).filter(|port| *port != 0)?;
-        // A `LoadBalancer` that is still pending will soon have another address, so its node ports are used only if the
-        // caller gives a host.
+        // A pending `LoadBalancer` will soon get its own address, so its node ports are used only if the caller passes a host.
         let of_nodes = self
             .node_host
             .as_deref()
@@ -189,7 +186,7 @@ impl Addresses {
     }
 }
 
-/// All ways by which Ingresses lead to a port.
+/// Returns all routes from `ingresses` to a port.
 fn routes<'a>(
     ingresses: impl IntoIterator<Item = &'a Value>,
     inside: ServicePort<'a>,
@@ -204,7 +201,7 @@ fn routes<'a>(
         list(ingress, "/spec/rules").flat_map(move |rule| {
             list(rule, "/http/paths").filter_map(move |path| {
                 let leads = backend_matches(path.pointer("/backend/service")?, inside);
-                // A rule without a host answers at every address that the Ingress was given.
+                // A rule without a host matches every address of the Ingress.
                 let named = rule.get("host").and_then(Value::as_str);
                 let host = named.or_else(|| load_balancer_address(ingress))?;
                 leads.then(|| Route {
@@ -218,7 +215,7 @@ fn routes<'a>(
     })
 }
 
-/// The URL at which one of these Ingresses leads to a port.
+/// Returns the URL at which one of `ingresses` exposes a port.
 pub(super) fn url_by_ingress(ingresses: &[&Value], inside: ServicePort<'_>) -> Option<String> {
     routes(ingresses.iter().copied(), inside).find_map(Route::url)
 }
@@ -227,7 +224,7 @@ fn is_load_balancer(service: &Value) -> bool {
     service.pointer("/spec/type").and_then(Value::as_str) == Some("LoadBalancer")
 }
 
-/// One way by which an Ingress leads to a port.
+/// An Ingress host and path that route to a port.
 #[derive(Debug, Clone, Copy)]
 struct Route<'a> {
     host: &'a str,
@@ -237,7 +234,7 @@ struct Route<'a> {
 }
 
 impl Route<'_> {
-    /// The address of a port to which the Ingress sends all paths of a host.
+    /// Returns the address of the route if it covers all paths of its host.
     fn whole_host(self) -> Option<String> {
         match (self.path, self.tls) {
             ("/", false) => Some(host_port(self.host, 80)),
@@ -246,10 +243,10 @@ impl Route<'_> {
         }
     }
 
-    /// The URL, with the default port of its scheme.
+    /// Returns the route's URL, which uses the default port of its scheme.
     fn url(self) -> Option<String> {
         let host = bracketed(self.host);
-        // Some controllers take patterns here, which are no paths.
+        // Some Ingress controllers accept regular expressions as paths. A URL cannot be built from such a path.
         let plain = |c: char| c.is_ascii_alphanumeric() || "/-._~%".contains(c);
         let is_path = self.path.starts_with('/') && self.path.chars().all(plain);
         is_path.then(|| format!("{}://{host}{}", self.scheme(), self.path))
@@ -265,7 +262,7 @@ impl Route<'_> {
     }
 }
 
-/// The address that a load balancer's controller gave to a Service or Ingress.
+/// Returns the address that the load balancer controller assigned to a Service or Ingress.
 fn load_balancer_address(object: &Value) -> Option<&str> {
     let all = object.pointer("/status/loadBalancer/ingress")?.as_array()?;
     all.iter().find_map(|one| {
@@ -274,7 +271,7 @@ fn load_balancer_address(object: &Value) -> Option<&str> {
     })
 }
 
-/// Whether an Ingress ends TLS for a host; for any host when none is named.
+/// Returns whether an Ingress terminates TLS for `host`, or for all hosts if `host` is `None`.
 fn has_tls(ingress: &Value, host: Option<&str>) -> bool {
     let tls = ingress.pointer("/spec/tls").and_then(Value::as_array);
     tls.into_iter().flatten().any(|one| {
@@ -284,13 +281,13 @@ fn has_tls(ingress: &Value, host: Option<&str>) -> bool {
             .flatten()
             .filter_map(Value::as_str)
             .peekable();
-        // Without hosts it is for all of them.
+        // A TLS entry without hosts applies to all hosts.
         hosts.peek().is_none()
             || host.is_some_and(|host| hosts.any(|pattern| host_matches(pattern, host)))
     })
 }
 
-/// Whether a host is equal to a pattern, or one label below `*.domain`.
+/// Returns whether `host` equals `pattern`, or matches a wildcard pattern `*.domain`. The wildcard covers one label.
 fn host_matches(pattern: &str, host: &str) -> bool {
     match (pattern.strip_prefix("*."), host.split_once('.')) {
         (Some(domain), Some((_, rest))) => domain == rest,
@@ -298,7 +295,7 @@ fn host_matches(pattern: &str, host: &str) -> bool {
     }
 }
 
-/// Whether the backend of an Ingress is this port.
+/// Returns whether an Ingress backend refers to the given port.
 fn backend_matches(backend: &Value, inside: ServicePort<'_>) -> bool {
     let text = |path: &str| backend.pointer(path).and_then(Value::as_str);
     let number = backend.pointer("/port/number").and_then(Value::as_u64);
@@ -309,12 +306,12 @@ fn backend_matches(backend: &Value, inside: ServicePort<'_>) -> bool {
         && (text("/port/name").is_some_and(is_port) || number == Some(u64::from(inside.number)))
 }
 
-/// `host:port`, an IPv6 address in brackets.
+/// Formats `host:port`, with brackets around an IPv6 address.
 fn host_port(host: &str, port: u64) -> String {
     format!("{}:{port}", bracketed(host))
 }
 
-/// A host as it stands before a port or in a URL: an IPv6 address in brackets.
+/// Puts brackets around an IPv6 address, for use before a port or in a URL.
 fn bracketed(host: &str) -> Cow<'_, str> {
     if host.contains(':') {
         Cow::Owned(format!("[{host}]"))
@@ -336,7 +333,7 @@ fn port<'a>(service: &'a Value, name: &str, number: u16) -> Option<&'a Value> {
         .or_else(|| ports.iter().find(numbered))
 }
 
-/// An address of a cluster node: an external one before an internal one.
+/// Returns the address of a Kubernetes node. Prefers external addresses to internal addresses.
 async fn node_host(connection: &Connection) -> Result<Option<String>, ClusterError> {
     let Some(nodes) = crate::scheduling::hosts(connection, false).await? else {
         return Ok(None);
@@ -503,7 +500,7 @@ mod tests {
             Some("https://a.example/0/rpc")
         );
         assert_eq!(of(&known, "ws").as_deref(), Some("wss://a.example/0/ws"));
-        // Without a host it is reached where its controller says, and not before.
+        // A rule without a host has no address until the Ingress controller assigns one.
         ingress["spec"]["rules"][0]["host"] = Value::Null;
         known.ingresses = vec![ingress.clone()];
         assert_eq!(of(&known, "p2p"), None);

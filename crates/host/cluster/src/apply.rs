@@ -1,9 +1,9 @@
-//! Apply: makes the cluster hold what was rendered, and touches nothing that is not the chain's.
+//! Applies rendered objects to the cluster. Never modifies an object that does not belong to the chain.
 //!
-//! Objects go in waves, each in parallel. What would not change is found by one list per kind and costs no request. An
-//! object that belongs to somebody else is an error, one that is being deleted is waited for, and a field that another
-//! manager owns is an error unless it is forced. Before each write the operation lock is checked (`fence`). Updates that
-//! restart pods are sequenced by disruption groups, see `rollout`.
+//! Objects are applied in waves, and the objects of a wave in parallel. One list request per kind finds the unchanged objects, which
+//! are skipped. An object with another owner is an error, and so is a field with another manager unless conflicts are forced. If an
+//! object is being deleted, the apply waits for the deletion. The operation lock is checked before each write (`fence`). Disruption
+//! groups order the updates that restart pods; see `rollout`.
 
 mod applier;
 mod from_git;
@@ -39,52 +39,51 @@ pub use preview::{
     request_warnings,
 };
 
-/// Workloads of which only so many may be down at once.
+/// A set of workloads with a limit on how many may be down at once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DisruptionGroup {
-    /// For messages.
+    /// The group's name in messages.
     pub name: String,
-    /// How many may be down at once; 0 counts as 1.
+    /// How many members may be down at once. 0 is treated as 1.
     pub max_unavailable: usize,
-    /// All members, also those that are not in this plan.
+    /// All members, including the members that are not in this plan.
     pub members: Vec<ObjectId>,
 }
 
-/// A stricter or looser limit for some members of a group: it holds for them in place of the group's own.
+/// A limit that overrides a group's `max_unavailable` for some of its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DownLimit {
-    /// The members that it holds for.
+    /// The members to which the limit applies.
     pub members: BTreeSet<ObjectId>,
-    /// How many of them may be down at once; with 0 none is restarted, and the update stops.
+    /// How many of these members may be down at once. If 0, no member is restarted and the update stops.
     pub most: usize,
-    /// Why it is 0, for the error of the update that stops.
+    /// Why the limit is 0. Shown in the error when the update stops.
     pub why: String,
 }
 
-/// How to apply.
+/// Options for [`apply`].
 #[derive(Debug, Clone)]
 pub struct ApplyOptions {
-    /// Take fields over from other managers.
+    /// Takes over fields that other field managers own.
     pub force_conflicts: bool,
-    /// Take over objects that belong to no chain.
+    /// Takes over objects that belong to no chain.
     pub adopt: bool,
-    /// The stack's hint how to rename nodes whose objects do not begin with the chain's name, for the error when
-    /// another chain has such an object. Empty if all names begin with the chain's.
+    /// The stack's hint on how to rename nodes, shown when another chain already uses an object name. Empty if all object names start
+    /// with the chain's name.
     pub name_taken: String,
-    /// The chain is new: existing objects are not listed first. A name that is in use shows when the object is created.
+    /// The chain is new, so existing objects are not listed first. A name conflict is detected when the object is created.
     pub fresh: bool,
-    /// A server dry run accepted one new object of each shape: the real apply does not check for unknown fields again.
+    /// A server dry run has accepted one new object of each shape, so the real apply skips the check for unknown fields.
     pub checked: bool,
     /// A tool applies the chain from Git: objects are compared as that tool would apply them, and are not changed.
     pub from_git: bool,
-    /// Nothing of the objects is applied but an annotation with this time, for which a workload replaces its pods: see
-    /// [`restart`].
+    /// If set, only an annotation with this time is applied, which makes each workload replace its pods. See [`restart`].
     pub restarted_at: Option<String>,
-    /// Objects in flight at once.
+    /// The maximum number of objects that are applied concurrently.
     pub concurrency: usize,
-    /// How long to wait for one object to be gone, or for one member of a group to be ready.
+    /// How long to wait for an object to be deleted, or for a group member to become ready.
     pub timeout: Duration,
-    /// Which workloads stop after others.
+    /// The order in which workloads stop.
     pub stop_order: StopOrder,
 }
 
@@ -105,35 +104,35 @@ impl Default for ApplyOptions {
     }
 }
 
-/// What to apply, in one cluster.
+/// The objects to apply in one cluster.
 #[derive(Debug, Clone)]
 pub struct ApplyPlan<'a> {
-    /// The cluster's name in the spec, "" for home: it stands in every [`ObjectId`].
+    /// The cluster's name in the spec, or "" for the primary cluster. It is part of every [`ObjectId`].
     pub cluster: &'a str,
     /// The chain's name, as in the label [`CHAIN`](super::labels::CHAIN) of every object.
     pub chain: &'a str,
     /// The chain's UID, as in the label [`super::labels::UID`] of every object.
     pub uid: &'a str,
-    /// The objects, final: after merge, patches and gate.
+    /// The final objects, after merging, patching and validation.
     pub objects: &'a [Value],
-    /// Disruption groups. A `StatefulSet` in none is a group of its kind: one at a time.
+    /// The disruption groups. All `StatefulSet`s without a group form one more group, which is updated one member at a time.
     pub groups: &'a [DisruptionGroup],
-    /// Connections for looking at group members in other clusters; `None` when the chain has one cluster.
+    /// Connections for checking group members in other clusters. `None` if the chain has one cluster.
     pub clusters: Option<&'a Clusters>,
-    /// The live objects, if they were listed a moment ago: see [`list`].
+    /// The live objects, if the caller has just listed them with [`list`].
     pub listed: Option<&'a LiveObjects>,
-    /// How.
+    /// The options for this apply.
     pub options: ApplyOptions,
 }
 
-/// How many objects had which outcome.
+/// The number of objects per outcome.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// Made.
+    /// Objects that were created.
     pub created: usize,
-    /// Changed.
+    /// Objects that were modified.
     pub configured: usize,
-    /// As they were.
+    /// Objects that needed no change.
     pub unchanged: usize,
 }
 
@@ -147,10 +146,7 @@ impl Applied {
     }
 }
 
-/// The live objects of the plan's kinds. Of a large chain they are megabytes, so checks and apply share them.
-///
-/// # Errors
-/// A kind may not be listed, or the server does not answer.
+/// Lists the live objects of the plan's kinds. A large chain has megabytes of them, so the checks and the apply share one list.
 pub async fn list(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -159,10 +155,9 @@ pub async fn list(
     Ok(list_live(connection, plan, &kinds).await?.into_owned())
 }
 
-/// Applies the plan. Outcomes are given to `hooks` as they come.
+/// Applies the plan and reports each outcome to `hooks` immediately.
 ///
-/// # Errors
-/// The first error that is fatal, or all errors of the first wave that had any.
+/// Fails with the first fatal error, or with all errors of the first wave that fails.
 pub async fn apply<H: Hooks>(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -223,12 +218,10 @@ pub async fn apply<H: Hooks>(
     Ok(total)
 }
 
-/// Restarts the pods of the plan's workloads as an update of them would: a few of each disruption group at a time. The time in
-/// [`ApplyOptions::restarted_at`] goes into the template of their pods by a field manager of its own, so that a later apply
-/// neither sees a difference nor takes it away.
+/// Restarts the pods of the plan's workloads like an update does, a few members of each disruption group at a time.
 ///
-/// # Errors
-/// A workload is not there, a group does not recover, or the server refuses.
+/// A separate field manager writes [`ApplyOptions::restarted_at`] to the pod template, so a later apply neither reports nor removes the
+/// annotation. Fails if a workload is missing or a group does not recover.
 pub async fn restart<H: Hooks>(
     connection: &Connection,
     plan: &ApplyPlan<'_>,

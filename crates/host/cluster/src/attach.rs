@@ -7,12 +7,12 @@ use kube::api::{AttachParams, AttachedProcess};
 
 use super::exec::{ExecError, ExecRequest, exit_code, refused};
 
-/// What a command shares with the user, besides its output.
+/// The streams that a command gets in addition to its output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Streams {
-    /// Standard input is passed on.
+    /// Whether standard input is passed to the command.
     pub stdin: bool,
-    /// It has a terminal. Its errors then come with its output.
+    /// Whether the command gets a TTY. If so, its stderr is merged into stdout.
     pub tty: bool,
 }
 
@@ -30,9 +30,6 @@ pub trait Terminal {
 
 /// Runs a command at a terminal, and returns its exit code. `stdin` and `timeout` of the request are not used: the user types
 /// the input and decides when to stop.
-///
-/// # Errors
-/// See [`ExecError`].
 pub async fn attach(
     client: &kube::Client,
     request: &ExecRequest,

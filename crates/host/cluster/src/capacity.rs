@@ -1,5 +1,5 @@
-//! Whether the machines of a cluster and its storage classes have what a chain asks for. Both belong to the whole cluster: where
-//! the user may not list them, nothing is found.
+//! Checks that the Kubernetes nodes and storage classes can satisfy a chain's requests. Both kinds are cluster-scoped, and a check is
+//! skipped if the user may not list its kind.
 
 use std::collections::BTreeSet;
 
@@ -14,16 +14,13 @@ use super::quota::{pod_amounts, quantity};
 use super::request::ListQuery;
 use chain_model::finding::Code;
 
-/// Resources that machines run out of, with the unit in which they are shown, and its size.
+/// The resources to check, each with its display unit and the size of that unit.
 const RESOURCES: [(&str, &str, f64); 2] = [("cpu", "", 1.0), ("memory", "Gi", 1_073_741_824.0)];
 
 /// The most Kubernetes nodes whose pods [`shortage`] reads. In a larger cluster, that list would delay every `create`.
 const SMALL_CLUSTER: usize = 10;
 
-/// Holds the requests of a chain's objects against the cluster. `uid` is that of the chain.
-///
-/// # Errors
-/// The server does not answer.
+/// Compares the requests of a chain's objects with the cluster's capacity. `uid` is the chain's UID.
 pub async fn check(
     connection: &Connection,
     objects: &[Value],
@@ -96,7 +93,7 @@ fn shortage_of(
     })
 }
 
-/// All objects of a kind in the cluster; none where they may not be listed.
+/// Lists all objects of a kind in the cluster. Returns `None` if the user may not list them.
 pub(crate) async fn list(
     connection: &Connection,
     group: &str,
@@ -108,7 +105,7 @@ pub(crate) async fn list(
     crate::scheduling::permitted(connection.list(&kind, "", ListQuery::default()).await)
 }
 
-/// Pods that no machine is large enough for, and a chain that is larger than what is left. `pods` are those of all namespaces.
+/// Reports pods that fit on no Kubernetes node, and a chain that exceeds the free capacity. `pods` holds the pods of all namespaces.
 fn check_machines(
     nodes: &[Value],
     pods: Option<&[Value]>,
@@ -174,7 +171,10 @@ fn check_machines(
                 || own.contains(&(meta(pod, "namespace"), label(pod, CHAIN)));
             !is_own && !matches!(phase, Some("Succeeded" | "Failed"))
         };
-        let others = pods.iter().filter(is_other).filter_map(|it| it.get("spec"));
+        let others = pods
+            .iter()
+            .filter(is_other)
+            .filter_map(|pod| pod.get("spec"));
         let used: f64 = others.map(|spec| wanted(&pod_amounts(spec))).sum();
         if needed > all - used {
             findings.push(Code::Capacity.warning(
@@ -197,7 +197,10 @@ mod tests {
     use super::*;
 
     fn told(findings: &[Finding]) -> Vec<&str> {
-        findings.iter().map(|it| it.message.as_str()).collect()
+        findings
+            .iter()
+            .map(|finding| finding.message.as_str())
+            .collect()
     }
 
     #[test]

@@ -1,7 +1,7 @@
-//! What happens in a namespace, for whoever goes on looking at its chains.
+//! Watches a namespace, for callers that monitor its chains continuously.
 //!
-//! There are two watches, whatever the number of nodes. One is for the metadata of pods, and says only that something about one has
-//! changed; the other is for events.
+//! There are always two watches, regardless of the number of nodes. The first watches pod metadata, and reports only that some pod has
+//! changed. The second watches events.
 
 use futures::future::ready;
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -17,37 +17,37 @@ use super::connect::Connection;
 use super::events::occurrences;
 use super::labels::{CHAIN, meta};
 
-/// Something that happened.
+/// A change in the watched namespace.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// A pod of a chain is new, gone, or in another state.
+    /// A pod of a chain was created, deleted or modified.
     Pods,
-    /// An event was recorded, or happened once more.
+    /// An event was recorded or has recurred.
     Event(RecordedEvent),
 }
 
-/// An event, as people read it.
+/// A Kubernetes event, reduced to the fields that are displayed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RecordedEvent {
-    /// The name of the record: an event that happens again keeps it.
+    /// The name of the Event object. A recurring event keeps its name.
     pub record: String,
-    /// When it happened last, in milliseconds since 1970.
+    /// The time of the last occurrence, in milliseconds since the Unix epoch.
     pub time_ms: i64,
-    /// Whether it is a warning.
+    /// Whether the event's type is `Warning`.
     pub warning: bool,
-    /// One word: `BackOff`.
+    /// The one-word reason, such as `BackOff`.
     pub reason: String,
-    /// What happened.
+    /// The event's message.
     pub message: String,
-    /// The kind of the object that it is about.
+    /// The kind of the involved object.
     pub kind: String,
-    /// The name of that object.
+    /// The name of the involved object.
     pub name: String,
-    /// How often it happened.
+    /// The number of occurrences.
     pub count: u64,
 }
 
-/// Watches the connection's namespace; ends with the stream. What may not be watched is left out.
+/// Watches the connection's namespace until the stream is dropped. Skips kinds that the user may not watch.
 pub fn watch_changes(connection: &Connection) -> BoxStream<'static, Change> {
     let (client, namespace) = (&connection.client, &connection.namespace);
     let pods: Api<PartialObjectMeta<Pod>> = Api::namespaced(client.clone(), namespace);
@@ -65,14 +65,14 @@ pub fn watch_changes(connection: &Connection) -> BoxStream<'static, Change> {
         ready(match seen {
             Ok(Watched::Apply(event) | Watched::InitApply(event)) => serde_json::to_value(&event)
                 .ok()
-                .map(|it| Change::Event(read(&it))),
+                .map(|event| Change::Event(read(&event))),
             _ => None,
         })
     });
     stream::select(pods, events).boxed()
 }
 
-/// An event as the API has it.
+/// Parses an Event object.
 fn read(event: &Value) -> RecordedEvent {
     let text = |pointer: &str| {
         let text = event.pointer(pointer).and_then(Value::as_str);

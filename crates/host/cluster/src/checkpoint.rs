@@ -47,18 +47,20 @@ impl Checkpoint {
     /// Returns the checkpoint of a PVC, if the pod supports one. `timeout` limits each wait.
     pub fn of(client: &kube::Client, pod: &Value, claim: &str, timeout: Duration) -> Option<Self> {
         let mut volumes = list(pod, &["spec", "volumes"]).iter();
-        let volume =
-            volumes.find(|it| text(it, &["persistentVolumeClaim", "claimName"]) == claim)?;
+        let volume = volumes
+            .find(|volume| text(volume, &["persistentVolumeClaim", "claimName"]) == claim)?;
         let mut containers = list(pod, &["spec", "containers"]).iter();
         containers.find_map(|container| {
             let hook = list(container, &["lifecycle", "postStart", "exec", "command"]);
             let (_, folders) = hook
                 .get(3..)?
                 .split_first()
-                .filter(|it| it.0 == HOOK_NAME)?;
+                .filter(|split| split.0 == HOOK_NAME)?;
             let mount = list(container, &["volumeMounts"]).iter().find(|mount| {
                 mount.get("name") == volume.get("name")
-                    && folders.iter().any(|it| it == text(mount, &["mountPath"]))
+                    && folders
+                        .iter()
+                        .any(|folder| folder == text(mount, &["mountPath"]))
             })?;
             Some(Self {
                 client: client.clone(),

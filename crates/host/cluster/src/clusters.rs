@@ -1,8 +1,7 @@
-//! The clusters of one chain: that of its home, and those that its file lists under `clusters`, each by a context of
-//! the kubeconfig.
+//! The clusters of a chain: the primary cluster, and the clusters that the chain file lists under `clusters` by kubeconfig context.
 //!
-//! Most chains have one cluster. Another one is used only if its namespace still has the UID in the head: a context
-//! that was changed to lead to another cluster must not get the chain's keys.
+//! Most chains have one cluster. An additional cluster is used only if its namespace still has the UID recorded in the chain's state.
+//! This keeps the chain's keys from being sent to a context that now points to a different cluster.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +18,7 @@ pub struct Clusters {
 }
 
 impl Clusters {
-    /// The cluster of the home alone.
+    /// Creates a set that contains only the primary cluster.
     pub fn only(home: Connection) -> Self {
         Self {
             home,
@@ -27,10 +26,8 @@ impl Clusters {
         }
     }
 
-    /// Connects to the others with the same flags, each in the chain's namespace there. Sends nothing yet.
-    ///
-    /// # Errors
-    /// A context that is not in the kubeconfig, or that cannot be used.
+    /// Creates a connection to the chain's namespace in each additional cluster, with the same flags. Sends no requests. Fails if a
+    /// context is missing from the kubeconfig or is unusable.
     pub async fn open(
         flags: &ConnectFlags,
         home: Connection,
@@ -63,11 +60,10 @@ impl Clusters {
         Self { home, others }
     }
 
-    /// Reads the namespace of each of the others and writes its UID into the records. A namespace that may not be read
-    /// is accepted as it is. For one that does not exist yet, call this again once it has been created.
+    /// Reads the chain's namespace in each additional cluster and stores its UID in `records`. A namespace that the user may not read
+    /// is accepted unchecked. If a namespace does not exist yet, call this again after creating it.
     ///
-    /// # Errors
-    /// A context leads to another cluster than before, two names mean the same namespace, or a server does not answer.
+    /// Fails if a context now points to a different cluster, or if two entries refer to the same namespace.
     pub async fn identify(
         &self,
         records: &mut BTreeMap<String, ClusterRecord>,
@@ -109,10 +105,7 @@ impl Clusters {
         Ok(())
     }
 
-    /// A cluster by its name in the spec, "" for home.
-    ///
-    /// # Errors
-    /// [`ClusterError::UnknownCluster`].
+    /// Returns the connection to a cluster, given its name in the spec or "" for the primary cluster. Fails if the name is unknown.
     pub fn of(&self, cluster: &str) -> Result<&Connection, ClusterError> {
         if cluster.is_empty() {
             return Ok(&self.home);
@@ -124,15 +117,18 @@ impl Clusters {
             })
     }
 
-    /// All of them with their names, the home first.
+    /// Returns all connections with their cluster names, starting with the primary cluster.
     pub fn all(&self) -> impl Iterator<Item = (&str, &Connection)> {
-        let others = self.others.iter().map(|(name, it)| (name.as_str(), it));
+        let others = self
+            .others
+            .iter()
+            .map(|(name, connection)| (name.as_str(), connection));
         std::iter::once(("", &self.home)).chain(others)
     }
 }
 
 impl ClusterError {
-    /// Adds the cluster's name in the spec to the error. With "", the home, the error stays as it is.
+    /// Adds the cluster's name in the spec to the error. For "", the primary cluster, returns the error unchanged.
     #[must_use]
     pub fn of_cluster(self, cluster: &str) -> Self {
         if cluster.is_empty() {

@@ -1,9 +1,9 @@
-//! Whether applying an object would change anything, found out from the live object alone.
+//! Determines from the live object alone whether an apply would change anything.
 //!
-//! The server notes in `managedFields` which fields our last apply owns, and takes a field away from us when somebody
-//! else changes it. So nothing would change if exactly the fields that we would send are ours, and their values are
-//! equal. This finds drift that was made by hand, and fields that we no longer send. When in doubt (the server wrote a
-//! value in another form, e.g. `1000m` as `1`) the answer is "not the same", and a real apply finds out.
+//! `managedFields` records the fields that our last apply owns, and we lose a field when another manager changes it. An apply is
+//! therefore a no-op if we own exactly the fields that we would send, and their values are equal. This detects both manual edits and
+//! fields that we no longer send. In case of doubt, such as when the API server has normalized `1000m` to `1`, the object counts as
+//! changed and a real apply decides.
 
 mod applied_fields;
 pub mod git_managers;
@@ -18,7 +18,7 @@ use serde_json::{Map, Value};
 
 use super::request::FIELD_MANAGER;
 
-/// Whether applying `sent` to `live` would change nothing.
+/// Returns whether applying `sent` to `live` would change nothing.
 pub fn is_unchanged(sent: &Value, live: &Value) -> bool {
     let Some(fields) = our_fields(live, sent) else {
         return false;
@@ -30,12 +30,12 @@ pub fn is_unchanged(sent: &Value, live: &Value) -> bool {
     same_map(sent, live, fields, &["apiVersion", "kind"], true)
 }
 
-/// Whether our field manager has ever applied this object: only then it may be pruned.
+/// Returns whether our field manager has ever applied this object. Only such objects may be pruned.
 pub fn is_applied_by_us(live: &Value) -> bool {
     entries(live).any(is_ours)
 }
 
-/// Whether no other manager has a field of this object, so that an apply can meet no conflict.
+/// Returns whether our field manager is the object's only manager, so that an apply cannot conflict.
 pub fn is_ours_alone(live: &Value) -> bool {
     is_applied_by_us(live) && entries(live).all(is_ours)
 }
@@ -54,7 +54,7 @@ fn is_ours(entry: &Value) -> bool {
         && text("subresource").is_empty()
 }
 
-/// The fields of our one Apply entry, if it is of the version that we send.
+/// Returns the fields of our `Apply` entry, if there is exactly one such entry and it has the API version that we send.
 fn our_fields<'a>(live: &'a Value, sent: &Value) -> Option<&'a Value> {
     let mut ours = entries(live).filter(|entry| is_ours(entry));
     let entry = ours.next()?;
@@ -64,7 +64,7 @@ fn our_fields<'a>(live: &'a Value, sent: &Value) -> Option<&'a Value> {
     entry.get("fieldsV1")
 }
 
-/// Compares two maps along the fields that we own. `ignored` keys of `sent` are never owned. At the top, name and
+/// Compares the fields that we own in two maps. The `ignored` keys of `sent` are never owned. If `top` is set, the object's name and
 /// namespace are not owned either.
 fn same_map(
     sent: &Map<String, Value>,
@@ -73,7 +73,7 @@ fn same_map(
     ignored: &[&str],
     top: bool,
 ) -> bool {
-    // Every field that we own is still sent, with the live value.
+    // Every field that we own must still be sent, and must equal the live value.
     let mut owned = 0;
     for (path, below) in fields {
         if path == "." {
@@ -96,7 +96,7 @@ fn same_map(
         }
         owned += 1;
     }
-    // Nothing is sent that we do not own yet.
+    // Every field that is sent must already be ours.
     let mut not_owned = 0;
     for name in sent.keys() {
         if ignored.contains(&name.as_str()) {
@@ -150,7 +150,8 @@ fn adds_only_defaults(live: &Value, sent: &Value) -> bool {
     }
 }
 
-/// The defaults inside atomic values of Kubernetes and the Gateway API. With any other default, the object is applied again.
+/// Returns whether a key and value are a known default inside an atomic value of Kubernetes or the Gateway API. An unknown default only
+/// causes a redundant apply.
 fn is_default(key: &str, value: &Value) -> bool {
     match (key, value.as_str()) {
         ("apiVersion", Some("v1"))
@@ -167,7 +168,7 @@ fn is_default(key: &str, value: &Value) -> bool {
     }
 }
 
-/// Compares lists whose entries have an identity: by keys (`k:`) or by value (`v:`).
+/// Compares lists whose entries are identified by key fields (`k:`) or by value (`v:`).
 fn same_list(sent: &[Value], live: &[Value], fields: &Map<String, Value>) -> bool {
     let mut matched = vec![false; sent.len()];
     for (path, below) in fields {
@@ -181,7 +182,7 @@ fn same_list(sent: &[Value], live: &[Value], fields: &Map<String, Value>) -> boo
             let Some(live) = live.iter().find(|item| has_keys(item, &keys, false)) else {
                 return false;
             };
-            // A key may be left to its default in what is sent (a port's protocol); an exact match goes first.
+            // The sent entry may omit a key field that has a default, such as a port's protocol. Prefer an exact match.
             let found = [false, true].into_iter().find_map(|lenient| {
                 sent.iter()
                     .zip(&matched)
@@ -221,7 +222,7 @@ fn same_list(sent: &[Value], live: &[Value], fields: &Map<String, Value>) -> boo
     matched.into_iter().all(|taken| taken)
 }
 
-/// An entry of a list: its key fields are owned too, and may be defaulted.
+/// Compares an entry of a keyed list. Its key fields are always owned, even if `sent` leaves them to their defaults.
 fn same_keyed(
     sent: &Map<String, Value>,
     live: &Map<String, Value>,
@@ -244,7 +245,7 @@ fn has_keys(item: &Value, keys: &Map<String, Value>, lenient: bool) -> bool {
     })
 }
 
-/// Whether everything in `sent` is in `live` with an equal value. `live` may have more keys: defaults.
+/// Returns whether every value in `sent` is also in `live`. `live` may have additional keys, such as defaults.
 pub(super) fn covers(live: &Value, sent: &Value) -> bool {
     match (live, sent) {
         (Value::Object(live), Value::Object(sent)) => sent

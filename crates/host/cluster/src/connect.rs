@@ -1,9 +1,8 @@
-//! The connection: kubectl's flags and kubeconfig rules, turned into one client.
+//! Builds a client from kubectl's connection flags and kubeconfig rules.
 //!
-//! `$KUBECONFIG` may be a list; the context's namespace is respected; in a pod without a kubeconfig the pod's own
-//! account is used. Building a [`Connection`] sends nothing: the first request finds out whether the server answers.
-//! The number of requests in flight is limited here for all callers together, since a server without HTTP/2 gets a
-//! connection for each.
+//! `$KUBECONFIG` may be a list, and the context's namespace is respected. A pod without a kubeconfig uses its service account. Building
+//! a [`Connection`] sends no requests, so an unreachable server is detected only by the first request. All callers share one limit on
+//! concurrent requests, because each request to a server without HTTP/2 needs its own connection.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,10 +18,10 @@ use super::transport;
 use chain_process::proxy::Proxy;
 use chain_process::suggestion::Scope;
 
-/// How many requests are in flight at once, unless the caller says otherwise.
+/// The default limit on concurrent requests.
 pub const DEFAULT_CONCURRENCY: usize = 64;
 
-/// How long one attempt of one request may take, unless `--request-timeout` says otherwise.
+/// The timeout for one attempt of a request, unless `--request-timeout` overrides it.
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The values of kubectl's connection flags. The default uses the current context of the user's kubeconfig.
@@ -120,7 +119,7 @@ impl ConnectFlags {
         self.server.as_ref().map(parse).transpose()
     }
 
-    /// The flags for another context of the same user, without those that are about one server or one login.
+    /// Returns the flags for another context. Drops the flags that are specific to one server or one set of credentials.
     #[must_use]
     pub fn for_context(&self, context: &str) -> Self {
         Self {
@@ -136,7 +135,7 @@ impl ConnectFlags {
     }
 }
 
-/// A bearer token or a password: `Debug` never shows it.
+/// A bearer token or a password. `Debug` redacts the value.
 #[derive(Clone)]
 pub struct Token(String);
 
@@ -154,21 +153,21 @@ impl std::str::FromStr for Token {
     }
 }
 
-/// One cluster, as one user, with a namespace to work in.
+/// A connection to one cluster as one user, with a working namespace.
 #[derive(Clone)]
 pub struct Connection {
-    /// The client underneath, for streams (logs, exec, watch).
+    /// The client for streaming requests (logs, exec, watch).
     pub client: kube::Client,
-    /// The client for all other requests, see [`super::request`].
+    /// The client for all other requests. See [`super::request`].
     pub(super) requests: kube::Client,
-    /// The namespace: `--namespace`, else the context's, else `default`.
+    /// The working namespace: `--namespace`, the context's namespace or `default`, in that order.
     pub namespace: String,
-    /// The context's name, "" in a pod.
+    /// The context's name, or "" when running in a pod.
     pub context_name: String,
     /// The server's URL.
     pub server: String,
     pub(super) in_flight: Arc<Semaphore>,
-    /// Kept connections to ports of pods.
+    /// Reusable connections to pod ports.
     pub(super) pod_connections: ConnectionPool,
     pub(super) request_timeout: Duration,
     /// The kubeconfig's exec plugin, for error messages.
@@ -186,18 +185,14 @@ impl std::fmt::Debug for Connection {
 }
 
 impl Connection {
-    /// Connects as the flags say, with [`DEFAULT_CONCURRENCY`]. Sends nothing, but may run a credential plugin.
+    /// Creates a connection from the flags, with [`DEFAULT_CONCURRENCY`]. Sends no requests, but may run a credential plugin.
     ///
-    /// # Errors
-    /// No or a broken kubeconfig, an unknown context, cluster or user, unusable certificates.
+    /// Fails if the kubeconfig is missing or invalid, if the context, cluster or user is unknown, or if a certificate is unusable.
     pub async fn open(flags: &ConnectFlags) -> Result<Self, ClusterError> {
         Self::open_with(flags, DEFAULT_CONCURRENCY).await
     }
 
-    /// As [`Connection::open`], with at most `concurrency` requests in flight.
-    ///
-    /// # Errors
-    /// As [`Connection::open`].
+    /// Like [`Connection::open`], but allows at most `concurrency` concurrent requests.
     #[allow(
         clippy::unused_async,
         reason = "the clients must be built on the async runtime"
@@ -243,7 +238,7 @@ impl Connection {
         })
     }
 
-    /// The same connection, working in another namespace.
+    /// Returns a copy of the connection with another working namespace.
     #[must_use]
     pub fn in_namespace(&self, namespace: &str) -> Self {
         Self {
@@ -253,11 +248,11 @@ impl Connection {
     }
 }
 
-/// The namespace to work in, without connecting: `--namespace`, else the context's, else the pod's, else `default`. A
-/// missing kubeconfig is no error here, so that rendering works without one.
+/// Returns the working namespace without connecting: `--namespace`, the context's namespace, the pod's namespace or `default`, in that
+/// order.
 ///
-/// # Errors
-/// A broken kubeconfig, or a context that was asked for by name and does not exist.
+/// A missing kubeconfig is allowed, so that rendering works without one. Fails if the kubeconfig is invalid, or if an explicitly
+/// requested context does not exist.
 pub fn namespace_of(flags: &ConnectFlags) -> Result<String, ClusterError> {
     if let Some(namespace) = &flags.namespace {
         return Ok(namespace.clone());
@@ -285,13 +280,13 @@ pub fn namespace_of(flags: &ConnectFlags) -> Result<String, ClusterError> {
     }
 }
 
-/// Reads and merges the kubeconfig files; `None` when there is none at the default place or in `$KUBECONFIG`.
+/// Reads and merges the kubeconfig files. Returns `None` if no file exists at the default path or in `$KUBECONFIG`.
 fn read_kubeconfig(flags: &ConnectFlags) -> Result<Option<Kubeconfig>, ClusterError> {
     let broken = |error| ClusterError::Kubeconfig(Box::new(error));
     if let Some(path) = &flags.kubeconfig {
         return read_kubeconfig_file(path).map(Some).map_err(broken);
     }
-    // As kubectl does: files of the list that do not exist are passed over.
+    // Like kubectl, skip files in the list that do not exist.
     if let Some(list) = std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty()) {
         let mut merged: Option<Kubeconfig> = None;
         for path in std::env::split_paths(&list).filter(|p| !p.as_os_str().is_empty() && p.exists())
@@ -431,7 +426,7 @@ fn without_kubeconfig(flags: &ConnectFlags) -> Result<Config, ClusterError> {
 
 fn apply_flags(config: &mut Config, flags: &ConnectFlags) -> Result<(), ClusterError> {
     if let Some(Token(token)) = &flags.token {
-        // A token replaces every other way of saying who one is, as in kubectl.
+        // As in kubectl, a token overrides all other credentials.
         config.auth_info.token = Some(token.as_str().into());
         config.auth_info.token_file = None;
         config.auth_info.exec = None;
@@ -492,7 +487,7 @@ fn apply_flags(config: &mut Config, flags: &ConnectFlags) -> Result<(), ClusterE
     Ok(())
 }
 
-/// kubectl's durations: a number of seconds, or numbers with units. `0` means none given.
+/// Parses a duration like kubectl does: a number of seconds, or numbers with units. Returns `None` for `0`.
 fn parse_timeout(text: &str) -> Result<Option<Duration>, ClusterError> {
     let bad = || ClusterError::Flag {
         flag: "--request-timeout",

@@ -1,4 +1,4 @@
-//! Copies files into a container and out of it, through the program `tar` there, as `kubectl cp` does.
+//! Copies files to and from a container by running `tar` in it, like `kubectl cp`.
 
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
@@ -13,29 +13,29 @@ use super::tar::{pack, unpack};
 use super::tar_process::{ON_FAILURE, TarProcess};
 use super::volume_stream::VolumeDownload;
 
-/// Bytes that are read at once.
+/// The size of a single read, in bytes.
 pub(super) const CHUNK: usize = 64 * 1024;
 
-/// Why files were not copied.
+/// An error while copying files.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum CopyError {
-    /// The command was not run to its end.
+    /// The command could not be run to completion.
     #[error(transparent)]
     Exec(#[from] ExecError),
-    /// It ended with an error: there may be no such file, or no `tar` in the image.
+    /// `tar` exited with an error. The file may not exist, or the image may lack `tar`.
     #[error("tar in {at} failed with exit code {code}: {said}")]
     Failed {
-        /// `pod/container`.
+        /// The container, as `pod/container`.
         at: String,
         code: i32,
-        /// What it wrote to stderr.
+        /// What tar wrote to stderr.
         said: String,
     },
     /// The connection ended without an exit status.
     #[error("lost the connection to tar in {at}{}", after_colon(stderr))]
     Disconnected {
-        /// `pod/container`.
+        /// The container, as `pod/container`.
         at: String,
         /// What tar wrote to stderr until then.
         stderr: String,
@@ -47,7 +47,7 @@ pub enum CopyError {
         after_colon(stderr)
     )]
     Stalled {
-        /// `pod/container`.
+        /// The container, as `pod/container`.
         at: String,
         after: Duration,
         /// What tar wrote to stderr until then.
@@ -79,11 +79,8 @@ impl CopyError {
     }
 }
 
-/// Copies a file or folder out of a container. `command` of the request is not used. Returns the entries that were left out,
-/// since they are links or lead outside.
-///
-/// # Errors
-/// See [`CopyError`].
+/// Copies a file or directory out of a container. Ignores `request.command`. Returns the entries that were skipped because they are
+/// links or would escape the destination.
 pub async fn download(
     client: &kube::Client,
     request: &ExecRequest,
@@ -130,10 +127,7 @@ pub async fn download(
     join(unpacking).await.map_err(CopyError::of_file(to))
 }
 
-/// Copies a local file or folder to the path `to` in a container. `command` of the request is not used.
-///
-/// # Errors
-/// See [`CopyError`].
+/// Copies a local file or directory to the path `to` in a container. Ignores `request.command`.
 pub async fn upload(
     client: &kube::Client,
     request: &ExecRequest,

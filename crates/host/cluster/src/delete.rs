@@ -1,8 +1,8 @@
-//! Delete: removes a chain's objects, and keeps what cannot be made again.
+//! Deletes a chain's objects, but keeps everything that cannot be recreated.
 //!
-//! Workloads are deleted first, those that others need last, then the rest. Volumes, vaults and the head are kept; the
-//! head becomes a tombstone, from which `create` revives the chain. With `purge` those are deleted too: volumes, vaults,
-//! revisions, and last the head, so that the next run can finish an interrupted one. Deleting twice is no error.
+//! Workloads are deleted first, in stop order, and then the other objects. Volumes, key Secrets and the state `ConfigMap` are kept. The
+//! state is marked as deleted, and `create` can recreate the chain from it. `purge` also deletes the volumes, key Secrets and
+//! revisions. It deletes the state `ConfigMap` last, so that the next run can finish an interrupted purge. Deletion is idempotent.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,10 +24,10 @@ use super::stop_order::{LeavingPods, StopOrder};
 use super::volume_pod;
 use chain_model::state::{Inventory, ObjectId};
 
-/// What to delete, in one cluster.
+/// The objects to delete in one cluster.
 #[derive(Debug, Clone)]
 pub struct DeletePlan<'a> {
-    /// The cluster's name in the spec, "" for home.
+    /// The cluster's name in the spec, or "" for the primary cluster.
     pub cluster: &'a str,
     /// The chain's name.
     pub chain: &'a str,
@@ -35,17 +35,17 @@ pub struct DeletePlan<'a> {
     pub uid: &'a str,
     /// The namespaces of this cluster in which the chain has objects.
     pub namespaces: &'a BTreeSet<String>,
-    /// What the last revision applied: adds the kinds that not every chain may have.
+    /// The objects that the last revision applied. Their kinds are searched in addition to the standard kinds.
     pub inventory: &'a Inventory,
-    /// Which workloads stop after others.
+    /// The order in which workloads stop.
     pub stop_order: &'a StopOrder,
-    /// Delete volumes too. The chain's records are deleted by [`purge_records`].
+    /// Whether to delete volumes too. [`purge_records`] deletes the chain's records.
     pub purge: bool,
-    /// How long to wait until everything is gone.
+    /// How long to wait for all deletions to complete.
     pub timeout: Duration,
 }
 
-/// The namespaced kinds that any chain may have, without a permission that the user granted.
+/// The namespaced kinds that any chain may have without a special grant from the user.
 const USUAL_KINDS: &[(&str, &str)] = &[
     ("apps", "StatefulSet"),
     ("apps", "Deployment"),
@@ -77,7 +77,7 @@ fn is_volume(id: &ObjectId) -> bool {
         )
 }
 
-/// Whether a controller created it: then it is deleted with its owner.
+/// Returns whether an object has an owner reference. Kubernetes deletes such an object together with its owner.
 fn has_owner(object: &Value) -> bool {
     object
         .pointer("/metadata/ownerReferences")
@@ -112,9 +112,6 @@ fn wave_of(id: &ObjectId) -> u8 {
 }
 
 /// Returns the outcome that [`delete_objects`] would report for each object. Writes nothing.
-///
-/// # Errors
-/// Permissions are missing, or the server does not answer.
 pub async fn planned_outcomes(
     connection: &Connection,
     plan: &DeletePlan<'_>,
@@ -135,20 +132,14 @@ pub async fn planned_outcomes(
     Ok(outcomes)
 }
 
-/// Deletes an object in a server dry run.
-///
-/// # Errors
-/// RBAC or an admission policy refuses the deletion, or the server does not answer.
+/// Deletes an object in a server dry run. Fails if RBAC or an admission policy refuses the deletion.
 pub async fn check_deletion(connection: &Connection, id: &ObjectId) -> Result<(), ClusterError> {
     let kind = connection.kind_of_id(id).await?;
     connection.try_delete(&kind, id).await
 }
 
-/// Deletes the chain's objects in one cluster and waits until they are gone. Heads, vaults and revisions are not
-/// touched. Returns how many objects were deleted.
-///
-/// # Errors
-/// Rights are missing, an object does not go in time, or the server does not answer.
+/// Deletes the chain's objects in one cluster, waits for the deletions to complete, and returns their number. Keeps the state
+/// `ConfigMap`, key Secrets and revisions.
 pub async fn delete_objects<H: Hooks>(
     connection: &Connection,
     plan: &DeletePlan<'_>,
@@ -265,7 +256,7 @@ async fn kinds(
     plan: &DeletePlan<'_>,
 ) -> Result<BTreeSet<(ApiKind, String)>, ClusterError> {
     let mut kinds = BTreeSet::new();
-    // Few users may list Roles and RoleBindings, so they are listed only if the chain has any.
+    // Few users may list `Role` and `RoleBinding` objects, so these kinds are listed only if the chain has applied them.
     let applied = |group: &str, kind: &str| {
         plan.inventory
             .iter()
@@ -291,7 +282,7 @@ async fn kinds(
             Ok(kind) => {
                 kinds.insert((kind, id.namespace.clone()));
             }
-            // The kind itself was removed from the cluster: then its objects are gone too.
+            // The kind was removed from the cluster, which also deleted its objects.
             Err(ClusterError::UnknownKind { .. }) => {}
             Err(error) => return Err(error),
         }
@@ -299,12 +290,10 @@ async fn kinds(
     Ok(kinds)
 }
 
-/// Deletes the vaults, revisions and public parts of the chain in one namespace, and last the home reference, if there
-/// is one. A head is kept: delete it last, with `Store::delete_head`. Records with the chain's name and another UID are
-/// kept too.
+/// Deletes the chain's key Secrets, revisions and public parts in one namespace, and then the reference `ConfigMap` if it exists.
 ///
-/// # Errors
-/// Rights are missing, or the server does not answer.
+/// Keeps the state `ConfigMap`, which the caller deletes last with `Store::delete_head`. Also keeps records that have the chain's name
+/// but a different UID.
 pub async fn purge_records<H: Hooks>(
     connection: &Connection,
     cluster: &str,
@@ -358,9 +347,6 @@ pub async fn purge_object(
 }
 
 /// Returns the records that [`purge_records`] would delete. Writes nothing.
-///
-/// # Errors
-/// Permissions are missing, or the server does not answer.
 pub async fn record_ids(
     connection: &Connection,
     cluster: &str,
@@ -385,7 +371,7 @@ async fn list_records(
         let Some(kind) = ApiKind::known("", kind_name) else {
             continue;
         };
-        // A Secret of another type is no vault, even with the labels of one.
+        // A Secret of another type is not a key Secret, even if its labels match.
         let fields = if kind_name == "Secret" {
             format!("type={VAULT_TYPE}")
         } else {

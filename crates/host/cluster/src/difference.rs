@@ -1,8 +1,7 @@
-//! What applying changes in one object: the object as it is and as the server would store it, without what the server counts
-//! and without the values of Secrets.
+//! Compares a live object with the object that an apply would store. Omits server-managed fields and the values of Secrets.
 //!
-//! Of a Secret only the metadata is read, so which keys it has is known from `managedFields`. That its values change shows in
-//! the server's answer to a dry run, see [`Preview::outcome`](super::apply::Preview::outcome).
+//! Only the metadata of a Secret is read, so its keys come from `managedFields`. A dry run reveals whether its values change; see
+//! [`Preview::outcome`](super::apply::Preview::outcome).
 
 use std::collections::BTreeSet;
 
@@ -21,22 +20,23 @@ const OF_SERVER: [&str; 6] = [
     "uid",
 ];
 
-/// Stands for the value of a Secret.
+/// The placeholder for a Secret value.
 const MASKED: &str = "***";
 
 /// An object that is created, changed or removed.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ObjectChange {
-    /// The object.
+    /// The object's ID.
     pub id: ObjectId,
-    /// As it is; none of a new one.
+    /// The current object. `None` if the object is new.
     pub live: Option<Value>,
-    /// As it would be; none of one that is removed.
+    /// The object after the apply. `None` if the object is removed.
     pub merged: Option<Value>,
 }
 
 impl ObjectChange {
-    /// The change from one state to the other, of which the server says that they differ. None when nothing of it can be shown.
+    /// Creates the change between two versions that the API server reports as different. Returns `None` if they differ only in omitted
+    /// fields.
     pub fn new(id: &ObjectId, live: Option<&Value>, merged: Option<&Value>) -> Option<Self> {
         let is_secret = id.group.is_empty() && id.kind == "Secret";
         let mut change = Self {
@@ -51,7 +51,7 @@ impl ObjectChange {
         (change.live != change.merged).then_some(change)
     }
 
-    /// Puts a mark in place of each value of a Secret. `keys` are those of the live one.
+    /// Replaces each value of a Secret with a placeholder. `keys` are the keys of the live Secret.
     fn mask(&mut self, keys: &BTreeSet<String>) {
         let put = |object: &mut Value, keys: &BTreeSet<String>, mark: &str| {
             if let Value::Object(object) = object {
@@ -61,7 +61,7 @@ impl ObjectChange {
                 object.insert("data".to_owned(), Value::Object(data));
             }
         };
-        let data = self.merged.as_ref().and_then(|it| it.get("data"));
+        let data = self.merged.as_ref().and_then(|merged| merged.get("data"));
         let data = data.and_then(Value::as_object).into_iter().flatten();
         let after: BTreeSet<String> = data.map(|(key, _)| key.clone()).collect();
         if let Some(live) = &mut self.live {
@@ -73,13 +73,13 @@ impl ObjectChange {
         if let (Some(live), Some(merged)) = (&mut self.live, &mut self.merged)
             && live == merged
         {
-            // Only values differ, and nobody read them: any of these may be the one.
+            // Only the values differ. The live values were not read, so mark every key as possibly changed.
             put(live, keys, "*** (before)");
             put(merged, &after, "*** (after)");
         }
     }
 
-    /// The name of the object's file among all that differ, as kubectl forms it: `apps.v1.StatefulSet.team.demo-0`.
+    /// Returns the object's file name in a diff, in kubectl's format: `apps.v1.StatefulSet.team.demo-0`.
     pub fn file_name(&self) -> String {
         let ObjectId {
             kind,
@@ -89,7 +89,7 @@ impl ObjectChange {
             ..
         } = &self.id;
         let object = self.merged.as_ref().or(self.live.as_ref());
-        let version = object.and_then(|it| it.get("apiVersion")?.as_str());
+        let version = object.and_then(|object| object.get("apiVersion")?.as_str());
         let version = version.unwrap_or_default().replace('/', ".");
         let cluster = if cluster.is_empty() {
             String::new()
@@ -99,8 +99,8 @@ impl ObjectChange {
         format!("{cluster}{version}.{kind}.{namespace}.{name}")
     }
 
-    /// What differs in the template of the pods of a workload that runs: its pods are replaced then. Empty for all other
-    /// objects, and for a workload without pods.
+    /// Returns the changes to a running workload's pod template, which cause its pods to be replaced. The list is empty for other
+    /// objects and for workloads without pods.
     pub fn template_changes(&self) -> Vec<String> {
         let (Some(live), Some(merged)) = (&self.live, &self.merged) else {
             return Vec::new();
@@ -111,15 +111,15 @@ impl ObjectChange {
         }
         let template = |of: &Value| of.pointer("/spec/template").cloned().unwrap_or_default();
         let all = changes(&template(live), &template(merged)).into_iter();
-        all.map(|it| match it.strip_prefix("spec.") {
+        all.map(|change| match change.strip_prefix("spec.") {
             Some(rest) => rest.to_owned(),
-            None => it,
+            None => change,
         })
         .collect()
     }
 }
 
-/// An object without what the server keeps for itself.
+/// Returns a copy of an object without its server-managed fields.
 fn visible(object: &Value) -> Value {
     let mut object = object.clone();
     if let Value::Object(fields) = &mut object {
@@ -131,7 +131,7 @@ fn visible(object: &Value) -> Value {
     object
 }
 
-/// The keys below `data` that managers of an object own.
+/// Returns the keys under `data` that any field manager owns.
 fn owned_keys(object: &Value) -> BTreeSet<String> {
     let managers = object
         .pointer("/metadata/managedFields")

@@ -1,8 +1,8 @@
-//! Errors of everything that talks to a cluster. Their messages name the object, their hints the next step.
+//! Errors of all cluster operations. A message names the object, and a hint gives the next step.
 //!
-//! Every request goes through one place ([`crate::request`]), which turns a server's answer into one of these;
-//! so the same error reads the same everywhere. [`ClusterError::hint`] is the last line that `ui` prints. No error
-//! holds the data of a Secret: they quote the server's messages, never the bodies of requests.
+//! [`crate::request`] converts every failed response to one of these errors, so the wording is consistent across commands. `ui` prints
+//! [`ClusterError::hint`] as the last line. Errors quote the API server's messages but never request bodies, so they contain no Secret
+//! data.
 
 mod client;
 mod conflict;
@@ -22,7 +22,7 @@ pub use client::ClientError;
 pub use conflict::FieldConflict;
 pub use denial::Denial;
 
-/// The group of the workloads that belong to no disruption group, such as those of add-ons.
+/// The group name for workloads without a disruption group, such as add-ons.
 pub(crate) const NO_GROUP: &str = "(no group)";
 
 fn update_of(group: &str) -> String {
@@ -33,7 +33,7 @@ fn update_of(group: &str) -> String {
     }
 }
 
-/// An error of talking to, or working on, a cluster.
+/// An error from a cluster operation.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ClusterError {
@@ -42,102 +42,102 @@ pub enum ClusterError {
         "no kubeconfig found: {searched} does not exist, and the command is not running in a pod"
     )]
     NoKubeconfig {
-        /// The path that was looked at.
+        /// The path that was searched.
         searched: String,
     },
-    /// A kubeconfig is there and cannot be used.
+    /// A kubeconfig exists but is unusable.
     #[error("cannot use the kubeconfig")]
     Kubeconfig(#[source] Box<kube::config::KubeconfigError>),
-    /// The context that was asked for is in no kubeconfig.
+    /// The requested context is not in the kubeconfig.
     #[error(
         "context {context:?} is not in the kubeconfig; available: {}",
         list(known)
     )]
     UnknownContext { context: String, known: Vec<String> },
-    /// The cluster or the user that was asked for is in no kubeconfig.
+    /// The requested cluster or user is not in the kubeconfig.
     #[error("{what} {name:?} is not in the kubeconfig; available: {}", list(known))]
     UnknownEntry {
-        /// `cluster` or `user`.
+        /// Either `cluster` or `user`.
         what: &'static str,
         name: String,
         known: Vec<String>,
     },
-    /// No context was asked for, and the kubeconfig names none.
+    /// No context was requested, and the kubeconfig has no current context.
     #[error("the kubeconfig has no current context; available: {}", list(known))]
     NoCurrentContext { known: Vec<String> },
-    /// A subject lives in a cluster that the chain's file does not name.
+    /// A subject is placed in a cluster that the chain file does not list.
     #[error("the chain spec has no entry for cluster {cluster:?}")]
     UnknownCluster {
-        /// Its name in the spec.
+        /// The cluster's name in the spec.
         cluster: String,
     },
-    /// One of the clusters of a chain cannot be used.
+    /// An error occurred in one of the chain's additional clusters.
     #[error("cluster {cluster:?}")]
     InCluster {
-        /// Its name in the spec.
+        /// The cluster's name in the spec.
         cluster: String,
         #[source]
         source: Box<ClusterError>,
     },
-    /// A context leads to another cluster than the one in which the chain has objects.
+    /// A context no longer points to the cluster that holds the chain's objects.
     #[error(
         "context {context:?} now points to a different cluster: namespace {namespace:?} of cluster {cluster:?} has the \
          UID {found}, expected {recorded}"
     )]
     WrongCluster {
-        /// Its name in the spec.
+        /// The cluster's name in the spec.
         cluster: String,
         context: String,
-        /// The chain's namespace there.
+        /// The chain's namespace in that cluster.
         namespace: String,
-        /// UID of the namespace that was found.
+        /// The UID of the namespace that was found.
         found: String,
-        /// UID of the namespace in which the chain lives.
+        /// The namespace UID recorded in the chain's state.
         recorded: String,
     },
-    /// Two entries of the chain's file mean the same namespace.
+    /// Two entries in the chain file refer to the same namespace.
     #[error("{one} and {other} are the same namespace of the same cluster")]
     DuplicateCluster {
-        /// The first: `cluster "west"`.
+        /// The first entry, such as `cluster "west"`.
         one: String,
-        /// The second, or `the home of the chain`.
+        /// The second entry, or `the chain's primary namespace`.
         other: String,
     },
-    /// The namespace has only a home reference of the chain, and its home is in another cluster.
+    /// The namespace has only a reference `ConfigMap`, and the chain's primary namespace is in another cluster.
     #[error("chain {chain:?} is managed from {home}")]
     HomeInOtherCluster {
         chain: String,
-        /// Where it is, as the home reference says.
+        /// The location of the primary namespace, according to the reference `ConfigMap`.
         home: HomeLocation,
     },
-    /// The namespace has a home reference of the chain, and the user may not read the head in its home.
+    /// The namespace has a reference `ConfigMap`, but the user may not read the state `ConfigMap` that it points to.
     #[error(
         "chain {chain:?} is managed from namespace {home:?}, which you do not have permission to read"
     )]
     HomeForbidden {
         chain: String,
-        /// Namespace of its head.
+        /// The chain's primary namespace.
         home: String,
         #[source]
         source: Box<ClusterError>,
     },
-    /// The namespace has a home reference of the chain, and there is no such chain where it leads.
+    /// The namespace has a reference `ConfigMap` that points to a chain that does not exist.
     #[error(
         "configmap/chain-{chain} in namespace {place:?} refers to chain {chain:?} in namespace {home:?}, but that chain does not exist"
     )]
     HomeMissing {
         chain: String,
-        /// The namespace of the home reference.
+        /// The namespace of the reference `ConfigMap`.
         place: String,
-        /// The namespace that it names as the home.
+        /// The primary namespace that the reference names.
         home: String,
     },
-    /// A connection flag has a value that cannot be used.
+    /// A connection flag has an invalid value.
     #[error("{flag}: {reason}")]
     Flag {
         /// The flag, e.g. `--server`.
         flag: &'static str,
-        /// Why not; never the value of a token.
+        /// Why the value is invalid. Never contains a token.
         reason: String,
     },
     /// The CA bundle of a kubeconfig cluster cannot be parsed.
@@ -172,73 +172,73 @@ pub enum ClusterError {
         #[source]
         source: ClientError,
     },
-    /// The client could not be set up, e.g. for its certificates.
+    /// The client could not be created, for example because a certificate is invalid.
     #[error("cannot set up a connection to {server}")]
     Setup {
         server: String,
         #[source]
         source: ClientError,
     },
-    /// No answer, after all attempts.
+    /// All attempts to reach the API server failed.
     #[error("cannot reach the API server {server} ({what}; {attempts} attempts)")]
     Unreachable {
         server: String,
         what: String,
-        /// How often it was tried.
+        /// The number of attempts.
         attempts: u32,
         #[source]
         source: ClientError,
     },
-    /// No answer in time, after all attempts.
+    /// The request timed out, and no retries are left.
     #[error("the API server {server} did not respond to {what} within {} s", after.as_secs())]
     Timeout {
         server: String,
         what: String,
-        /// How long one attempt may take.
+        /// The timeout for one attempt.
         after: Duration,
     },
-    /// HTTP 401.
+    /// The API server rejected the credentials (HTTP 401).
     #[error(
         "the API server {server} does not accept the credentials of context {context:?} (401 Unauthorized)"
     )]
     Unauthorized {
         server: String,
-        /// The context's name, "" in a pod.
+        /// The context's name, or "" when running in a pod.
         context: String,
     },
-    /// HTTP 403 for want of rights.
+    /// The user lacks an RBAC permission (HTTP 403).
     #[error("not allowed to {} {}{}: {}", .0.verb, .0.qualified(), in_namespace(&.0.namespace), .0.message)]
     Forbidden(Box<Denial>),
-    /// The server refused the object: it is invalid, over quota, or against an admission rule.
+    /// The API server rejected the object because it is invalid, exceeds a quota or violates an admission rule.
     #[error("{what}: rejected by the API server ({code}): {message}")]
     Refused {
         what: String,
         code: u16,
         message: String,
     },
-    /// HTTP 404.
+    /// The object does not exist (HTTP 404).
     #[error("{what} not found: {message}")]
     NotFound { what: String, message: String },
-    /// HTTP 409 on create.
+    /// The object to create already exists (HTTP 409).
     #[error("{what} already exists")]
     AlreadyExists { what: String },
-    /// HTTP 409: somebody else changed it first.
+    /// Another client modified the object first (HTTP 409).
     #[error("{what} was modified by another client at the same time: {message}")]
     Conflict { what: String, message: String },
-    /// HTTP 409 of server-side apply: fields that other managers own.
+    /// A server-side apply conflicts with fields that other managers own (HTTP 409).
     #[error("{}", field_conflicts(what, conflicts))]
     FieldConflict {
         what: String,
         /// The fields and their owners.
         conflicts: Vec<FieldConflict>,
     },
-    /// 429 or 5xx, after all attempts.
+    /// The API server responded with HTTP 429 or 5xx, and no retries are left.
     #[error("{what}: the server failed {attempts} times ({code}): {message}")]
     ServerFailure {
         what: String,
         code: u16,
         message: String,
-        /// How often it was tried.
+        /// The number of attempts.
         attempts: u32,
     },
     /// The response is not valid JSON.
@@ -252,44 +252,44 @@ pub enum ClusterError {
     #[error("an object in the plan has no {field}: {what}")]
     IncompleteObject {
         field: &'static str,
-        /// What is known of it.
+        /// A description of the incomplete object.
         what: String,
     },
     /// The cluster does not serve this kind.
     #[error("the cluster has no kind {kind} in {api_version}")]
     UnknownKind {
-        /// e.g. `monitoring.coreos.com/v1`.
+        /// For example, `monitoring.coreos.com/v1`.
         api_version: String,
-        /// e.g. `ServiceMonitor`.
+        /// For example, `ServiceMonitor`.
         kind: String,
     },
-    /// An object of that name exists and belongs to no chain, so that only `--adopt` takes it over.
+    /// An object with this name exists and belongs to no chain. Taking it over requires `--adopt`.
     #[error(
         "{what} in namespace {namespace:?} already exists and does not belong to chain {chain:?} ({owner})"
     )]
     NotOwnedByChain {
         what: String,
         namespace: String,
-        /// The chain that has an object of this name in its plan.
+        /// The chain that needs this object name.
         chain: String,
-        /// Who owns it, as its labels say.
+        /// The object's owner, according to its labels.
         owner: String,
     },
-    /// An object of that name belongs to another chain, and is never taken over.
+    /// An object with this name belongs to another chain, and can never be taken over.
     #[error(
         "{what} in namespace {namespace:?} cannot be used by chain {chain:?}: it belongs to {owner}"
     )]
     OwnedByOtherChain {
         what: String,
         namespace: String,
-        /// The chain that has an object of this name in its plan.
+        /// The chain that needs this object name.
         chain: String,
-        /// The other chain, with its home and whether it was deleted.
+        /// The other chain, its primary namespace, and whether it was deleted.
         owner: String,
         /// How to choose another name.
         hint: String,
     },
-    /// An object is being deleted and does not disappear in time.
+    /// The deletion of an object did not complete in time.
     #[error("{what} in namespace {namespace:?} is still being deleted after {} s{}", after.as_secs(), held_by(finalizers))]
     Terminating {
         what: String,
@@ -302,23 +302,23 @@ pub enum ClusterError {
     NotReady {
         what: String,
         after: Duration,
-        /// Why not, as far as the cluster shows.
+        /// The reason, as far as the cluster reports it.
         why: String,
     },
     /// Several workloads did not become ready in time.
     #[error("{count} of {total} workloads are not ready after {} s:\n{}", after.as_secs(), lines(unready))]
     ManyNotReady {
         count: usize,
-        /// Each reason once, with the names of the workloads that it holds for.
+        /// Each distinct reason, with the names of the affected workloads.
         unready: Vec<String>,
-        /// How many there are in all.
+        /// The total number of workloads.
         total: usize,
         after: Duration,
     },
     /// A container failed, and its plugin does not expect a retry to help.
     #[error("{0}")]
     ContainerFailed(Box<crate::watch::FailedContainer>),
-    /// A workload was deleted while it was waited for.
+    /// A workload was deleted before it became ready.
     #[error("{what} was deleted before it became ready")]
     DeletedWhileWaiting {
         /// The workload's chain.
@@ -329,11 +329,11 @@ pub enum ClusterError {
     #[error("{} stopped before {member}: {reason}", update_of(group))]
     GroupStopped {
         group: String,
-        /// The member that was to be next, or that did not come up.
+        /// The member that was next in line, or that did not become ready.
         member: String,
         reason: String,
     },
-    /// A plugin's health gate failed.
+    /// A plugin's health check between restarts failed.
     #[error("{} stopped after {member}: the health check failed", update_of(group))]
     HealthGate {
         group: String,
@@ -342,7 +342,7 @@ pub enum ClusterError {
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// A plugin could not tell the order of an update, or how many members may be down.
+    /// A plugin could not determine the update order, or how many members may be down.
     #[error(
         "{} stopped: the plugin cannot determine which members to update next",
         update_of(group)
@@ -355,11 +355,11 @@ pub enum ClusterError {
     /// This run does not hold the operation lock, or has lost it.
     #[error(transparent)]
     Lock(#[from] LockError),
-    /// An error of reading or writing a head, vault or revision.
+    /// Reading or writing a state `ConfigMap`, key Secret or revision failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Several errors of one wave.
-    #[error("{} objects failed:\n{}", .0.len(), lines(&.0.iter().map(|it| one_line(it)).collect::<Vec<_>>()))]
+    /// Several objects of one wave failed.
+    #[error("{} objects failed:\n{}", .0.len(), lines(&.0.iter().map(|error| one_line(error)).collect::<Vec<_>>()))]
     Multiple(Vec<ClusterError>),
 }
 
@@ -376,18 +376,18 @@ impl ClusterError {
         }
     }
 
-    /// Whether the object that was asked for is not there.
+    /// Returns whether the requested object does not exist.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::NotFound { .. })
     }
 
-    /// Whether rights are missing.
+    /// Returns whether the user lacks a permission.
     pub fn is_forbidden(&self) -> bool {
         matches!(self, Self::Forbidden(_))
     }
 
-    /// Whether the home of a chain cannot be reached from a home reference. The chain's objects in this namespace can
-    /// still be shown.
+    /// Returns whether a reference `ConfigMap` could not be followed to the chain's primary namespace. The chain's objects in the
+    /// current namespace can still be shown.
     pub fn is_home_unavailable(&self) -> bool {
         matches!(
             self,
@@ -395,7 +395,7 @@ impl ClusterError {
         )
     }
 
-    /// Whether the server refused a Service for its node ports: one is in use, or out of range.
+    /// Returns whether the API server rejected a Service because a node port is in use or out of range.
     pub fn is_about_node_ports(&self) -> bool {
         match self {
             Self::Refused { message, .. } => message.contains("provided port is "),
@@ -405,7 +405,7 @@ impl ClusterError {
         }
     }
 
-    /// Whether other objects would fail in the same way, so that it is no use to go on.
+    /// Returns whether other objects would fail in the same way, so that the operation should stop.
     pub fn is_fatal(&self) -> bool {
         matches!(
             self,
@@ -453,7 +453,7 @@ fn lines(items: &[String]) -> String {
     text.trim_end().to_owned()
 }
 
-/// An error with its causes on one line, for lists of errors and warnings.
+/// Formats an error and its causes on one line, for lists of errors and warnings.
 pub fn one_line(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -1,4 +1,4 @@
-//! Events about the objects of a chain, each with the workload that it is about.
+//! Lists the events about a chain's objects, and maps each event to its workload.
 
 use std::collections::BTreeSet;
 
@@ -12,31 +12,28 @@ use super::object_api::ApiKind;
 use super::request::ListQuery;
 use chain_model::state::{Inventory, ObjectId};
 
-/// An event of Kubernetes.
+/// A Kubernetes event about an object of the chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChainEvent {
-    /// Its UID and version: another version is another occurrence.
+    /// The event's UID and resource version. Each occurrence has a new version.
     pub version: (String, String),
-    /// When it happened last.
+    /// The time of the last occurrence.
     pub last_seen: Option<Timestamp>,
-    /// `Normal` or `Warning`.
+    /// The event type: `Normal` or `Warning`.
     pub kind: String,
-    /// One word: `Scheduled`, `FailedCreate`.
+    /// The one-word reason, such as `Scheduled` or `FailedCreate`.
     pub reason: String,
-    /// What it is about, as kubectl writes it: `pod/demo-0-0`.
+    /// The involved object in kubectl's format, such as `pod/demo-0-0`.
     pub object: String,
-    /// The workload to which that belongs; none for an object of the whole chain.
+    /// The workload that the object belongs to. `None` for a chain-wide object.
     pub workload: Option<ObjectId>,
-    /// What happened.
+    /// The event's message.
     pub message: String,
-    /// How often.
+    /// The number of occurrences.
     pub count: u64,
 }
 
-/// The events in one namespace that are about objects of a chain, the oldest first.
-///
-/// # Errors
-/// Events may not be listed, or the server does not answer.
+/// Lists the events about a chain's objects in one namespace, oldest first.
 pub async fn list(
     connection: &Connection,
     cluster: &str,
@@ -50,19 +47,22 @@ pub async fn list(
     let here = |id: &&ObjectId| id.cluster == cluster && id.namespace == namespace;
     let own: BTreeSet<&ObjectId> = inventory.iter().filter(here).collect();
     let events = listed.await?;
-    let mut events: Vec<ChainEvent> = events.iter().filter_map(|it| read(it, &own)).collect();
+    let mut events: Vec<ChainEvent> = events
+        .iter()
+        .filter_map(|event| read(event, &own))
+        .collect();
     events.sort_by(|a, b| (a.last_seen, &a.object).cmp(&(b.last_seen, &b.object)));
     Ok(events)
 }
 
-/// Reads an event; none when it is about somebody else's object.
+/// Parses an event. Returns `None` if the involved object does not belong to the chain.
 fn read(event: &Value, own: &BTreeSet<&ObjectId>) -> Option<ChainEvent> {
     let text = |pointer: &str| {
         let text = event.pointer(pointer).and_then(Value::as_str);
-        text.filter(|it| !it.is_empty())
+        text.filter(|text| !text.is_empty())
     };
     let (kind, name) = (text("/involvedObject/kind")?, text("/involvedObject/name")?);
-    // Pods have the name of their workload at their beginning, and so has what a controller makes for them.
+    // The names of pods, and of other objects that a controller creates for a workload, start with the workload's name.
     let belongs = |id: &&&ObjectId| {
         let rest = name.strip_prefix(id.name.as_str());
         id.group == "apps" && rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
@@ -88,7 +88,7 @@ fn read(event: &Value, own: &BTreeSet<&ObjectId>) -> Option<ChainEvent> {
     })
 }
 
-/// When an event happened last, and how often. There are two generations of fields for both.
+/// Returns the time of an event's last occurrence and the number of occurrences. Reads both the legacy and the current fields.
 pub(super) fn occurrences(event: &Value) -> (Option<Timestamp>, u64) {
     let times = [
         "/lastTimestamp",
@@ -98,7 +98,9 @@ pub(super) fn occurrences(event: &Value) -> (Option<Timestamp>, u64) {
     ];
     let time = |at: &&str| event.pointer(at)?.as_str()?.parse::<Timestamp>().ok();
     let count = ["/count", "/series/count"];
-    let count = count.iter().find_map(|it| event.pointer(it)?.as_u64());
+    let count = count
+        .iter()
+        .find_map(|pointer| event.pointer(pointer)?.as_u64());
     (times.iter().find_map(time), count.unwrap_or(1))
 }
 
@@ -128,7 +130,7 @@ mod tests {
         };
         let workload = |kind: &str, name: &str| {
             let event = event(kind, name)?;
-            Some(event.workload.map(|it| it.name))
+            Some(event.workload.map(|id| id.name))
         };
         let of = |name: &str| Some(Some(name.to_owned()));
         assert_eq!(workload("Pod", "c-1-0"), of("c-1"));

@@ -1,4 +1,4 @@
-//! Runs a command in a container and collects its output: the act `exec` of the contract.
+//! Runs a command in a container and collects its output. Implements the `exec` act of the plugin contract.
 
 use std::time::Duration;
 
@@ -10,81 +10,81 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::error::ClientError;
 
-/// Output of one stream that is collected at most, in bytes.
+/// The maximum output that is collected per stream, in bytes.
 pub const LARGEST_OUTPUT: usize = 16 * 1024 * 1024;
 
 /// A command to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecRequest {
-    /// Namespace of the pod.
+    /// The pod's namespace.
     pub namespace: String,
-    /// Name of the pod.
+    /// The pod's name.
     pub pod: String,
-    /// Name of the container.
+    /// The container's name.
     pub container: String,
-    /// Program and arguments; no shell.
+    /// The program and its arguments. No shell is involved.
     pub command: Vec<String>,
-    /// Fed to its standard input, which is then closed. If empty, a command that reads it sees its end at once.
+    /// The data for standard input, which is closed afterward. If empty, the command reads EOF immediately.
     pub stdin: Vec<u8>,
-    /// The command must be done within this time.
+    /// The time limit for the whole command.
     pub timeout: Duration,
 }
 
 /// The output of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecOutput {
-    /// Its exit code.
+    /// The exit code.
     pub code: i32,
-    /// What it wrote to stdout.
+    /// The captured stdout.
     pub stdout: Vec<u8>,
-    /// What it wrote to stderr.
+    /// The captured stderr.
     pub stderr: Vec<u8>,
 }
 
-/// Why there is no output.
+/// An error that prevented a command from running to completion.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ExecError {
-    /// The server refused, or there is no such pod or container.
+    /// The API server refused the request, or the pod or container does not exist.
     #[error("cannot run {program:?} in {at}: {reason}")]
     Refused {
         program: String,
-        /// `pod/container`.
+        /// The container, as `pod/container`.
         at: String,
         /// The server's message, or why the request failed.
         reason: ClientError,
     },
-    /// The container runtime could not start it: no such file, for one.
+    /// The container runtime could not start the command, for example because the program does not exist.
     #[error("cannot run {program:?} in {at}: {message}")]
     NotStarted {
         program: String,
-        /// `pod/container`.
+        /// The container, as `pod/container`.
         at: String,
-        /// What the runtime said.
+        /// The container runtime's message.
         message: String,
     },
-    /// It did not end in time. It may still be running.
+    /// The command timed out. It may still be running.
     #[error("{program:?} in {at} timed out after {} s", after.as_secs_f32())]
     Timeout {
         program: String,
-        /// `pod/container`.
+        /// The container, as `pod/container`.
         at: String,
         after: Duration,
     },
-    /// Its output is too large.
+    /// The command's output exceeds [`LARGEST_OUTPUT`].
     #[error("{program:?} in {at} wrote more than {LARGEST_OUTPUT} bytes to {stream}")]
     Truncated {
         program: String,
-        /// `pod/container`.
+        /// The container, as `pod/container`.
         at: String,
-        /// `stdout` or `stderr`.
+        /// Either `stdout` or `stderr`.
         stream: &'static str,
     },
     /// The connection broke before the exit code was known.
     #[error("lost the connection to {program:?} in {at}; it may still be running")]
     Broken {
         program: String,
-        /// `pod/container`.
+        /// The container, as `pod/container`.
         at: String,
         #[source]
         source: Option<std::io::Error>,
@@ -102,7 +102,7 @@ impl ExecError {
         }
     }
 
-    /// The value of the contract's `failure.kind`.
+    /// Returns the plugin contract's `failure.kind` for this error.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Refused { reason, .. } => kind_of(reason),
@@ -114,7 +114,7 @@ impl ExecError {
     }
 }
 
-/// The contract's `failure.kind` for a server's answer.
+/// Returns the plugin contract's `failure.kind` for a failed API request.
 pub(super) fn kind_of(error: &ClientError) -> &'static str {
     match error.status_code() {
         Some(401 | 403) => "forbidden",
@@ -124,10 +124,7 @@ pub(super) fn kind_of(error: &ClientError) -> &'static str {
     }
 }
 
-/// Runs a command to its end. An exit code that is not 0 is an answer, not an error.
-///
-/// # Errors
-/// See [`ExecError`].
+/// Runs a command to completion. A nonzero exit code is returned in the output and is not an error.
 pub async fn exec(client: &kube::Client, request: &ExecRequest) -> Result<ExecOutput, ExecError> {
     let program = request.command.first().cloned().unwrap_or_default();
     let at = format!("{}/{}", request.pod, request.container);
@@ -169,7 +166,7 @@ async fn run(
     let status = process.take_status();
     let feed = async {
         if let Some(mut input) = input {
-            // It is no error if a command does not read its input to the end.
+            // A command may exit without reading all of its input, so ignore write errors.
             let _ = input.write_all(&request.stdin).await;
             let _ = input.shutdown().await;
         }
@@ -209,7 +206,7 @@ async fn run(
     })
 }
 
-/// The error for a command that the server did not start.
+/// Returns the error for an exec request that the API server refused.
 pub(super) fn refused(program: &str, at: &str, source: kube::Error) -> ExecError {
     ExecError::Refused {
         program: program.to_owned(),
@@ -218,7 +215,7 @@ pub(super) fn refused(program: &str, at: &str, source: kube::Error) -> ExecError
     }
 }
 
-/// Reads to the end; none when there is more than [`LARGEST_OUTPUT`].
+/// Reads a stream to its end. Returns `None` if the output exceeds [`LARGEST_OUTPUT`].
 async fn collect(stream: Option<impl AsyncRead + Unpin>) -> std::io::Result<Option<Vec<u8>>> {
     let mut bytes = Vec::new();
     if let Some(stream) = stream {
@@ -230,7 +227,7 @@ async fn collect(stream: Option<impl AsyncRead + Unpin>) -> std::io::Result<Opti
     Ok((bytes.len() <= LARGEST_OUTPUT).then_some(bytes))
 }
 
-/// The exit code in the status that ends an exec, or why the command was not started.
+/// Extracts the exit code from the final status of an exec. Fails with the reason if the command did not start.
 pub(super) fn exit_code(status: &Status) -> Result<i32, String> {
     if status.status.as_deref() == Some("Success") {
         return Ok(0);

@@ -1,4 +1,4 @@
-//! Port forwarding: a stream to a port of a pod, and HTTP over it (the act `http` of the contract).
+//! Opens streams to pod ports by port forwarding, and sends HTTP over them. Implements the `http` act of the plugin contract.
 
 pub mod http;
 mod http2;
@@ -27,15 +27,16 @@ pub use tls::{Identity, TlsSettings};
 /// A port of a pod.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PodPort {
-    /// Namespace of the pod.
+    /// The pod's namespace.
     pub namespace: String,
-    /// Name of the pod.
+    /// The pod's name.
     pub pod: String,
-    /// Number of the port, as the container listens on it.
+    /// The port number on which the container listens.
     pub port: u16,
 }
 
-/// Drops the sandbox IDs from the usual message of a container runtime, so that pods with a closed port share one reason.
+/// Drops the sandbox IDs from a container runtime's "connection refused" message, so that all pods with a closed port report the same
+/// reason.
 fn kubelets_reason(message: &str) -> &str {
     let reason = "connection refused";
     if message.contains(reason) {
@@ -45,11 +46,11 @@ fn kubelets_reason(message: &str) -> &str {
     }
 }
 
-/// An error of a stream to a pod, or of HTTP over it.
+/// An error in a forwarded stream, or in an HTTP request over it.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ForwardError {
-    /// The server refused, or there is no such pod.
+    /// The API server refused the request, or the pod does not exist.
     #[error("cannot reach port {port} of pod {pod}: {reason}")]
     Refused {
         port: u16,
@@ -57,43 +58,43 @@ pub enum ForwardError {
         /// The server's message, or why the request failed.
         reason: ClientError,
     },
-    /// Nobody listens on the port in the pod.
+    /// No process in the pod listens on the port.
     #[error("nothing is listening on port {port}: {}", kubelets_reason(message))]
     Port {
         port: u16,
         pod: String,
-        /// What the kubelet said.
+        /// The kubelet's message.
         message: String,
     },
-    /// Certificates or keys cannot be used. Never shows a key.
+    /// A certificate or key is unusable. The message never contains a key.
     #[error("cannot use the {what}: {message}")]
     Certificates {
-        /// `roots`, `identity` or `server name`.
+        /// One of `roots`, `identity` and `server name`.
         what: &'static str,
         message: String,
     },
-    /// The handshake failed: a certificate of the wrong name or of another root, for one.
+    /// The TLS handshake failed, for example because the certificate has the wrong name or an untrusted issuer.
     #[error("TLS handshake failed: {}", certificate_error::describe(.0).unwrap_or_else(|| ToString::to_string(.0)))]
     Handshake(io::Error),
-    /// The request is not well-formed.
+    /// The request is malformed.
     #[error("invalid HTTP request")]
     Request(#[source] ::http::Error),
-    /// The answer is not well-formed, or the connection broke.
+    /// The response is malformed, or the connection broke.
     #[error("the HTTP request failed")]
     Http(#[source] hyper::Error),
-    /// The answer is too large.
+    /// The response is too large.
     #[error("the response exceeds {limit} bytes")]
     Truncated {
-        /// The most that is read.
+        /// The size limit in bytes.
         limit: usize,
     },
-    /// No answer in time.
+    /// The request timed out.
     #[error("no response within {} s", after.as_secs_f32())]
     Timeout { after: Duration },
 }
 
 impl ForwardError {
-    /// The value of the contract's `failure.kind`.
+    /// Returns the plugin contract's `failure.kind` for this error.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Refused { reason, .. } => super::exec::kind_of(reason),
@@ -108,10 +109,7 @@ impl ForwardError {
 }
 
 impl super::Connection {
-    /// Sends a request to a port of a pod; over HTTP/2 the connection is kept for the next one.
-    ///
-    /// # Errors
-    /// See [`ForwardError`].
+    /// Sends an HTTP request to a pod port. HTTP/2 connections are reused for later requests.
     pub async fn pod_request(
         &self,
         to: &PodPort,
@@ -127,14 +125,14 @@ impl super::Connection {
     }
 }
 
-/// Whether nothing listens on a port. The kubelet says so, but its message may be lost when something was written into the
-/// stream: so this connects once more, and only listens.
+/// Returns an error if no process listens on the port. The kubelet reports this, but its message can be lost once data has been written
+/// to the stream. This function therefore connects again and writes nothing.
 async fn refused_port(client: &kube::Client, to: &PodPort) -> Option<ForwardError> {
     let told = async {
         let mut idle = ForwardStream::open(client, to).await.ok()?;
         idle.take_kubelet_error()?.await
     };
-    // Where somebody listens, nothing is told.
+    // If a process is listening, the kubelet sends no message and this times out.
     let message = tokio::time::timeout(Duration::from_secs(1), told);
     Some(ForwardError::Port {
         port: to.port,
@@ -143,7 +141,7 @@ async fn refused_port(client: &kube::Client, to: &PodPort) -> Option<ForwardErro
     })
 }
 
-/// A connection to a port of a pod. Dropping it closes it.
+/// A connection to a pod port. The connection closes on drop.
 pub struct ForwardStream {
     stream: DuplexStream,
     forwarder: Portforwarder,
@@ -151,11 +149,9 @@ pub struct ForwardStream {
 }
 
 impl ForwardStream {
-    /// Connects through the API server. If nothing listens on the port, that shows only when the stream is read, see
-    /// [`ForwardStream::take_kubelet_error`].
+    /// Connects through the API server. Fails if the server refuses or the pod does not exist.
     ///
-    /// # Errors
-    /// The server refuses, or there is no such pod.
+    /// A closed port is detected only when the stream is read; see [`ForwardStream::take_kubelet_error`].
     pub async fn open(client: &kube::Client, to: &PodPort) -> Result<Self, ForwardError> {
         let pods: Api<Pod> = Api::namespaced(client.clone(), &to.namespace);
         let refused = |error: kube::Error| ForwardError::Refused {
@@ -182,8 +178,8 @@ impl ForwardStream {
         })
     }
 
-    /// The kubelet's message about the port, if it sent one: usually `connection refused`. Await it after an error of
-    /// the stream; it can be taken once.
+    /// Takes the future that yields the kubelet's error message, usually `connection refused`. Await it after the stream fails. Returns
+    /// `None` after the first call.
     pub fn take_kubelet_error(&mut self) -> Option<BoxFuture<'static, Option<String>>> {
         self.kubelet_error.take()
     }

@@ -1,9 +1,9 @@
-//! The head of a chain that Argo CD or Flux applies from Git.
+//! The state `ConfigMap` of a chain that Argo CD or Flux applies from Git.
 //!
-//! Such a tool owns `head.json` and puts it back when it differs. What commands change in the cluster, such as hooks that
-//! were called and state that operations remember, therefore stands beside it, under a key that the tool does not know:
-//! the whole head, with the digest of the `head.json` that it replaces. When another `head.json` comes from Git, that one
-//! counts, and only what Git cannot know is kept.
+//! The GitOps tool owns `head.json` and reverts any change to it. Commands still need to record changes, such as which hooks were
+//! called and the state of operations. They store the complete modified state under a second key that the tool ignores, together with
+//! the digest of the `head.json` that it overrides. A new `head.json` from Git takes precedence, and only the data that Git cannot know
+//! is carried over.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -15,19 +15,19 @@ use super::parts::{OBJECT_LIMIT, gunzip, gzip};
 use chain_model::state::store::{digest_of, from_json, to_json};
 use chain_model::state::{Head, StoreError};
 
-/// Key in `binaryData` of what was changed in the cluster.
+/// The key in `binaryData` that holds the state as modified in the cluster.
 const CHANGED_KEY: &str = "changed.json.gz";
 
-/// A head that was changed in the cluster.
+/// The chain's state as modified in the cluster.
 #[derive(Serialize, Deserialize)]
 struct Changed {
-    /// SHA-256 of the `head.json` from Git that it replaces.
+    /// The SHA-256 digest of the `head.json` from Git that this state overrides.
     replaces: String,
     head: Head,
 }
 
-/// The `ConfigMap` to PUT: as it was read, with `head` beside what came from Git. Labels and annotations by which the tool
-/// knows its object stay.
+/// Builds the `ConfigMap` for a PUT by adding `head` to the `applied` object. Keeps the data from Git, and the labels and annotations
+/// by which the GitOps tool tracks the object.
 pub(super) fn to_object(head: &Head, applied: &Value, token: &str) -> Result<Value, StoreError> {
     let what = name_of(applied);
     let git = stored_json(applied)?;
@@ -36,7 +36,7 @@ pub(super) fn to_object(head: &Head, applied: &Value, token: &str) -> Result<Val
         head: head.clone(),
     };
     let packed = gzip(&to_json(&what, &changed)?);
-    // A large head is stored compressed, a small one leaves room enough.
+    // Measure `head.json` compressed. A large state is stored that way, and a small state leaves enough room.
     let bytes = gzip(&git).len() + packed.len();
     if bytes > OBJECT_LIMIT {
         return Err(StoreError::TooLarge {
@@ -47,7 +47,7 @@ pub(super) fn to_object(head: &Head, applied: &Value, token: &str) -> Result<Val
     }
     let mut object = applied.clone();
     if let Value::Object(map) = &mut object {
-        // Objects of a list come without these two.
+        // The items of a list response lack these two fields.
         map.insert("apiVersion".to_owned(), json!("v1"));
         map.insert("kind".to_owned(), json!("ConfigMap"));
         let data = map.entry("binaryData").or_insert(Value::Null);
@@ -65,8 +65,7 @@ pub(super) fn to_object(head: &Head, applied: &Value, token: &str) -> Result<Val
     Ok(object)
 }
 
-/// The head of a `ConfigMap` whose `head.json` is `stored`, and has this digest: with what was changed in the cluster, if
-/// anything was.
+/// Combines `stored`, the state in `head.json`, with any changes made in the cluster. `digest` is the digest of `head.json`.
 pub(super) fn with_changes(object: &Value, digest: &str, stored: Head) -> Result<Head, StoreError> {
     let data = object
         .get("binaryData")
@@ -84,14 +83,14 @@ pub(super) fn with_changes(object: &Value, digest: &str, stored: Head) -> Result
         return Ok(changed.head);
     }
     if changed.head.uid != stored.uid {
-        // Of another chain that had this name.
+        // The changes belong to an earlier chain of the same name.
         return Ok(stored);
     }
     Ok(merge(stored, changed.head))
 }
 
-/// A head that came from Git, with what only the cluster knows: the lock, state of operations, observed addresses, and
-/// which hooks were called.
+/// Adds to the state from Git what only the cluster knows: the lock, the state of operations, observed addresses, and which hooks were
+/// called.
 fn merge(mut git: Head, mut known: Head) -> Head {
     for (id, record) in &mut git.subjects {
         let Some(known) = known.subjects.remove(id) else {
@@ -126,7 +125,7 @@ mod tests {
         .unwrap()
     }
 
-    /// The head as a tool has applied it, with a label of the tool's own.
+    /// Returns the state `ConfigMap` as a GitOps tool would apply it, including the tool's own label.
     fn applied(head: &Head) -> Value {
         let mut object = head_object::to_object(head, "team", None).unwrap();
         object["metadata"]["annotations"][GITOPS] = json!("true");

@@ -1,7 +1,7 @@
-//! The head as a `ConfigMap`, which is also the parent of the namespace's `ApplySet`.
+//! Converts a chain's state to and from its `ConfigMap`, which is also the parent of the namespace's `ApplySet`.
 //!
-//! Small heads are plain JSON, so that `kubectl get configmap -o yaml` shows them; larger ones are compressed. Labels
-//! and annotations repeat what is in the head.
+//! A small state is stored as plain JSON, so that `kubectl get configmap -o yaml` shows it. A larger state is compressed. Labels and
+//! annotations duplicate parts of the state.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,10 +21,10 @@ use chain_model::state::{Head, HeadVersion, StoreError, StoredHead};
 
 const PLAIN_KEY: &str = "head.json";
 const PACKED_KEY: &str = "head.json.gz";
-/// Larger heads are compressed.
+/// A state larger than this many bytes is compressed.
 const PLAIN_LIMIT: usize = 256 * 1024;
 
-/// The `ConfigMap` of a head; with `version` for a PUT, without for a POST.
+/// Builds the state `ConfigMap`. Pass `version` for a PUT, and `None` for a POST.
 pub(super) fn to_object(
     head: &Head,
     namespace: &str,
@@ -58,11 +58,11 @@ pub(super) fn to_object(
         });
     }
     let content = json!({ key: value });
-    let version = version.map(|it| it.token.as_str());
+    let version = version.map(|version| version.token.as_str());
     Ok(with_content(object, map, content, version))
 }
 
-/// JSON as text for a `ConfigMap`'s `data`.
+/// Converts JSON bytes to a string for a `ConfigMap`'s `data`.
 pub(super) fn to_text(what: &str, json: Vec<u8>) -> Result<String, StoreError> {
     String::from_utf8(json).map_err(|_| StoreError::CannotStore {
         what: what.to_owned(),
@@ -70,7 +70,8 @@ pub(super) fn to_text(what: &str, json: Vec<u8>) -> Result<String, StoreError> {
     })
 }
 
-/// An [`applyset_parent`] with its content, `data` or `binaryData`; with `version` for a PUT, without for a POST.
+/// Adds `content` to an [`applyset_parent`] under `map`, which is `data` or `binaryData`. Pass `version` for a PUT, and `None` for a
+/// POST.
 pub(super) fn with_content(
     mut object: Value,
     map: &str,
@@ -86,8 +87,7 @@ pub(super) fn with_content(
     object
 }
 
-/// The `ConfigMap` of a head or a home reference, without its data. It is the parent of the chain's `ApplySet` in the
-/// namespace.
+/// Builds a state or reference `ConfigMap` without its data. The object is the parent of the chain's `ApplySet` in the namespace.
 pub(super) fn applyset_parent(
     record: &str,
     chain: &str,
@@ -117,7 +117,7 @@ pub(super) fn applyset_parent(
     })
 }
 
-/// Reads the head of a `ConfigMap`.
+/// Parses a state `ConfigMap`.
 pub(super) fn from_object(object: &Value) -> Result<StoredHead, StoreError> {
     let what = name_of(object);
     let bytes = stored_json(object)?;
@@ -129,7 +129,7 @@ pub(super) fn from_object(object: &Value) -> Result<StoredHead, StoreError> {
     Ok(StoredHead { head, version })
 }
 
-/// The JSON of the head in a `ConfigMap`, as it was created or applied.
+/// Returns the JSON in a state `ConfigMap` as it was created or applied, without the changes that [`git_head`] stores separately.
 pub(super) fn stored_json(object: &Value) -> Result<Vec<u8>, StoreError> {
     let what = name_of(object);
     let damaged = |why: &str| StoreError::Damaged {
@@ -156,7 +156,7 @@ pub(super) fn stored_json(object: &Value) -> Result<Vec<u8>, StoreError> {
     }
 }
 
-/// How messages name the `ConfigMap`.
+/// Describes the `ConfigMap` for messages.
 pub(super) fn name_of(object: &Value) -> String {
     format!(
         "configmap {:?} in namespace {:?}",

@@ -1,4 +1,4 @@
-//! The heads and home references of all chains that the user may list, by one request.
+//! Lists the state and reference `ConfigMap`s of all visible chains in one request.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,7 @@ use super::request::ListQuery;
 use super::{Clusters, ConnectFlags, Connection, head_object, home_reference_object};
 use chain_model::state::{ClusterNamespace, Head, HomeReference};
 
-/// The heads in a namespace, or in all, each with its namespace, by namespace and name. A damaged one is left out.
-///
-/// # Errors
-/// `ConfigMaps` may not be listed there, or the server does not answer.
+/// Lists the chain states in `namespace`, or in all namespaces, sorted by namespace and name. Skips damaged states.
 pub async fn heads(
     connection: &Connection,
     namespace: Option<&str>,
@@ -21,29 +18,26 @@ pub async fn heads(
     Ok(list(connection, namespace, &labels).await?.heads)
 }
 
-/// The records of chains in a namespace, or in all.
+/// The state and reference records of the chains in one namespace or in all namespaces.
 #[derive(Debug, Default)]
 pub struct Records {
-    /// The heads of chains whose home is there, each with its namespace, sorted by namespace and name.
+    /// Each chain state with its primary namespace, sorted by namespace and name.
     pub heads: Vec<(String, Head)>,
-    /// The home references of all other chains with objects there, in the same way.
+    /// Each reference with the namespace in which it was found, in the same order.
     pub home_references: Vec<(String, HomeReference)>,
 }
 
 impl Records {
-    /// Keeps only those of one chain, when it is named.
+    /// Keeps only the records of `chain`. Does nothing if `chain` is `None`.
     pub fn only(&mut self, chain: Option<&str>) {
         self.heads
-            .retain(|(_, it)| chain.is_none_or(|name| it.chain == name));
+            .retain(|(_, head)| chain.is_none_or(|name| head.chain == name));
         self.home_references
-            .retain(|(_, it)| chain.is_none_or(|name| it.chain == name));
+            .retain(|(_, reference)| chain.is_none_or(|name| reference.chain == name));
     }
 }
 
-/// The heads and home references in a namespace, or in all. Damaged ones are left out.
-///
-/// # Errors
-/// As [`heads`].
+/// Lists the chain states and references in `namespace`, or in all namespaces. Skips damaged records.
 pub async fn records(
     connection: &Connection,
     namespace: Option<&str>,
@@ -74,10 +68,12 @@ async fn list(
             let reference = home_reference_object::from_object(object).ok();
             found
                 .home_references
-                .extend(reference.map(|it| (namespace, it)));
+                .extend(reference.map(|reference| (namespace, reference)));
         } else {
             let stored = head_object::from_object(object).ok();
-            found.heads.extend(stored.map(|it| (namespace, it.head)));
+            found
+                .heads
+                .extend(stored.map(|stored| (namespace, stored.head)));
         }
     }
     found
@@ -89,24 +85,24 @@ async fn list(
     Ok(found)
 }
 
-/// A namespace in which chains have subjects, and which is not their home.
+/// A namespace that holds subjects of chains whose primary namespace is elsewhere.
 #[derive(Debug)]
 pub struct OtherNamespace {
-    /// Cluster by its name in the chain's spec, "" for that of the home.
+    /// The cluster's name in the chain's spec, or "" for the primary cluster.
     pub cluster: String,
-    /// The namespace.
+    /// The namespace's name.
     pub namespace: String,
-    /// The chains that have subjects there.
+    /// The chains that have subjects in this namespace.
     pub chains: BTreeSet<String>,
-    /// The connection to it, or why there is none.
+    /// The connection to this namespace, or the error from connecting.
     pub reach: Result<Connection, ClusterError>,
 }
 
-/// All such namespaces.
+/// A list of non-primary namespaces.
 pub type OtherNamespaces = Vec<OtherNamespace>;
 
-/// The other namespaces and clusters in which chains have subjects; those of one chain, when it is named. A cluster
-/// that cannot be reached is listed with its error.
+/// Lists the non-primary namespaces that hold subjects of the given chains, or only of `chain` if it is set. An unreachable cluster is
+/// listed with its error.
 pub async fn list_other_namespaces(
     flags: &ConnectFlags,
     connection: &Connection,
@@ -120,7 +116,7 @@ pub async fn list_other_namespaces(
             continue;
         }
         let mut other_clusters = BTreeSet::new();
-        for subject in head.subjects.values().filter(|it| !it.retired) {
+        for subject in head.subjects.values().filter(|record| !record.retired) {
             let location = subject.location();
             if !location.cluster.is_empty() {
                 other_clusters.insert(location);
@@ -149,7 +145,7 @@ pub async fn list_other_namespaces(
     same_cluster.chain(all).collect()
 }
 
-/// Connects to another cluster of a chain, and checks that it is the one that the head has recorded.
+/// Connects to an additional cluster of a chain, and checks that it is the cluster recorded in the chain's state.
 async fn reach(
     flags: &ConnectFlags,
     home: &Connection,

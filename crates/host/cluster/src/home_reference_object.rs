@@ -1,5 +1,5 @@
-//! A home reference as a `ConfigMap`. It has the name and labels of a head, so that it is the parent of the namespace's
-//! `ApplySet`; the label `chain.dev/record` tells them apart. Users know it as a signpost.
+//! Converts a home reference to and from its `ConfigMap`. The object has the same name and labels as a state `ConfigMap`, so it is the
+//! parent of the namespace's `ApplySet`. Only the label `chain.dev/record` differs: its value is `signpost`.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use chain_model::state::{HomeReference, StoreError};
 
 const KEY: &str = "signpost.json";
 
-/// The `ConfigMap` of a home reference; with `version` for a PUT, without for a POST.
+/// Builds a reference `ConfigMap`. Pass `version` for a PUT, and `None` for a POST.
 pub(super) fn to_object(
     reference: &HomeReference,
     namespace: &str,
@@ -28,7 +28,7 @@ pub(super) fn to_object(
     Ok(with_content(object, "data", json!({ KEY: text }), version))
 }
 
-/// Reads the home reference of a `ConfigMap`.
+/// Parses a reference `ConfigMap`.
 pub(super) fn from_object(object: &Value) -> Result<HomeReference, StoreError> {
     let what = format!(
         "configmap {:?} in namespace {:?}",

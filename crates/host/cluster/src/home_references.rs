@@ -1,8 +1,8 @@
-//! Home references: a `ConfigMap` in each namespace in which a chain has objects, except its home, that tells where the
-//! home is. Users know them as signposts.
+//! Reads and writes home references. A home reference is a `ConfigMap` that points to the chain's primary namespace, and exists in
+//! every other namespace of the chain. The docs call it a reference `ConfigMap`.
 //!
-//! Like a head, a home reference is created by POST and changed by PUT with the version that was read, never applied.
-//! If a namespace has another `ConfigMap` of that name, it is refused before the chain writes anything anywhere.
+//! Like the state `ConfigMap`, it is created with POST and updated with a versioned PUT, never applied. If an unrelated `ConfigMap`
+//! already has its name, the command fails before writing anything.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,29 +21,29 @@ use chain_model::state::{
 };
 use chain_process::suggestion::{Suggestion, suggest};
 
-/// Namespaces read or written at once.
+/// The maximum number of namespaces that are read or written concurrently.
 const MAX_CONCURRENT: usize = 16;
-/// How often writing is tried when somebody else changes the `ConfigMap` in between.
+/// The number of write attempts if another client modifies the `ConfigMap` concurrently.
 const ATTEMPTS: u32 = 8;
 
 /// The namespaces of a chain, each with the kinds of its objects there.
 pub type KindsByNamespace<'a> = BTreeMap<ClusterNamespace<'a>, BTreeSet<String>>;
 
-/// The home reference of a chain in one namespace.
+/// The state of a chain's reference `ConfigMap` in one namespace.
 #[derive(Debug, Clone)]
 enum ReferenceState {
-    /// There is none, and the name is free.
+    /// No `ConfigMap` has this name.
     Absent,
-    /// There is one of this chain.
+    /// The chain's reference exists.
     Present {
-        /// `None` when it cannot be read: it is replaced.
+        /// `None` if the reference cannot be parsed. It is then overwritten.
         reference: Option<Box<HomeReference>>,
         version: String,
     },
 }
 
 impl ReferenceState {
-    /// What to write; `None` if it is up to date.
+    /// Returns the reference to write, or `None` if the stored reference is up to date.
     fn needed_update(&self, wanted: &HomeReference) -> Option<HomeReference> {
         let Self::Present {
             reference: Some(there),
@@ -57,7 +57,7 @@ impl ReferenceState {
     }
 }
 
-/// The home references read or written so far, by cluster and namespace, so that none is read twice.
+/// Caches the references by cluster and namespace, so that each is read only once.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ReferenceCache(Arc<Mutex<BTreeMap<(String, String), ReferenceState>>>);
 
@@ -76,11 +76,9 @@ impl ReferenceCache {
 }
 
 impl ClusterStore {
-    /// Whether the home references in these namespaces are up to date: false if [`write_home_references`](chain_model::state::Store::mark)
-    /// would write. Writes nothing.
-    ///
-    /// # Errors
-    /// A namespace has another `ConfigMap` of that name, or a server does not answer.
+    /// Returns whether the references in these namespaces are up to date, so that
+    /// [`write_home_references`](chain_model::state::Store::write_home_references) would write nothing. Fails if an unrelated
+    /// `ConfigMap` has the reference's name.
     pub async fn has_home_references(
         &self,
         head: &Head,
@@ -100,7 +98,7 @@ impl ClusterStore {
             .buffered(MAX_CONCURRENT)
             .try_collect()
             .await?;
-        Ok(all.into_iter().all(|it| it))
+        Ok(all.into_iter().all(|is_current| is_current))
     }
 
     pub(super) async fn write_references(
@@ -200,7 +198,7 @@ impl ClusterStore {
         })
     }
 
-    /// Reads the home reference in a namespace. A `ConfigMap` of that name that belongs to somebody else is an error.
+    /// Reads the reference in a namespace. Fails if a `ConfigMap` of that name has another owner.
     async fn read_state(
         &self,
         location: ClusterNamespace<'_>,
@@ -292,11 +290,11 @@ impl ClusterStore {
     }
 }
 
-/// The content of a `ConfigMap` that has the name of a head.
+/// The content of a `ConfigMap` that has the name of the chain's state `ConfigMap`.
 enum Owner {
     HomeReference(HomeReference),
     Head(Box<Head>),
-    /// A home reference that cannot be read, with the UID of its label.
+    /// A reference that cannot be parsed. Holds the chain UID from its label.
     Unreadable(String),
     Unknown,
 }
@@ -313,12 +311,10 @@ fn owner(object: &Value) -> Owner {
     }
 }
 
-/// Follows a home reference that was found in the connection's namespace: returns a connection to the home, and the
-/// head.
+/// Follows a reference from the connection's namespace. Returns a connection to the primary namespace, and the chain's state.
 ///
-/// # Errors
-/// [`ClusterError::HomeInOtherCluster`] when it is in another cluster, [`ClusterError::HomeForbidden`] when it may not be
-/// read, [`ClusterError::HomeMissing`] when there is no such chain; or the server does not answer.
+/// Fails with [`ClusterError::HomeInOtherCluster`] if the primary namespace is in another cluster, with [`ClusterError::HomeForbidden`]
+/// if the user may not read it, and with [`ClusterError::HomeMissing`] if the chain does not exist.
 pub async fn home_of(
     connection: &Connection,
     reference: &HomeReference,
@@ -350,7 +346,7 @@ pub async fn home_of(
     }
 }
 
-/// The cause of a store error if the server answered that reading is forbidden; else the error itself.
+/// Returns the cause of a store error if the cause is an RBAC denial. Any other error is returned as `Err`.
 fn forbidden_cause(error: StoreError) -> Result<Box<ClusterError>, ClusterError> {
     match error {
         StoreError::Backend {

@@ -1,16 +1,16 @@
-//! Reads the labels and annotations by which the host finds a chain's objects and records in a cluster again.
+//! Reads the labels and annotations that identify a chain's objects and records in a cluster.
 
 use chain_model::object::{get, list, text};
 use serde_json::Value;
 
 pub use chain_model::state::labels::*;
 
-/// A label of an object, "" if it has none of that name.
+/// Returns the value of an object's label, or "" if the label is missing.
 pub fn label<'a>(object: &'a Value, name: &str) -> &'a str {
     entry(object, "labels", name)
 }
 
-/// An annotation of an object, "" if it has none of that name.
+/// Returns the value of an object's annotation, or "" if the annotation is missing.
 pub fn annotation<'a>(object: &'a Value, name: &str) -> &'a str {
     entry(object, "annotations", name)
 }
@@ -24,7 +24,7 @@ pub(super) fn entry<'a>(object: &'a Value, map: &str, name: &str) -> &'a str {
         .unwrap_or_default()
 }
 
-/// A string under `metadata`, "" if it is not there.
+/// Returns a string field of an object's `metadata`, or "" if the field is missing.
 pub fn meta<'a>(object: &'a Value, name: &str) -> &'a str {
     object
         .get("metadata")

@@ -1,7 +1,7 @@
-//! Reads and writes Kubernetes: connection, state, apply, prune, logs, watch.
+//! The Kubernetes layer: connections, stored state, apply, prune, logs and watches.
 //!
-//! Only this layer talks to an API server, and (but for streams) only through [`request`], which retries, limits and
-//! names every request. It prints nothing: callers follow what happens through [`apply::Hooks`] and
+//! Only this crate talks to an API server. All requests except streams go through [`request`], which retries them, limits their
+//! concurrency and describes them in errors. The crate prints nothing. Callers observe progress through [`apply::Hooks`] and
 //! [`watch::Progress`].
 
 pub mod addresses;
@@ -86,7 +86,7 @@ pub use kubeconfig::read_kubeconfig_file;
 pub use record_manifests::record_manifests;
 pub use store::ClusterStore;
 
-/// A vault as the Secret that `create` would write: for manifests that are rendered without a cluster.
+/// Builds the key Secret that `create` would write, for rendering manifests without a cluster.
 pub fn vault_manifest(
     chain: &str,
     namespace: &str,
@@ -96,7 +96,7 @@ pub fn vault_manifest(
     vault_object::to_object(chain, namespace, name, vault)
 }
 
-/// The vault in such a Secret, as a backup has it.
+/// Parses a key Secret from its manifest, such as one in a backup.
 pub fn vault_from_manifest(
     object: &serde_json::Value,
 ) -> Result<chain_model::state::Vault, chain_model::state::StoreError> {

@@ -1,6 +1,6 @@
-//! The chain's objects as they are in the cluster: one list per kind and namespace, by label.
+//! Lists a chain's live objects by label, with one request per kind and namespace.
 //!
-//! Of Secrets only the metadata is read, and vaults are left out: no private key is transferred.
+//! Only the metadata of Secrets is read and key Secrets are excluded, so no private key is transferred.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,18 +14,16 @@ use super::object_api::ApiKind;
 use super::request::ListQuery;
 use chain_model::state::{Head, ObjectId, ObjectMetadata, SubjectRecord};
 
-/// Objects that carry a chain's label, by identity.
+/// The live objects that have a chain's label, indexed by ID.
 #[derive(Debug, Clone, Default)]
 pub struct LiveObjects {
     objects: BTreeMap<ObjectId, Value>,
 }
 
 impl LiveObjects {
-    /// Lists the objects of `chain` of these kinds in these namespaces. `cluster` is the cluster's name in the spec.
-    /// Secrets that may not be listed count as missing: applying them finds out.
+    /// Lists the objects of `chain` for each kind and namespace in `wanted`. `cluster` is the cluster's name in the spec.
     ///
-    /// # Errors
-    /// A kind may not be listed, or the server does not answer.
+    /// If the user may not list Secrets, they are treated as missing, and the apply discovers whether they exist.
     pub async fn list(
         connection: &Connection,
         cluster: &str,
@@ -42,7 +40,7 @@ impl LiveObjects {
         })
     }
 
-    /// One object.
+    /// Returns the object with the given ID.
     pub fn get(&self, id: &ObjectId) -> Option<&Value> {
         self.objects.get(id)
     }
@@ -58,7 +56,7 @@ impl LiveObjects {
         self.get(&pod).filter(|_| workload.kind == "StatefulSet")
     }
 
-    /// All objects, in order.
+    /// Iterates over all objects, sorted by ID.
     pub fn iter(&self) -> impl Iterator<Item = (&ObjectId, &Value)> {
         self.objects.iter()
     }
@@ -97,20 +95,16 @@ async fn list_kind(
     Ok(identified.collect())
 }
 
-/// Labels and annotations that all objects of a chain have in common, without those that the host sets itself: what the
-/// user's file gives to every object, for chains without a revision that has it. The connection must be to the chain's
-/// home.
-///
-/// # Errors
-/// The objects may not be listed, or the server does not answer.
+/// Returns the labels and annotations that all objects of a chain share, except the ones that the host sets. This recovers the common
+/// metadata of the chain file when no revision records it. `connection` must point to the chain's primary namespace.
 pub async fn common_metadata(
     connection: &Connection,
     head: &Head,
 ) -> Result<ObjectMetadata, ClusterError> {
-    // One namespace is enough, and one with a pod has objects of several kinds.
-    let with_pod = |it: &&SubjectRecord| it.pod && it.cluster.is_empty();
+    // One namespace is enough. A namespace with a pod has objects of several kinds.
+    let with_pod = |record: &&SubjectRecord| record.pod && record.cluster.is_empty();
     let place = head.subjects.values().find(with_pod);
-    let place = place.map_or(&connection.namespace, |it| &it.namespace);
+    let place = place.map_or(&connection.namespace, |record| &record.namespace);
     let kinds = ["ConfigMap", "Service"];
     let kinds = kinds.iter().filter_map(|kind| ApiKind::known("", kind));
     let wanted = kinds.map(|kind| (kind, place.clone())).collect();
@@ -133,12 +127,12 @@ pub async fn common_metadata(
     Ok(common)
 }
 
-/// The labels or annotations of an object that the host does not set itself.
+/// Returns an object's labels or annotations, except the ones that the host sets.
 fn entries(object: &Value, map: &str) -> BTreeMap<String, String> {
     let is_host = |key: &str| {
         key.starts_with("chain.dev/") || key.starts_with("applyset.kubernetes.io/") || {
             let recommended = key.strip_prefix("app.kubernetes.io/");
-            recommended.is_some_and(|it| matches!(it, "name" | "instance" | "managed-by"))
+            recommended.is_some_and(|suffix| matches!(suffix, "name" | "instance" | "managed-by"))
         }
     };
     let all = object
@@ -150,17 +144,17 @@ fn entries(object: &Value, map: &str) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Whether an object is being deleted.
+/// Returns whether an object is being deleted.
 pub fn is_terminating(object: &Value) -> bool {
     !meta(object, "deletionTimestamp").is_empty()
 }
 
-/// Whether an object has the label with this chain's UID.
+/// Returns whether an object is labeled with this chain UID.
 pub fn is_of_chain(object: &Value, uid: &str) -> bool {
     !uid.is_empty() && label(object, UID) == uid
 }
 
-/// The finalizers that keep an object from being deleted.
+/// Returns the finalizers that block an object's deletion.
 pub(super) fn finalizers(object: &Value) -> Vec<String> {
     object
         .pointer("/metadata/finalizers")

@@ -16,9 +16,6 @@ use crate::object_api::ApiKind;
 const UPDATED: &str = "chain.dev/files-updated";
 
 /// Annotates the running pods of `chain` that mount one of the `changed` `ConfigMaps`, which must be in one cluster.
-///
-/// # Errors
-/// Pods may not be listed or patched, or the server does not answer.
 pub async fn refresh(
     connection: &Connection,
     chain: &str,
@@ -37,7 +34,7 @@ pub async fn refresh(
         let is_changed = |name: &str| {
             changed
                 .iter()
-                .any(|it| it.namespace == id.namespace && it.name == name)
+                .any(|config_map| config_map.namespace == id.namespace && config_map.name == name)
         };
         text(pod, &["status", "phase"]) == "Running"
             && !is_terminating(pod)

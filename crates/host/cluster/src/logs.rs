@@ -1,9 +1,8 @@
-//! Logs of containers: read to the end, or followed along restarts, replacement and broken connections.
+//! Reads container logs to their end, or follows them across restarts, pod replacements and broken connections.
 //!
-//! What is promised: no line is repeated, and each place where lines may be missing is marked by a gap. That none is
-//! ever lost cannot be promised: the log of a replaced pod is gone, and so is what the kubelet rotated away. [`resume`]
-//! decides which lines are new, `tail` reads one log in a task, `follow` continues it over restarts and replaced pods,
-//! `merge` combines several logs into one stream.
+//! No line is ever repeated, and a gap marks each place where lines may be missing. Lines can be lost when a pod is replaced or the
+//! kubelet rotates a log. [`resume`] decides which lines are new, `tail` reads one log in a task, `follow` continues across restarts
+//! and replaced pods, and `merge` combines several logs into one stream.
 
 mod backoff;
 mod collect;
@@ -38,63 +37,63 @@ pub use line::LogLine;
 pub use merge::LogStream;
 pub use nodes::{Containers, FindError, NodePod, find_nodes, list_nodes};
 
-/// Events buffered per log. Few, so that a slow reader slows the connection down instead of filling the memory.
+/// The number of buffered events per log. The buffer is small, so a slow reader causes backpressure instead of memory growth.
 const BUFFERED_EVENTS: usize = 256;
 
-/// One container whose log is wanted.
+/// A container whose log is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogTarget {
-    /// Namespace of the pod.
+    /// The pod's namespace.
     pub namespace: String,
-    /// Name of the pod.
+    /// The pod's name.
     pub pod: String,
-    /// Name of the container.
+    /// The container's name.
     pub container: String,
-    /// The prefix of its lines: `node0 consensus`.
+    /// The prefix for each line, such as `node0 consensus`.
     pub label: String,
 }
 
 impl LogTarget {
-    /// The label as messages write it: `node0/consensus`.
+    /// Returns the target's name for messages, such as `node0/consensus`.
     pub fn name(&self) -> String {
         self.label.replace(' ', "/")
     }
 }
 
-/// Where a log begins.
+/// The time at which to start reading a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Since {
-    /// So long before now, by the server's clock.
+    /// This long ago, according to the server's clock.
     Ago(Duration),
-    /// At this time; the server cuts it to whole seconds.
+    /// At this time. The server truncates it to whole seconds.
     At(Timestamp),
 }
 
-/// How logs are read.
+/// Options for reading logs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogOptions {
-    /// Go on until the workload is gone.
+    /// Keeps streaming until the workload is deleted.
     pub follow: bool,
-    /// Only so many lines from the end, at the beginning.
+    /// Starts this many lines before the end of the log.
     pub tail: Option<u64>,
-    /// Only lines from here on.
+    /// Skips lines before this time.
     pub since: Option<Since>,
-    /// The run of the container before the current one. Never followed: it has ended.
+    /// Reads the container's previous run. That run has ended, so it is never followed.
     pub previous: bool,
-    /// Print timestamps, and count them for `limit_bytes`.
+    /// Prints timestamps, which count toward `limit_bytes`.
     pub timestamps: bool,
-    /// End each log after so many bytes.
+    /// Ends each log after this many bytes.
     pub limit_bytes: Option<u64>,
 }
 
 /// A place where lines may be missing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Gap {
-    /// `pod was replaced`.
+    /// The cause, such as `pod was replaced`.
     pub reason: String,
-    /// Timestamp of the last line before it.
+    /// The timestamp of the last line before the gap.
     pub from: Option<Timestamp>,
-    /// Timestamp of the first line after it, or the start of the container.
+    /// The timestamp of the first line after the gap, or the container's start time.
     pub to: Option<Timestamp>,
 }
 
@@ -110,21 +109,21 @@ impl fmt::Display for Gap {
     }
 }
 
-/// An event of a log.
+/// An item in a log stream.
 #[derive(Debug)]
 pub enum LogEvent {
-    /// A line.
+    /// A log line.
     Line(LogLine),
     /// Lines may be missing here.
     Gap(Gap),
-    /// Something the user should know, in one line; for stderr.
+    /// A one-line notice for the user, to be printed to stderr.
     Note(String),
-    /// The log has ended, well or not. The last event of a target.
+    /// The log has ended, possibly with an error. This is the last event of a target.
     End(Option<LogError>),
 }
 
-/// Opens the logs of `targets` side by side. Events carry the number of their target. Lines come by time when they are
-/// not followed, as they arrive when they are.
+/// Opens the logs of `targets` in parallel. Each event carries the index of its target. Followed logs are merged in order of arrival,
+/// and other logs by timestamp.
 pub fn stream(targets: Vec<(kube::Client, LogTarget)>, options: &LogOptions) -> LogStream {
     stream_from(
         targets,
@@ -147,14 +146,17 @@ fn timing_for(options: &LogOptions) -> LogTiming {
     timing
 }
 
-/// [`stream`] of one cluster, with other timeouts and pauses.
+/// Like [`stream`], but for a single cluster and with custom timeouts and delays.
 pub fn stream_with_timing(
     client: &kube::Client,
     targets: Vec<LogTarget>,
     options: &LogOptions,
     timing: LogTiming,
 ) -> LogStream {
-    let targets = targets.into_iter().map(|it| (client.clone(), it)).collect();
+    let targets = targets
+        .into_iter()
+        .map(|target| (client.clone(), target))
+        .collect();
     stream_from(targets, options, timing, StartReport::ReasonAndLog)
 }
 
@@ -167,7 +169,7 @@ fn stream_from(
     let mut tasks = JoinSet::new();
     let mut inputs = Vec::with_capacity(targets.len());
     for (client, target) in &targets {
-        // With several containers of a pod, the log of an init container would be repeated.
+        // If several containers of a pod are read, each would repeat the failed init container's log.
         let mut others = targets.iter().map(|(_, other)| other);
         let is_alone = others.all(|other| other.pod != target.pod || other == target);
         let report = if is_alone {

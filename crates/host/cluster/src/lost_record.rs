@@ -1,5 +1,5 @@
-//! Vaults of a chain that has no record any more, as they are when only Secrets were restored from a backup. They are
-//! found by their metadata, which also says when each subject was born: so the chain can be formed again as it was.
+//! Finds the key Secrets of a chain whose state `ConfigMap` is lost, for example because only Secrets were restored from a backup.
+//! Their metadata records when each subject was created, so the chain can be recreated identically.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,25 +12,25 @@ use super::labels::{BORN, RECORD, SUBJECT, UID, annotation, label};
 use super::vaults::list_secrets;
 use chain_model::state::Head;
 
-/// A vault of a subject.
+/// The metadata of a subject's key Secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundVault {
-    /// The subject whose keys it holds.
+    /// The subject whose keys the Secret holds.
     pub subject: String,
-    /// UID of the chain that it belongs to.
+    /// The UID of the Secret's chain.
     pub chain_uid: String,
-    /// When the subject was born; none in vaults of older hosts.
+    /// When the subject was created. `None` for Secrets written by older versions.
     pub birth: Option<Birth>,
 }
 
-/// When a subject was born.
+/// The creation times and the ordinal of a subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Birth {
-    /// Birth of the chain, in milliseconds since 1970.
+    /// When the chain was created, in milliseconds since the Unix epoch.
     pub chain_ms: u64,
-    /// Birth of the subject, in the same way.
+    /// When the subject was created, in milliseconds since the Unix epoch.
     pub subject_ms: u64,
-    /// Its ordinal.
+    /// The subject's ordinal.
     pub ordinal: u32,
 }
 
@@ -46,21 +46,18 @@ impl Birth {
     }
 }
 
-/// What the vaults of a chain say of its subjects, by subject.
+/// Returns each subject's [`Birth`] in the text form that its key Secret stores.
 pub(super) fn births(head: &Head) -> BTreeMap<String, String> {
     let subjects = head.subjects.iter();
-    let text = subjects.map(|(id, it)| {
-        let text = format!("{} {} {}", head.born_ms, it.born_ms, it.ordinal);
+    let text = subjects.map(|(id, record)| {
+        let text = format!("{} {} {}", head.born_ms, record.born_ms, record.ordinal);
         (id.clone(), text)
     });
     text.collect()
 }
 
-/// The vaults that carry the name of a chain, in these places, each a cluster and a namespace. Where Secrets may not be
-/// listed there are none.
-///
-/// # Errors
-/// A server does not answer.
+/// Finds the key Secrets labeled with a chain's name. `places` holds pairs of cluster and namespace. Skips namespaces in which the user
+/// may not list Secrets.
 pub async fn find(
     clusters: &Clusters,
     chain: &str,
@@ -69,15 +66,15 @@ pub async fn find(
     let lists = places.iter().map(|(cluster, namespace)| async move {
         let connection = clusters.of(cluster)?;
         match list_secrets(connection, namespace, Some(chain)).await {
-            // A namespace that does not exist has none.
+            // A missing namespace has no Secrets.
             Err(fault) if fault.is_not_found() => Ok(None),
             found => found.map_err(|fault| fault.of_cluster(cluster)),
         }
     });
     let found = try_join_all(lists).await?;
     let secrets = found.into_iter().flatten().flatten();
-    let vaults = secrets.filter(|(_, it)| label(it, RECORD) == "vault");
-    Ok(vaults.map(|(_, it)| vault(&it)).collect())
+    let vaults = secrets.filter(|(_, secret)| label(secret, RECORD) == "vault");
+    Ok(vaults.map(|(_, secret)| vault(&secret)).collect())
 }
 
 fn vault(secret: &Value) -> FoundVault {

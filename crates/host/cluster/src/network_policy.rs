@@ -100,7 +100,8 @@ pub async fn check_plan(
     check(connection, plan.chain, pods, remains, "would block").await
 }
 
-/// `pods` has each pod with its namespace. `is_counted` selects among the live policies.
+/// Reports the `pods` that only metrics policies select. `pods` pairs each pod with its namespace, and `is_counted` filters the live
+/// policies.
 async fn check<'a>(
     connection: &Connection,
     chain: &str,

@@ -1,7 +1,7 @@
-//! The API paths of objects by their kinds.
+//! Maps object kinds to API paths.
 //!
-//! The usual kinds are in a table, so that no discovery request is sent for them. Any other kind (a custom resource
-//! that the user has allowed) is looked up once, and cached for the run.
+//! Common kinds come from a built-in table and need no discovery request. Any other kind, such as a custom resource that the user has
+//! allowed, is discovered once and cached for the run.
 
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, Mutex};
@@ -12,22 +12,22 @@ use super::connect::Connection;
 use super::error::ClusterError;
 use chain_model::state::ObjectId;
 
-/// A kind, as the API serves it.
+/// A kind of Kubernetes object, with the information needed to build its API path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ApiKind {
-    /// API group, "" for core.
+    /// The API group, or "" for the core group.
     pub group: String,
-    /// Version, e.g. `v1`.
+    /// The API version, such as `v1`.
     pub version: String,
-    /// Kind, e.g. `StatefulSet`.
+    /// The kind, such as `StatefulSet`.
     pub kind: String,
-    /// Plural, as in the path, e.g. `statefulsets`.
+    /// The plural name used in paths, such as `statefulsets`.
     pub plural: String,
-    /// Whether its objects are in namespaces.
+    /// Whether the kind is namespaced.
     pub namespaced: bool,
 }
 
-/// group, version, kind, plural, namespaced.
+/// The built-in kinds, as (group, version, kind, plural, namespaced).
 const KNOWN_KINDS: &[(&str, &str, &str, &str, bool)] = &[
     ("", "v1", "ConfigMap", "configmaps", true),
     ("", "v1", "Event", "events", true),
@@ -89,15 +89,15 @@ const KNOWN_KINDS: &[(&str, &str, &str, &str, bool)] = &[
     ),
 ];
 
-/// Kinds found by discovery, by server, group, version and kind.
+/// The cache of discovered kinds.
 static DISCOVERED_KINDS: LazyLock<Mutex<BTreeMap<DiscoveryKey, ApiKind>>> =
     LazyLock::new(Mutex::default);
 
-/// Server, apiVersion, kind.
+/// The server URL, `apiVersion` and kind.
 type DiscoveryKey = (String, String, String);
 
 impl ApiKind {
-    /// A kind of the table, by group and kind; `None` for others.
+    /// Looks up a kind in the built-in table.
     pub fn known(group: &str, kind: &str) -> Option<Self> {
         KNOWN_KINDS
             .iter()
@@ -111,7 +111,7 @@ impl ApiKind {
             })
     }
 
-    /// As in `apiVersion`: `v1`, or `apps/v1`.
+    /// Returns the `apiVersion`, such as `v1` or `apps/v1`.
     pub fn api_version(&self) -> String {
         if self.group.is_empty() {
             self.version.clone()
@@ -131,7 +131,7 @@ impl ApiKind {
         }
     }
 
-    /// The path of all its objects, in one namespace or (with "") in the cluster.
+    /// Returns the collection path in `namespace`, or for the whole cluster if `namespace` is "".
     pub fn path(&self, namespace: &str) -> String {
         let root = if self.group.is_empty() {
             format!("/api/{}", self.version)
@@ -145,12 +145,12 @@ impl ApiKind {
         }
     }
 
-    /// As kubectl prints an object of it: `statefulset.apps/NAME`, `service/NAME`.
+    /// Formats an object of this kind like kubectl does, such as `statefulset.apps/NAME` or `service/NAME`.
     pub fn show(&self, name: &str) -> String {
         show(&self.group, &self.kind, name)
     }
 
-    /// As `ApplySet` writes it: `StatefulSet.apps`, `Service`.
+    /// Formats the kind for an `ApplySet`, such as `StatefulSet.apps` or `Service`.
     pub fn group_kind(&self) -> String {
         if self.group.is_empty() {
             self.kind.clone()
@@ -169,16 +169,15 @@ fn show(group: &str, kind: &str, name: &str) -> String {
     }
 }
 
-/// As kubectl prints an object: `statefulset.apps/test-chain-0`.
+/// Formats an object like kubectl does, such as `statefulset.apps/test-chain-0`.
 pub fn show_object(id: &ObjectId) -> String {
     show(&id.group, &id.kind, &id.name)
 }
 
-/// The identity of an object. `cluster` is the cluster's name in the spec, "" for home; an object without a namespace
-/// is in `default_namespace` if its kind is namespaced (unknown kinds count as namespaced).
+/// Returns an object's ID. `cluster` is the cluster's name in the spec, or "" for the primary cluster. An object without a namespace
+/// gets `default_namespace` if its kind is namespaced or unknown.
 ///
-/// # Errors
-/// The object has no `apiVersion`, `kind` or `metadata.name`.
+/// Fails if the object lacks `apiVersion`, `kind` or `metadata.name`.
 pub fn identify(
     object: &Value,
     cluster: &str,
@@ -217,16 +216,13 @@ pub fn identify(
     })
 }
 
-/// Group and version of an `apiVersion`.
+/// Splits an `apiVersion` into group and version.
 pub fn split_api_version(api_version: &str) -> (&str, &str) {
     api_version.split_once('/').unwrap_or(("", api_version))
 }
 
 impl Connection {
-    /// The kind of an object: from the table, else asked of the server once per group, version and kind.
-    ///
-    /// # Errors
-    /// The cluster does not serve that kind, or does not answer.
+    /// Resolves a kind from the built-in table, or else through cached API discovery. Fails if the cluster does not serve the kind.
     pub async fn kind_of(&self, api_version: &str, kind: &str) -> Result<ApiKind, ClusterError> {
         let (group, version) = split_api_version(api_version);
         if let Some(known) = ApiKind::known(group, kind).filter(|k| k.version == version) {
@@ -283,11 +279,8 @@ impl Connection {
         Ok(found)
     }
 
-    /// The kind of an object that is known by its identity only. Kinds outside the table are looked for in the
-    /// preferred version of their group.
-    ///
-    /// # Errors
-    /// As [`Connection::kind_of`].
+    /// Like [`Connection::kind_of`], but takes an object ID, which has no version. Kinds outside the built-in table use the preferred
+    /// version of their group.
     pub async fn kind_of_id(&self, id: &ObjectId) -> Result<ApiKind, ClusterError> {
         if let Some(known) = ApiKind::known(&id.group, &id.kind) {
             return Ok(known);

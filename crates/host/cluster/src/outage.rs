@@ -46,7 +46,7 @@ impl HostState {
 /// A pod that does not recover by itself.
 #[derive(Debug, Clone)]
 pub struct Outage {
-    /// The pod.
+    /// The affected pod.
     pub pod: Value,
     /// The state of its Kubernetes node, or `None` if the pod is not scheduled.
     pub host: Option<HostState>,
@@ -159,7 +159,7 @@ pub async fn find<'a>(
     Ok(try_join_all(outages).await?.into_iter().flatten().collect())
 }
 
-/// Returns the [findings](Advice::findings) if nothing else is known about the outages.
+/// Returns the [findings](Advice::findings) for some outages, using the default [`Advice`].
 pub fn findings(outages: &[&Outage], chain: &str, home: &str) -> Vec<Finding> {
     Advice::default().findings(outages, chain, home)
 }

@@ -1,8 +1,7 @@
-//! Large JSON in several immutable `ConfigMaps`: it is cut into parts, and each part is compressed.
+//! Splits large JSON into compressed parts, each stored in an immutable `ConfigMap`.
 //!
-//! The JSON is cut before it is compressed, so that the cuts do not depend on the compressor's version, and a part fits
-//! into an object even if it does not compress at all. Decompression is limited, against small objects that expand to
-//! fill the memory.
+//! The JSON is split before compression, so the boundaries do not depend on the compressor's version, and even an incompressible part
+//! fits in one object. The decompressed size is limited, to guard against decompression bombs.
 
 use std::io::{Read as _, Write as _};
 
@@ -17,23 +16,23 @@ use chain_model::state::StoreError;
 
 /// Bytes of JSON per part.
 const PART_SIZE: usize = 700 * 1000;
-/// The most bytes that one object may hold, over all its keys.
+/// The maximum size of an object's data in bytes, summed over all keys.
 pub(super) const OBJECT_LIMIT: usize = 1_048_576;
-/// The most bytes that decompression may yield.
+/// The maximum size of decompressed data, in bytes.
 const MAX_DECOMPRESSED: u64 = 64 << 20;
 
-/// Key of a part's bytes in `binaryData`.
+/// The key in `binaryData` that holds a part.
 pub(super) const PART_KEY: &str = "part.json.gz";
 
-/// Compresses `bytes`; the same bytes give the same result.
+/// Compresses `bytes` deterministically.
 pub(super) fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-    // Writing into memory does not fail.
+    // Writing to memory cannot fail.
     let _ = encoder.write_all(bytes);
     encoder.finish().unwrap_or_default()
 }
 
-/// Decompresses, up to a limit.
+/// Decompresses `bytes`. Fails if the result exceeds [`MAX_DECOMPRESSED`].
 pub(super) fn gunzip(what: &str, bytes: &[u8]) -> Result<Vec<u8>, StoreError> {
     let damaged = |why: String| StoreError::Damaged {
         what: what.to_owned(),
@@ -52,7 +51,7 @@ pub(super) fn gunzip(what: &str, bytes: &[u8]) -> Result<Vec<u8>, StoreError> {
     Ok(out)
 }
 
-/// The parts of some JSON, each as base64 of its compressed bytes; at least one.
+/// Splits JSON into one or more parts, each compressed and base64-encoded.
 pub(super) fn split(json: &[u8]) -> Vec<String> {
     if json.is_empty() {
         return vec![BASE64.encode(gzip(json))];
@@ -62,7 +61,7 @@ pub(super) fn split(json: &[u8]) -> Vec<String> {
     })
 }
 
-/// The bytes of one part's `ConfigMap`.
+/// Decodes and decompresses the part in a `ConfigMap`.
 pub(super) fn decode_part(what: &str, part: &Value) -> Result<Vec<u8>, StoreError> {
     let text = part
         .get("binaryData")

@@ -14,9 +14,6 @@ use crate::{ClusterError, Connection};
 use chain_model::finding::Code;
 
 /// Detects the type of a cluster through API discovery, which every user may read by default.
-///
-/// # Errors
-/// The API server does not respond.
 pub async fn detect(connection: &Connection) -> Result<Platform, ClusterError> {
     match connection
         .kind_of("security.openshift.io/v1", "SecurityContextConstraints")
@@ -31,9 +28,6 @@ pub async fn detect(connection: &Connection) -> Result<Platform, ClusterError> {
 
 /// Warns if pods are unlikely to start with the `configured` platform. A dry run does not show this, because OpenShift admits
 /// an administrator's pod with any user ID.
-///
-/// # Errors
-/// The credentials are refused, or the API server does not respond.
 pub async fn check(
     connection: &Connection,
     configured: Option<Platform>,
@@ -57,9 +51,6 @@ pub async fn check(
 
 /// Reports the first workload whose node affinity requires an architecture that no Kubernetes node has. Reports nothing if the
 /// user may not list nodes.
-///
-/// # Errors
-/// The API server does not respond.
 pub async fn check_architectures(
     connection: &Connection,
     objects: &[Value],

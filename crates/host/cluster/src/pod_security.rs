@@ -1,7 +1,7 @@
-//! Pod security checks without the server: for users who may not create pods, so that a dry run is not possible.
+//! Checks Pod Security locally, for users who may not create pods and so cannot use a dry run.
 //!
-//! A `StatefulSet` that violates the level of its namespace is accepted and never gets a pod, so this is checked before
-//! applying. Only the settings that pods usually lack are checked, not the whole standard.
+//! The API server accepts a `StatefulSet` that violates its namespace's level, but never creates its pods. The check covers only the
+//! commonly violated rules, not the whole standard.
 
 use serde_json::Value;
 
@@ -9,10 +9,11 @@ use super::labels::meta;
 use super::preflight::Finding;
 use chain_model::finding::Code;
 
-/// What to do about a pod that a namespace does not allow.
+/// The hint for a pod that its namespace does not allow.
 pub(super) const HINT: &str = "use a namespace with a less strict Pod Security level, or images that run without these privileges";
 
-/// The violations of a level, `baseline` or `restricted`, by one object's pod template; none for kinds without one.
+/// Checks an object's pod spec against the `baseline` or `restricted` level. Returns `None` if the spec complies or the kind has no pod
+/// spec.
 pub(super) fn violations(object: &Value, level: &str) -> Option<Finding> {
     let restricted = match level {
         "baseline" => false,

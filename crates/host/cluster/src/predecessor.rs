@@ -1,7 +1,8 @@
-//! The workload of another tool in whose place one of a chain steps: on the same volume, so that only one of them may run.
+//! Manages a predecessor: another tool's workload that a chain's workload replaces. Both use the same volume, so only one may run at a
+//! time.
 //!
-//! A workload names its predecessor in the annotation [`REPLACES`]. The predecessor is scaled and nothing else: it stays as it
-//! is, and is the way back.
+//! A workload names its predecessor in the annotation [`REPLACES`]. The predecessor is only scaled and otherwise left intact, so that
+//! the user can roll back to it.
 
 mod handover;
 
@@ -18,32 +19,32 @@ use super::object_api::ApiKind;
 use super::readiness::readiness;
 use super::request::ListQuery;
 
-/// The annotation: `deployment/NAME` or `statefulset/NAME`, in the namespace of the workload that has it.
+/// The annotation that names a workload's predecessor in the same namespace, as `deployment/NAME` or `statefulset/NAME`.
 pub const REPLACES: &str = "chain.dev/replaces";
 
-/// Pause between two looks at pods.
+/// The interval for polling pods.
 const POLL: Duration = Duration::from_millis(500);
 
-/// How often a change is tried again that met one of somebody else.
+/// The number of attempts for an update that conflicts with another client's update.
 const ATTEMPTS: usize = 5;
 
-/// How far a workload is.
+/// The running state of a workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Running {
-    /// It is not there, or has no pods on purpose.
+    /// The workload does not exist or is scaled to zero.
     No,
-    /// Its pod is not ready.
+    /// The workload's pod is not ready.
     NotReady,
-    /// Its pod is ready.
+    /// The workload's pod is ready.
     Ready,
 }
 
 impl Running {
-    /// How far this workload is.
+    /// Returns the running state of a workload.
     pub fn of(workload: Option<&Value>) -> Self {
         match workload {
-            Some(it) if replicas(it) > 0 && readiness(it).ready => Self::Ready,
-            Some(it) if replicas(it) > 0 => Self::NotReady,
+            Some(workload) if replicas(workload) > 0 && readiness(workload).ready => Self::Ready,
+            Some(workload) if replicas(workload) > 0 => Self::NotReady,
             _ => Self::No,
         }
     }
@@ -54,7 +55,7 @@ fn replicas(workload: &Value) -> u64 {
     said.and_then(Value::as_u64).unwrap_or(1)
 }
 
-/// A workload that runs before one of a chain does.
+/// A workload that a chain's workload replaces.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Predecessor {
     kind: ApiKind,
@@ -69,7 +70,7 @@ impl fmt::Display for Predecessor {
 }
 
 impl Predecessor {
-    /// The one that a workload names; none when it names none.
+    /// Returns the predecessor that a workload's annotation names, if any.
     pub fn of(workload: &Value) -> Option<Self> {
         let (kind, name) = annotation(workload, REPLACES).split_once('/')?;
         let kind = match kind {
@@ -84,24 +85,18 @@ impl Predecessor {
         })
     }
 
-    /// How far it is.
-    ///
-    /// # Errors
-    /// The server does not answer, or refuses.
+    /// Reads the predecessor's running state.
     pub async fn running(&self, connection: &Connection) -> Result<Running, ClusterError> {
         Ok(Running::of(self.get(connection).await?.as_ref()))
     }
 
-    /// Whether it is there.
-    ///
-    /// # Errors
-    /// The server does not answer, or refuses.
+    /// Returns whether the predecessor exists.
     pub async fn exists(&self, connection: &Connection) -> Result<bool, ClusterError> {
         Ok(self.get(connection).await?.is_some())
     }
 
     async fn get(&self, connection: &Connection) -> Result<Option<Value>, ClusterError> {
-        // A rendered object may leave out the namespace of the chain.
+        // A rendered object may omit the chain's namespace.
         let namespace = match self.namespace.as_str() {
             "" => connection.namespace.as_str(),
             given => given,
@@ -109,10 +104,7 @@ impl Predecessor {
         connection.get(&self.kind, namespace, &self.name).await
     }
 
-    /// Gives it one pod, or none. Returns false when it is not there.
-    ///
-    /// # Errors
-    /// The server does not answer, or refuses.
+    /// Scales the predecessor to one replica if `runs` is set, and otherwise to zero. Returns `false` if it does not exist.
     pub async fn scale(&self, connection: &Connection, runs: bool) -> Result<bool, ClusterError> {
         let wanted = u64::from(runs);
         let mut attempt = 1;
@@ -126,7 +118,7 @@ impl Predecessor {
             if let Some(spec) = workload.get_mut("spec").and_then(Value::as_object_mut) {
                 spec.insert("replicas".to_owned(), wanted.into());
             }
-            // The object has its version: a change that somebody else makes meanwhile is not undone.
+            // The object includes its `resourceVersion`, so a concurrent change is not overwritten.
             let written = connection
                 .replace(&self.kind, &self.namespace, &self.name, &workload)
                 .await;
@@ -137,10 +129,7 @@ impl Predecessor {
         }
     }
 
-    /// Waits until its pods are gone. Returns the names of those that are left after `timeout`.
-    ///
-    /// # Errors
-    /// The server does not answer, or refuses.
+    /// Waits until the predecessor's pods are deleted. Returns the names of the pods that remain after `timeout`.
     pub async fn wait_until_gone(
         &self,
         connection: &Connection,
@@ -156,10 +145,7 @@ impl Predecessor {
         }
     }
 
-    /// Waits until its pod is ready. Returns whether it is.
-    ///
-    /// # Errors
-    /// The server does not answer, or refuses.
+    /// Waits until the predecessor's pod is ready. Returns `false` on timeout.
     pub async fn wait_until_ready(
         &self,
         connection: &Connection,
@@ -175,7 +161,7 @@ impl Predecessor {
         }
     }
 
-    /// The names of its pods, also of those that are being deleted. Those of a chain may have the same labels, and more.
+    /// Lists the names of the predecessor's pods, including terminating pods. Excludes a chain's pods, which may carry the same labels.
     async fn pods(&self, connection: &Connection) -> Result<Vec<String>, ClusterError> {
         let (Some(workload), Some(kind)) = (self.get(connection).await?, ApiKind::known("", "Pod"))
         else {
@@ -188,15 +174,18 @@ impl Predecessor {
             ..ListQuery::default()
         };
         let pods = connection.list(&kind, &self.namespace, query).await?;
-        Ok(pods.iter().map(|it| meta(it, "name").to_owned()).collect())
+        Ok(pods
+            .iter()
+            .map(|pod| meta(pod, "name").to_owned())
+            .collect())
     }
 }
 
-/// Selects the pods of a workload, and none of a chain.
+/// Builds a label selector that matches a workload's pods but no pod of a chain.
 fn selector(workload: &Value) -> String {
     let labels = workload.pointer("/spec/template/metadata/labels");
     let labels = labels.and_then(Value::as_object).into_iter().flatten();
-    let labels = labels.filter_map(|(key, it)| Some(format!("{key}={}", it.as_str()?)));
+    let labels = labels.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
     let mut terms: Vec<String> = labels.collect();
     terms.push(format!("!{CHAIN}"));
     terms.join(",")

@@ -1,9 +1,9 @@
-//! Checks before the first write, so that most errors show before anything is changed.
+//! Preflight checks, which catch most errors before anything is written.
 //!
-//! Two rounds. [`before_claim`] needs no objects: version, rights, namespaces, claims of other chains. [`before_apply`]
-//! looks at the final objects: node ports, quota, and a server dry run of objects and of pods. A dry run accepts node
-//! ports out of range, and counts each object alone, so those are checked here. Something that may not be read is no
-//! error here: the server decides when the objects are applied.
+//! There are two rounds. [`before_claim`] needs no objects, and checks the Kubernetes version, permissions, namespaces and the claims
+//! of other chains. [`before_apply`] checks the final objects: node ports, quotas, and a server dry run of objects and pods. Node ports
+//! and quotas need their own checks, because a dry run accepts ports that are out of range and counts each object separately. A check
+//! is skipped if the user may not read its input, and the API server then decides during the apply.
 
 pub(super) mod claims;
 mod finding;
@@ -42,30 +42,27 @@ pub(crate) use rights::join_rights;
 pub use rights::needed_rights;
 pub use version::MINIMUM_KUBERNETES;
 
-/// The input of the first round.
+/// The input of [`before_claim`].
 #[derive(Debug, Clone)]
 pub struct ClaimChecks<'a> {
     /// The chain's name.
     pub chain: &'a str,
-    /// The chain's UID, "" before it has one.
+    /// The chain's UID, or "" if it has no UID yet.
     pub uid: &'a str,
     /// The namespaces of this cluster in which the chain has objects.
     pub namespaces: &'a BTreeSet<String>,
     /// The kinds that will be applied, as (group, kind).
     pub kinds: &'a BTreeSet<(String, String)>,
-    /// Exclusive claims of the chain's plugins.
+    /// The exclusive claims of the chain's plugins.
     pub claims: &'a [String],
-    /// Whether vaults will be written (create, scale), or only mounted.
+    /// Whether key Secrets will be written, as by `create` and `scale`, and not just mounted.
     pub makes_vaults: bool,
-    /// The rights with which plugins reach pods while the chain is applied. Whether they will need them is not known
-    /// before, so a missing one is a warning.
+    /// The permissions that plugins may need to reach pods during the apply. They might go unused, so a missing permission is only a
+    /// warning.
     pub plugin_rights: &'a BTreeSet<Right>,
 }
 
-/// The first round: before the head is written. Warnings and errors, the errors first.
-///
-/// # Errors
-/// The server does not answer, or does not accept the credentials.
+/// Runs the first round of checks, before the chain's state is written. Returns errors first, then warnings.
 pub async fn before_claim(
     connection: &Connection,
     checks: &ClaimChecks<'_>,
@@ -83,11 +80,8 @@ pub async fn before_claim(
     Ok(findings)
 }
 
-/// The second round: before the objects are applied. `states` are those of the plan's namespaces. Objects for a
-/// namespace that does not exist yet are not sent to the server.
-///
-/// # Errors
-/// The server does not answer, or does not accept the credentials.
+/// Runs the second round of checks, before the objects are applied. `states` describes the plan's namespaces. Objects in a namespace
+/// that does not exist yet are left out of the dry run.
 pub async fn before_apply(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -102,7 +96,7 @@ pub async fn before_apply(
         let quotas = quota::quotas(connection, namespace).await?;
         Ok::<_, ClusterError>((namespace.as_str(), quotas))
     });
-    // The server refuses every object in a namespace that does not exist.
+    // The API server rejects every object in a missing namespace.
     let mut known = Cow::Borrowed(plan.objects);
     if states.keys().any(|namespace| missing(namespace)) {
         known
@@ -129,7 +123,10 @@ pub async fn before_apply(
         let here = objects.iter().filter(|(id, _)| id.namespace == *namespace);
         let here: Vec<_> = here.map(|(id, object)| (id.clone(), *object)).collect();
         let found = quota::check(namespace, quotas, &here, &samples);
-        if found.iter().any(|it| it.severity == Severity::Error) {
+        if found
+            .iter()
+            .any(|finding| finding.severity == Severity::Error)
+        {
             full.insert(*namespace);
         }
         findings.extend(found);
@@ -154,7 +151,11 @@ pub async fn before_apply(
         findings.extend(Box::pin(storage_class::check(connection, plan.objects)).await?);
     }
     findings.extend(volumes::refused_changes(plan, &mut samples.objects));
-    for error in samples.objects.into_iter().filter_map(|it| it.result.err()) {
+    for error in samples
+        .objects
+        .into_iter()
+        .filter_map(|preview| preview.result.err())
+    {
         if error.is_fatal() {
             return Err(error);
         }

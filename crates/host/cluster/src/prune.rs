@@ -1,9 +1,9 @@
-//! Prune: deletes the objects that the last revision applied and this one does not.
+//! Deletes the objects that the previous revision applied and the current revision omits.
 //!
-//! An object is deleted only if it is in the last inventory, carries the chain's UID, and was applied by our field
-//! manager, applied from a GitOps folder, or recreated by another tool. Its UID and resource version are preconditions.
-//! Volumes, vaults and Namespaces are never pruned: only
-//! `delete --purge` removes those that hold data, and nothing removes a Namespace.
+//! An object is deleted only if it is in the previous inventory and has the chain's UID. It must also have been applied by our field
+//! manager or from a GitOps folder, or recreated by another tool. Its UID and resource version are preconditions of the deletion.
+//! Volumes, key Secrets and namespaces are never pruned. Only `delete --purge` removes volumes and key Secrets, and no command removes
+//! a namespace.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,25 +23,25 @@ use super::object_api::ApiKind;
 use super::request::Preconditions;
 use chain_model::state::{Inventory, ObjectId};
 
-/// How often a deletion is tried when the object changes in between.
+/// The number of deletion attempts if the object is modified concurrently.
 const ATTEMPTS: u32 = 8;
 
-/// What may be pruned, in one cluster.
+/// The input for pruning in one cluster.
 #[derive(Debug, Clone)]
 pub struct PrunePlan<'a> {
-    /// The cluster's name in the spec, "" for home.
+    /// The cluster's name in the spec, or "" for the primary cluster.
     pub cluster: &'a str,
     /// The chain's name.
     pub chain: &'a str,
     /// The chain's UID.
     pub uid: &'a str,
-    /// What the last revision applied.
+    /// The objects that the previous revision applied.
     pub previous: &'a Inventory,
-    /// What this one applies.
+    /// The objects that the current revision applies.
     pub current: &'a Inventory,
 }
 
-/// Whether objects of this kind are never pruned.
+/// Returns whether an object's kind holds data. Such objects are never pruned.
 pub fn holds_data(id: &ObjectId) -> bool {
     id.group.is_empty()
         && matches!(
@@ -50,7 +50,8 @@ pub fn holds_data(id: &ObjectId) -> bool {
         )
 }
 
-/// What the last revision applied and this one does not: first what holds data and is kept, then what is deleted.
+/// Splits the objects that only the previous revision has into two lists: the objects to keep because they hold data, and the objects
+/// to delete.
 fn left_over<'a>(plan: &PrunePlan<'a>) -> (Vec<&'a ObjectId>, Vec<&'a ObjectId>) {
     let left = plan.previous.difference(plan.current);
     left.filter(|id| id.cluster == plan.cluster)
@@ -69,10 +70,7 @@ async fn list(
     LiveObjects::list(connection, plan.cluster, plan.chain, &kinds).await
 }
 
-/// The outcome that [`prune`] would report for each object; nothing is written.
-///
-/// # Errors
-/// Rights are missing, or the server does not answer.
+/// Returns the outcome that [`prune`] would report for each object. Writes nothing.
 pub async fn planned_outcomes(
     connection: &Connection,
     plan: &PrunePlan<'_>,
@@ -93,11 +91,8 @@ pub async fn planned_outcomes(
     Ok(outcomes)
 }
 
-/// Deletes what is no longer wanted. Returns how many objects were deleted. Sends no request if there is nothing to
-/// delete.
-///
-/// # Errors
-/// The lock is lost, rights are missing, or the server does not answer.
+/// Deletes the obsolete objects and returns their number. Sends no request if there is nothing to delete. Fails if the operation lock
+/// is lost.
 pub async fn prune<H: Hooks>(
     connection: &Connection,
     plan: &PrunePlan<'_>,
@@ -114,7 +109,7 @@ pub async fn prune<H: Hooks>(
     let live = list(connection, plan, &over).await?;
     let mut work = Vec::new();
     for id in over {
-        // It was deleted, or somebody took our label off it.
+        // The object was already deleted, or its chain label was removed.
         let Some(there) = live.get(id) else { continue };
         let kind = connection.kind_of_id(id).await?;
         work.push(delete_one(connection, kind, id, there, plan.uid, hooks));
@@ -129,13 +124,14 @@ pub async fn prune<H: Hooks>(
     Ok(pruned)
 }
 
-/// Whether an object may be deleted as the chain's own.
+/// Returns whether an object belongs to the chain and may be deleted.
 pub(super) fn may_delete(object: &Value, uid: &str) -> bool {
     let is_applied = is_applied_by_us(object) || is_applied_from_git(object);
     is_of_chain(object, uid) && is_applied && !is_kept(object)
 }
 
-/// Like [`may_delete`], for an object that a revision lists. Such an object is no copy under another name.
+/// Like [`may_delete`], but also accepts recreated objects. This is safe for an object that a revision lists, which cannot be a renamed
+/// copy.
 fn may_prune(object: &Value, uid: &str) -> bool {
     may_delete(object, uid)
         || (is_of_chain(object, uid) && is_recreated(object) && !is_kept(object))
@@ -167,8 +163,8 @@ async fn delete_one<H: Hooks>(
     Ok(outcome)
 }
 
-/// Deletes an object if `allowed` accepts it, and checks again whenever it changed in between. Returns false if it is
-/// not accepted; true if it is deleted or being deleted.
+/// Deletes an object if `allowed` accepts it, and checks again after a concurrent change. Returns `false` if `allowed` rejects the
+/// object, and `true` if the object is deleted or terminating.
 pub(super) async fn delete_if(
     connection: &Connection,
     kind: &ApiKind,

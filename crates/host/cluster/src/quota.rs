@@ -1,8 +1,8 @@
-//! Checks whether what the plan adds fits into the namespace's `ResourceQuotas`.
+//! Checks that the plan's new objects fit in the namespace's `ResourceQuota`s.
 //!
-//! A `StatefulSet` over quota is accepted and never gets its pod, and a dry run counts each object alone; so the sum of
-//! what is new is compared with what is left. Existing objects are in the quota's own count. Resources that containers
-//! do not set are taken from the dry run of their pods, in which a `LimitRange` may have set defaults.
+//! The API server accepts a `StatefulSet` that exceeds a quota but never creates its pod, and a dry run counts each object separately.
+//! This module therefore compares the sum of all new objects with the remaining quota, which already accounts for existing objects.
+//! Resources that containers leave unset come from the pod dry run, which includes `LimitRange` defaults.
 
 use std::collections::BTreeMap;
 
@@ -18,10 +18,10 @@ use chain_model::finding::Code;
 use chain_model::object::is_sidecar;
 use chain_model::state::ObjectId;
 
-/// Amounts by the names that quotas use, e.g. `requests.cpu`; CPU in cores, memory and storage in bytes.
+/// Amounts by quota resource name, such as `requests.cpu`. CPU is in cores, and memory and storage are in bytes.
 pub(super) type Amounts = BTreeMap<String, f64>;
 
-/// The quotas of a namespace; none where they may not be seen.
+/// Lists a namespace's quotas. The list is empty if the user may not read them.
 pub(super) async fn quotas(
     connection: &Connection,
     namespace: &str,
@@ -38,8 +38,7 @@ pub(super) async fn quotas(
     }
 }
 
-/// Compares what a plan adds to a namespace with what its quotas leave. `objects` are those of the plan in this
-/// namespace.
+/// Compares what a plan adds to a namespace with the remaining quota. `objects` holds the plan's objects in this namespace.
 pub(super) fn check(
     namespace: &str,
     quotas: &[Value],
@@ -73,7 +72,7 @@ pub(super) fn check(
         .collect()
 }
 
-/// The default `StorageClass`, as the server filled it in for a claim of the dry run that names none.
+/// Returns the default `StorageClass`, which the dry run fills in for a PVC that specifies no class.
 fn default_class<'a>(objects: &[(ObjectId, &Value)], samples: &'a Samples) -> Option<&'a str> {
     samples.objects.iter().find_map(|preview| {
         let (_, own) = objects.iter().find(|(id, _)| *id == preview.id)?;
@@ -95,7 +94,7 @@ impl PlannedUsage {
         *self.0.entry(name.into()).or_default() += amount;
     }
 
-    /// An object that is new, without its pods.
+    /// Counts a new object, excluding its pods.
     fn object(&mut self, object: &Value, default_class: Option<&str>) {
         let text = |key: &str| object.get(key).and_then(Value::as_str).unwrap_or_default();
         let (group, _) = split_api_version(text("apiVersion"));
@@ -108,7 +107,7 @@ impl PlannedUsage {
         } else {
             self.count(format!("count/{}.{group}", known.plural), 1.0);
         }
-        // These kinds have an older name for the same count.
+        // Quotas also count these kinds under a legacy name.
         let has_older_name = ["ConfigMap", "Secret", "Service", "PersistentVolumeClaim"];
         if group.is_empty() && has_older_name.contains(&kind) {
             self.count(known.plural, 1.0);
@@ -137,8 +136,8 @@ impl PlannedUsage {
         if !matches!(kind, Some("NodePort" | "LoadBalancer")) {
             return;
         }
-        // A load balancer gets node ports unless `allocateLoadBalancerNodePorts` is false; those that it names it gets
-        // in any case.
+        // A load balancer gets a node port for every port. If `allocateLoadBalancerNodePorts` is false, it gets only the node ports
+        // that it sets explicitly.
         let assigned = service.pointer("/spec/allocateLoadBalancerNodePorts");
         let only_named = kind == Some("LoadBalancer") && assigned == Some(&Value::Bool(false));
         let ports = service.pointer("/spec/ports").and_then(Value::as_array);
@@ -149,7 +148,7 @@ impl PlannedUsage {
         self.count("services.nodeports", as_amount(counted.count()));
     }
 
-    /// The pods of a workload, each with this spec.
+    /// Counts the pods of a workload, which all have this `spec`.
     fn pods(&mut self, workload: &Value, spec: &Value) {
         let replicas = workload.pointer("/spec/replicas").and_then(Value::as_f64);
         let replicas = replicas.unwrap_or(1.0);
@@ -161,7 +160,7 @@ impl PlannedUsage {
     }
 }
 
-/// Requests and limits of a pod: the sum of its containers, or its largest init container.
+/// Returns a pod's effective requests and limits: the sum over its containers, or the largest init container if that is more.
 pub(super) fn pod_amounts(spec: &Value) -> Amounts {
     let mut amounts = Amounts::new();
     for sort in ["requests", "limits"] {
@@ -169,7 +168,7 @@ pub(super) fn pod_amounts(spec: &Value) -> Amounts {
             let of = |container: &Value| {
                 container
                     .pointer(&format!("/resources/{sort}/{resource}"))
-                    // A limit without a request counts as the request, too.
+                    // The request defaults to the limit.
                     .or_else(|| container.pointer(&format!("/resources/limits/{resource}")))
                     .and_then(quantity)
                     .unwrap_or(0.0)
@@ -200,7 +199,7 @@ pub(super) fn pod_amounts(spec: &Value) -> Amounts {
 }
 
 fn exceeded(namespace: &str, quota: &Value, added: &Amounts) -> Vec<Finding> {
-    // A quota with scopes counts some pods only, and only the server knows whether ours are among them.
+    // A scoped quota counts only some pods, and only the API server knows whether it counts ours.
     let scoped = quota
         .pointer("/spec/scopes")
         .and_then(Value::as_array)
@@ -259,7 +258,7 @@ fn as_amount(count: usize) -> f64 {
     count as f64
 }
 
-/// A Kubernetes quantity as a number: `500m`, `2Gi`, `1e3`, or a plain JSON number.
+/// Parses a Kubernetes quantity, such as `500m`, `2Gi`, `1e3` or a plain JSON number.
 pub(super) fn quantity(value: &Value) -> Option<f64> {
     match value {
         Value::String(text) => chain_model::spec::names::quantity(text.trim()),

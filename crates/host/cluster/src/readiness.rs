@@ -1,7 +1,8 @@
-//! Whether a workload is ready, and why not: pure functions over its objects.
+//! Pure functions that determine whether a workload is ready, and if not, why.
 //!
-//! The reason is taken from where it is most specific: the pod's scheduling, its containers' waiting reasons, the
-//! workload's own `FailedCreate` event (pod security, quota: there is no pod then), and last the pod's events.
+//! The reason comes from the most specific source available. In order, these are the pod's scheduling condition, its containers'
+//! waiting reasons, the workload's `FailedCreate` event, and the pod's events. `FailedCreate` covers Pod Security and quota errors,
+//! where no pod exists.
 
 use chain_model::object::{list, text};
 use serde_json::Value;
@@ -15,11 +16,11 @@ const NO_VOLUME: &str = "has no volume";
 /// The readiness of one workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Readiness {
-    /// Whether what is wanted runs and is ready.
+    /// Whether all desired replicas are up to date and ready.
     pub ready: bool,
-    /// Ready replicas.
+    /// The number of ready replicas.
     pub available: i64,
-    /// Replicas wanted.
+    /// The number of desired replicas.
     pub wanted: i64,
     /// Whether the controller has seen the latest change.
     pub observed: bool,
@@ -29,7 +30,7 @@ fn number(object: &Value, pointer: &str) -> Option<i64> {
     object.pointer(pointer).and_then(Value::as_i64)
 }
 
-/// The readiness of a `StatefulSet` or Deployment.
+/// Returns the readiness of a `StatefulSet` or Deployment.
 pub fn readiness(workload: &Value) -> Readiness {
     let wanted = number(workload, "/spec/replicas").unwrap_or(1);
     let available = number(workload, "/status/readyReplicas").unwrap_or(0);
@@ -37,12 +38,12 @@ pub fn readiness(workload: &Value) -> Readiness {
     let observed = number(workload, "/status/observedGeneration").unwrap_or(-1) >= generation;
     let updated = number(workload, "/status/updatedReplicas").unwrap_or(0);
     let present = number(workload, "/status/replicas").unwrap_or(0);
-    // With `OnDelete` the controller does not replace pods, and a partition holds some back on purpose.
+    // With `OnDelete`, the controller does not replace pods. A partition deliberately leaves some pods on the old revision.
     let strategy = text(workload, &["spec", "updateStrategy", "type"]);
     let held_back = number(workload, "/spec/updateStrategy/rollingUpdate/partition").unwrap_or(0);
     let rolls = matches!(strategy, "" | "RollingUpdate");
     let current = !rolls || updated >= wanted - held_back.min(wanted);
-    // The old revision must be gone: else a ready pod of the old template would count.
+    // Wait until the old revision is replaced. Otherwise a ready pod with the old template would count.
     let revision = |key: &str| text(workload, &["status", key]);
     let settled = !rolls
         || held_back > 0
@@ -57,8 +58,8 @@ pub fn readiness(workload: &Value) -> Readiness {
     }
 }
 
-/// Why a workload is not ready, in one line; `None` if it is ready. `pods` are the chain's or the workload's pods,
-/// `events` those of the namespace: both are filtered here.
+/// Returns a one-line reason why a workload is not ready, or `None` if it is ready. `pods` and `events` may include unrelated entries,
+/// which are ignored.
 pub fn not_ready_reason<'a>(
     workload: &Value,
     pods: impl IntoIterator<Item = &'a Value>,
@@ -92,7 +93,7 @@ pub fn not_ready_reason<'a>(
             one_line(field(refusal, "message"))
         ));
     }
-    // The workload's status lags behind its pods, and a ready pod has overcome its warnings.
+    // Skip ready pods. The workload's status lags behind its pods, and a ready pod's warnings are outdated.
     for pod in own
         .iter()
         .filter(|pod| condition(pod, "Ready", "status") != "True")
@@ -125,15 +126,14 @@ fn kind_of(workload: &Value) -> &str {
     }
 }
 
-/// The condition of a Deployment whose pods are refused. The events about that are at its `ReplicaSet`.
+/// Returns the condition that shows that a Deployment's pods are rejected. The corresponding events belong to its `ReplicaSet`.
 fn replica_failure(workload: &Value) -> Option<&Value> {
     list(workload, &["status", "conditions"])
         .iter()
         .find(|c| field(c, "type") == "ReplicaFailure" && field(c, "status") == "True")
 }
 
-/// Kind and name of the workload of a pod: its owner, or if that is a `ReplicaSet`, the Deployment that the
-/// `ReplicaSet` is named after.
+/// Returns the kind and name of a pod's workload. If the owner is a `ReplicaSet`, derives the Deployment's name from it.
 pub(super) fn owner(pod: &Value) -> Option<(&str, &str)> {
     let owners = list(pod, &["metadata", "ownerReferences"]);
     owners.iter().find_map(|owner| {
@@ -255,7 +255,7 @@ pub(crate) fn running_init(pod: &Value) -> Option<String> {
     ))
 }
 
-/// Why a container is not running; `None` if it runs, is being created, or has succeeded.
+/// Returns why a container is not running, or `None` if it is running, is being created or has succeeded.
 fn container_reason(status: &Value) -> Option<String> {
     let waiting = status.pointer("/state/waiting");
     let ended = status
@@ -267,7 +267,7 @@ fn container_reason(status: &Value) -> Option<String> {
             return None;
         }
         let mut text = reason.to_owned();
-        // The exit code is more useful than the message, which has the length of the back-off.
+        // The exit code is more useful than the message, which only gives the back-off delay.
         if let (true, Some(ended)) = (reason == "CrashLoopBackOff", ended) {
             text.push_str(&exit_text(ended));
             return Some(text);
@@ -310,8 +310,8 @@ fn non_empty_or<'a>(text: &'a str, other: &'a str) -> &'a str {
     if text.is_empty() { other } else { text }
 }
 
-/// The latest event about one object. Events of an earlier object of the same name are left out: pods of a
-/// `StatefulSet` keep their names.
+/// Returns the latest `wanted` event about an object. Ignores events about an earlier object of the same name, because a `StatefulSet`
+/// reuses pod names.
 fn latest_event<'a>(
     events: &'a [Value],
     kind: &str,

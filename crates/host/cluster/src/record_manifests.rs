@@ -1,4 +1,4 @@
-//! The records of a chain as manifests, for tools that apply a chain from Git: with them, commands know the chain.
+//! Renders a chain's records as manifests for GitOps tools. Commands need these records to recognize a chain that was applied from Git.
 
 use serde_json::{Value, json};
 
@@ -10,12 +10,10 @@ use chain_model::state::{
     ClusterNamespace, Head, HomeLocation, HomeReference, PublicData, Revision, StoreError,
 };
 
-/// The head of a chain whose home is `namespace`, its current revision with the public part and the folders, and the references to the
-/// home, each with the name of its cluster. None is immutable: a revision that was taken back in Git gives its number to
-/// another one.
+/// Returns a chain's record manifests, each with the name of its cluster: the state `ConfigMap` in `namespace`, the current revision
+/// with its public data and folders, and the reference `ConfigMap`s.
 ///
-/// # Errors
-/// A record is too large for an object.
+/// The objects are mutable, because a revision number is reused after a revert in Git. Fails if a record is too large for one object.
 pub fn record_manifests(
     head: &Head,
     namespace: &str,

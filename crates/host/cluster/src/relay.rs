@@ -10,10 +10,7 @@ use crate::forward::{ForwardError, ForwardStream, PodPort};
 const KUBELET_ERROR_DELAY: Duration = Duration::from_millis(200);
 
 impl ForwardStream {
-    /// Copies data in both directions until the connection ends. Either side may close it at any time.
-    ///
-    /// # Errors
-    /// Nothing listens on the port in the pod.
+    /// Copies data in both directions until either side closes the connection. Fails if no process in the pod listens on the port.
     pub async fn relay(mut self, mut local: TcpStream, to: &PodPort) -> Result<(), ForwardError> {
         let kubelet_error = self.take_kubelet_error();
         let copied = tokio::io::copy_bidirectional(&mut local, &mut self).await;

@@ -1,8 +1,8 @@
-//! Requests to the API server: all of this layer go through here, except streams.
+//! Sends all requests to the API server, except streams.
 //!
-//! It limits the number in flight, retries what may be retried (429, 5xx, broken connections; a limited number of
-//! times, with growing pauses and no jitter), and turns every failure into a [`ClusterError`] that names the object.
-//! Tests can stop the process before and after each write, see [`chain_process::crash`].
+//! This module limits concurrency and retries on HTTP 429, 5xx and broken connections, with bounded exponential backoff and no jitter.
+//! Every failure becomes a [`ClusterError`] that names the object. Tests can stop the process before and after each write; see
+//! [`chain_process::crash`].
 
 mod call;
 mod call_error;
@@ -23,50 +23,51 @@ use super::connect::Connection;
 use super::error::ClusterError;
 use super::object_api::ApiKind;
 
-/// Objects per page of a list.
+/// The page size for list requests.
 const PAGE: usize = 500;
 
 const JSON: &str = "application/json";
 const APPLY: &str = "application/apply-patch+yaml";
-/// Asks for the metadata of a written object only, not for its content (of a vault, say) once more.
+/// Requests only the metadata of a written object, so that content such as private keys is not sent back.
 const METADATA: &str =
     "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
 const METADATA_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 
-/// Options of a server-side apply.
+/// Options for a server-side apply.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct ApplyMode {
-    /// Take fields over from other managers.
+    /// Takes over fields that other field managers own.
     pub force: bool,
-    /// Only ask what would happen.
+    /// Performs a dry run.
     pub dry_run: bool,
-    /// The object is only a restart: its field belongs to another manager, so that no later apply takes it away.
+    /// The object is a restart patch. It uses a separate field manager, so that later applies do not remove its field.
     pub restart: bool,
-    /// Fail with a conflict if the object exists: see [`Connection::apply_object`].
+    /// Fails with a conflict if the object exists. See [`Connection::apply_object`].
     pub create_only: bool,
-    /// Do not check for unknown fields: the server parses the object twice for that.
+    /// Skips the check for unknown fields, which makes the API server parse the object twice.
     pub lenient: bool,
 }
 
-/// Conditions under which an object is deleted.
+/// Preconditions for deleting an object.
 #[derive(Debug, Clone, Default)]
 pub struct Preconditions {
-    /// Its UID.
+    /// The expected UID.
     pub uid: Option<String>,
-    /// Its resource version.
+    /// The expected resource version.
     pub resource_version: Option<String>,
 }
 
-/// Filters of a list request.
+/// Filters for a list request.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ListQuery<'a> {
-    /// Label selector, "" for all.
+    /// The label selector, or "" to match all objects.
     pub labels: &'a str,
-    /// Field selector, "" for all.
+    /// The field selector, or "" to match all objects.
     pub fields: &'a str,
-    /// Only `metadata` of each object: cheap, and no data of a Secret is read.
+    /// Requests only each object's `metadata`. This is cheaper, and avoids reading Secret data.
     pub metadata_only: bool,
-    /// Without `metadata.managedFields`. The server sends them all the same, but they are most of the work of reading a pod.
+    /// Skips `metadata.managedFields` while parsing. The server still sends the field, but parsing it is most of the cost of reading a
+    /// pod.
     pub without_managed_fields: bool,
 }
 
@@ -84,10 +85,7 @@ async fn parse_page(page: Bytes, skipped: &'static [Skip]) -> serde_json::Result
 }
 
 impl Connection {
-    /// Reads any path, for version and discovery.
-    ///
-    /// # Errors
-    /// See [`ClusterError`].
+    /// Sends a GET request to any path, such as the version or a discovery endpoint.
     pub async fn get_path(&self, path: &str) -> Result<Value, ClusterError> {
         self.call(&Call::new("get", Method::GET, path.to_owned()))
             .await
@@ -102,10 +100,7 @@ impl Connection {
         .await
     }
 
-    /// Reads one object; `None` if it is not there.
-    ///
-    /// # Errors
-    /// See [`ClusterError`].
+    /// Reads an object. Returns `None` if it does not exist.
     pub async fn get(
         &self,
         kind: &ApiKind,
@@ -121,10 +116,7 @@ impl Connection {
         }
     }
 
-    /// Lists objects in a namespace (with "", in the cluster), following pages to the end.
-    ///
-    /// # Errors
-    /// See [`ClusterError`].
+    /// Lists the objects in `namespace`, or in the whole cluster if `namespace` is "". Reads all pages.
     pub async fn list(
         &self,
         kind: &ApiKind,
@@ -169,7 +161,7 @@ impl Connection {
                 ..Call::new("list", Method::GET, path).about(kind, namespace, "")
             };
             let answer = match self.call_for_bytes(&call).await {
-                // The `continue` token has expired between two pages: begin again.
+                // The `continue` token expired between two pages, so start over.
                 Err(ClusterError::Refused { code: 410, .. }) if !next.is_empty() => {
                     items.clear();
                     next.clear();
@@ -180,7 +172,7 @@ impl Connection {
             let answer = parse_page(answer, skipped).await;
             let mut answer = answer.map_err(|source| call.invalid_response(source))?;
             if let Some(Value::Array(mut page)) = answer.get_mut("items").map(Value::take) {
-                // Items of a list have no `apiVersion` and `kind`.
+                // List items lack `apiVersion` and `kind`.
                 for item in page.iter_mut().filter_map(Value::as_object_mut) {
                     item.insert("apiVersion".to_owned(), kind.api_version().into());
                     item.insert("kind".to_owned(), kind.kind.as_str().into());
@@ -198,11 +190,10 @@ impl Connection {
         }
     }
 
-    /// Creates an object by POST; returns its metadata.
+    /// Creates an object with POST and returns its metadata.
     ///
-    /// # Errors
-    /// [`ClusterError::AlreadyExists`] if the name is taken. After a broken connection the existing object may be from
-    /// our own first attempt: compare it.
+    /// Fails with [`ClusterError::AlreadyExists`] if the name is taken. After a retry, the existing object may come from our own first
+    /// attempt, so the caller should compare it.
     pub async fn create(
         &self,
         kind: &ApiKind,
@@ -224,8 +215,7 @@ impl Connection {
         .await
     }
 
-    /// Creates an object in a dry run: returns it with the server's defaults, or the reason why it is refused. Nothing
-    /// is stored.
+    /// Creates an object in a dry run, and returns it with the API server's defaults. Fails if the object is rejected.
     pub(super) async fn try_create(
         &self,
         kind: &ApiKind,
@@ -240,10 +230,9 @@ impl Connection {
         .await
     }
 
-    /// Replaces an object by PUT; it must carry `metadata.resourceVersion`. Returns its metadata.
+    /// Replaces an object with PUT and returns its metadata. The object must have `metadata.resourceVersion`.
     ///
-    /// # Errors
-    /// [`ClusterError::Conflict`] if the version is not the current one, [`ClusterError::NotFound`] if it is gone.
+    /// Fails with [`ClusterError::Conflict`] if that version is stale, and with [`ClusterError::NotFound`] if the object was deleted.
     pub async fn replace(
         &self,
         kind: &ApiKind,
@@ -264,12 +253,11 @@ impl Connection {
         .await
     }
 
-    /// Applies one object by server-side apply, as manager `kubectl-chain`, with strict validation unless `mode` is
-    /// lenient. Returns the whole object for a dry run, else its metadata.
+    /// Applies an object with server-side apply as field manager `kubectl-chain`. Validation is strict unless `mode.lenient` is set.
+    /// Returns the whole object for a dry run, and otherwise its metadata.
     ///
-    /// With `create_only` the object carries a resource version that no object has: the server then creates it if it is
-    /// missing and answers 409 if it is there. So an object of the same name that belongs to somebody else is never
-    /// merged into, and no request is needed to look first.
+    /// With `create_only`, the request carries a resource version that no object has. The API server then creates a missing object, but
+    /// responds with 409 if the object exists. This prevents merging into another owner's object, without an extra request.
     pub(super) async fn apply_object(
         &self,
         kind: &ApiKind,
@@ -313,10 +301,7 @@ impl Connection {
         .await
     }
 
-    /// Deletes one object. Returns whether it was there.
-    ///
-    /// # Errors
-    /// [`ClusterError::Conflict`] if a precondition does not hold.
+    /// Deletes an object and returns whether it existed. Fails with [`ClusterError::Conflict`] if a precondition does not hold.
     pub async fn delete(
         &self,
         kind: &ApiKind,
@@ -388,13 +373,13 @@ impl Connection {
     }
 }
 
-/// The field manager of everything that is applied.
+/// The field manager for all applied objects.
 pub const FIELD_MANAGER: &str = "kubectl-chain";
 
-/// The field manager of the time at which pods were restarted.
+/// The field manager for the restart annotation.
 const RESTART_MANAGER: &str = "kubectl-chain-restart";
 
-/// A resource version that no object of a chain can have: etcd's first revisions are the API server's own.
+/// A resource version that no chain object can have, because the API server's own objects use etcd's first revisions.
 const NONEXISTENT_VERSION: &str = "1";
 
 fn bytes_of(value: &Value) -> Vec<u8> {

@@ -1,7 +1,7 @@
-//! Rights (RBAC): which ones the user has, and the smallest Role that grants those that are missing.
+//! Checks the user's RBAC permissions, and builds the smallest Role that grants the missing permissions.
 //!
-//! One `SelfSubjectRulesReview` per namespace answers for all verbs. Where the server says that its answer is incomplete
-//! (some authorizers cannot list their rules), a missing right is a warning only.
+//! One `SelfSubjectRulesReview` per namespace covers all verbs. Some authorizers cannot list their rules. The API server then marks the
+//! review as incomplete, and a missing permission is only a warning.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -12,19 +12,19 @@ use serde_json::{Value, json};
 use super::connect::Connection;
 use super::error::ClusterError;
 
-/// One right: a verb on a resource.
+/// An RBAC permission: a verb on a resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Right {
-    /// e.g. `patch`.
+    /// The verb, such as `patch`.
     pub verb: String,
-    /// API group, "" for core.
+    /// The API group, or "" for the core group.
     pub group: String,
-    /// Plural, with the subresource if any: `pods/log`.
+    /// The plural resource name and any subresource, such as `pods/log`.
     pub resource: String,
 }
 
 impl Right {
-    /// Several verbs on one resource.
+    /// Returns one permission per verb for a resource.
     pub fn each(group: &str, resource: &str, verbs: &[&str]) -> Vec<Self> {
         verbs
             .iter()
@@ -37,11 +37,11 @@ impl Right {
     }
 }
 
-/// What a user may do in one namespace.
+/// A user's permissions in one namespace.
 #[derive(Debug, Clone, Default)]
 pub struct Rights {
     rules: Vec<Rule>,
-    /// The server could not list everything: what is not in here may be allowed all the same.
+    /// Whether the API server could not list all rules. If so, the user may have additional permissions.
     pub incomplete: bool,
 }
 
@@ -54,7 +54,7 @@ struct Rule {
 }
 
 impl Rights {
-    /// Reads the `status` of a `SelfSubjectRulesReview`.
+    /// Parses the `status` of a `SelfSubjectRulesReview`.
     pub fn from_review(review: &Value) -> Self {
         let strings = |rule: &Value, key: &str| -> Vec<String> {
             rule.get(key)
@@ -85,7 +85,7 @@ impl Rights {
         }
     }
 
-    /// Whether the user has this right on all objects of the resource.
+    /// Returns whether the user has this permission for all objects of the resource.
     pub fn allow(&self, right: &Right) -> bool {
         let has = |list: &[String], wanted: &str| list.iter().any(|x| x == "*" || x == wanted);
         let any_subresource = right
@@ -103,7 +103,7 @@ impl Rights {
         })
     }
 
-    /// Those of the needed rights that the user does not have.
+    /// Returns the `needed` permissions that the user lacks.
     pub fn missing<'a>(&self, needed: impl IntoIterator<Item = &'a Right>) -> BTreeSet<Right> {
         needed
             .into_iter()
@@ -114,7 +114,7 @@ impl Rights {
 }
 
 impl Connection {
-    /// Returns the name by which the API server knows the user. `None` if it cannot tell, as before Kubernetes 1.28.
+    /// Returns the user's name according to the API server, or `None` if it is unavailable, as before Kubernetes 1.28.
     pub async fn user_name(&self) -> Option<String> {
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
         let path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
@@ -123,10 +123,7 @@ impl Connection {
         Some(name.to_owned())
     }
 
-    /// Asks what the user may do in a namespace.
-    ///
-    /// # Errors
-    /// The server does not answer.
+    /// Queries the user's permissions in a namespace.
     pub async fn rights(&self, namespace: &str) -> Result<Rights, ClusterError> {
         let body = json!({
             "apiVersion": "authorization.k8s.io/v1",
@@ -180,7 +177,7 @@ impl Connection {
     }
 }
 
-/// The YAML of the smallest Role (with a namespace) or `ClusterRole` (without) that gives these rights.
+/// Returns the YAML of the smallest Role that grants these permissions, or of a `ClusterRole` if `namespace` is empty.
 pub fn role_yaml(name: &str, namespace: &str, rights: impl IntoIterator<Item = Right>) -> String {
     let mut verbs: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
     for right in rights {

@@ -1,10 +1,11 @@
-//! Updates that restart pods, in an order that keeps the chain running.
+//! Rolls out updates that restart pods, in an order that keeps the chain running.
 //!
-//! A disruption group limits how many of its members may be down at once; for members that vote, plugins can set limits
-//! by the quorum instead. One member is applied, waited for, and passes the plugin's health gate; then the next.
-//! Members that are down already are updated first: that costs nothing, and may repair them. Those that the plugin
-//! wants last, such as a leader, are updated last. If the group does not recover in time the rollout stops. The next
-//! run continues there, first with the health gate of members that were updated and have not passed it.
+//! A disruption group limits how many of its members may be down at once. For voters, plugins can set limits based on the quorum
+//! instead. Each member is applied, becomes ready and passes the plugin's health check before the next member takes its turn. Members
+//! that are already down are updated first, because that costs no availability and may repair them. The plugin can ask for some
+//! members, such as the leader, to be updated last.
+//!
+//! If the group does not recover in time, the rollout stops. The next run resumes it, starting with the pending health checks.
 
 mod down_members;
 mod down_reasons;
@@ -25,7 +26,7 @@ use super::live::is_terminating;
 use super::object_api::show_object;
 use chain_model::state::ObjectId;
 
-/// A group with those of its members that are to be updated.
+/// A disruption group and its members that need an update.
 pub(super) struct GroupUpdate<'a> {
     name: String,
     max_unavailable: usize,
@@ -34,7 +35,7 @@ pub(super) struct GroupUpdate<'a> {
 }
 
 impl GroupUpdate<'_> {
-    /// The current limits of all members: those that plugins set, and the group's own for the others.
+    /// Returns the current limits: the limits that plugins set, and the group's own limit for all other members.
     async fn limits<H: Hooks>(
         &self,
         applier: &Applier<'_, H>,
@@ -46,7 +47,7 @@ impl GroupUpdate<'_> {
             group: self.name.clone(),
             source,
         })?;
-        let held: BTreeSet<&ObjectId> = limits.iter().flat_map(|it| &it.members).collect();
+        let held: BTreeSet<&ObjectId> = limits.iter().flat_map(|limit| &limit.members).collect();
         let others = self.members.iter().filter(|id| !held.contains(id));
         limits.push(DownLimit {
             members: others.cloned().collect(),
@@ -57,7 +58,7 @@ impl GroupUpdate<'_> {
     }
 }
 
-/// The first limit that forbids to take a member down in addition to those that are down.
+/// Returns the first limit that forbids taking down `id` in addition to the members in `down`.
 fn blocking_limit<'a>(
     limits: &'a [DownLimit],
     id: &ObjectId,
@@ -67,15 +68,15 @@ fn blocking_limit<'a>(
         let count = limit
             .members
             .iter()
-            .filter(|it| down.contains_key(*it))
+            .filter(|member| down.contains_key(*member))
             .count();
         limit.members.contains(id) && count >= limit.most
     };
     limits.iter().find(is_full)
 }
 
-/// Separates the items that can be applied at once from those whose running pods would be replaced, which are updated
-/// by group. A dry run of each changed workload shows which it is.
+/// Splits the items into those that can be applied immediately and those that restart running pods, which are updated by group. A dry
+/// run of each changed workload shows whether it restarts pods.
 pub(super) async fn split_by_restart<'a, H: Hooks>(
     applier: &Applier<'_, H>,
     items: Vec<&'a Item<'a>>,
@@ -117,7 +118,7 @@ pub(super) async fn split_by_restart<'a, H: Hooks>(
     Ok((at_once, updates.into_values().collect()))
 }
 
-/// Whether applying an item replaces running pods.
+/// Returns whether applying an item replaces running pods.
 async fn restarts_pods<H: Hooks>(
     applier: &Applier<'_, H>,
     item: &Item<'_>,
@@ -130,17 +131,18 @@ async fn restarts_pods<H: Hooks>(
         .groups
         .iter()
         .any(|g| g.members.contains(&item.id));
-    // A Deployment outside of groups is rolled by its own controller.
+    // A Deployment without a group is rolled out by its own controller.
     if !(item.kind.kind == "StatefulSet" || grouped) || item.kind.group != "apps" {
         return Ok(false);
     }
-    let is_stopped = |it: &Value| it.pointer("/spec/replicas").and_then(Value::as_i64) == Some(0);
+    let is_stopped =
+        |workload: &Value| workload.pointer("/spec/replicas").and_then(Value::as_i64) == Some(0);
     if is_stopped(live) || is_stopped(item.object) {
         return Ok(false);
     }
     let after = match applier.dry_run(item).await {
         Ok(after) => after,
-        // The real apply will report it, with all other errors of this wave.
+        // The real apply reports this error together with the other errors of the wave.
         Err(error) if !error.is_fatal() => return Ok(false),
         Err(error) => return Err(error),
     };
@@ -163,14 +165,14 @@ impl<'a> Busy<'a> {
         self.groups.receiver_count() == 1
     }
 
-    /// Waits until every other group has finished, or waits here too.
+    /// Waits until every other group has finished or is also waiting here.
     async fn wait_for_others(self) {
         drop(self.receiver);
         self.groups.closed().await;
     }
 }
 
-/// Updates all groups concurrently. When one stops, the others start no further member.
+/// Updates all groups concurrently. If one group fails, the other groups start no further updates.
 pub(super) async fn update_groups<H: Hooks>(
     applier: &Applier<'_, H>,
     updates: Vec<GroupUpdate<'_>>,
@@ -248,7 +250,7 @@ async fn update_group<H: Hooks>(
             progress = Instant::now();
         }
         if gated {
-            // A gate takes time, and a member that was up before it may be down by now.
+            // A health check takes time, so another member may have gone down meanwhile.
             down = members.read(applier, &update.members).await?;
         }
         let late = in_flight
@@ -308,7 +310,7 @@ async fn update_group<H: Hooks>(
             && let Some(next) = update.todo.first()
             && let Some(limit) = blocking_limit(&limits, &next.id, &down)
         {
-            // With a limit of 0 waiting does not help.
+            // With a limit of 0, waiting cannot help.
             let is_final = limit.most == 0;
             let counted = down.iter().filter(|(id, _)| limit.members.contains(*id));
             let others: Vec<String> = counted
@@ -364,7 +366,7 @@ async fn goes_last<H: Hooks>(
     Ok(last.contains(id))
 }
 
-/// The index in `todo` of the member to update now; `None` while too many are down.
+/// Returns the index in `todo` of the next member to update, or `None` while too many members are down.
 async fn next_member<H: Hooks>(
     applier: &Applier<'_, H>,
     update: &GroupUpdate<'_>,
@@ -374,7 +376,7 @@ async fn next_member<H: Hooks>(
 ) -> Result<Option<usize>, ClusterError> {
     let timeout = applier.plan.options.timeout;
     let todo: Vec<ObjectId> = update.todo.iter().map(|item| item.id.clone()).collect();
-    // A member that never passed its health gate may keep the others from passing theirs, so it is updated first, too.
+    // A member with a pending health check may keep other members from passing their checks, so it is also updated first.
     let first = |id: &ObjectId| down.contains_key(id) || applier.hooks.is_gate_pending(id);
     let has_room = |id: &ObjectId| blocking_limit(limits, id, down).is_none();
     let is_broken = |id: &ObjectId| applier.hooks.is_broken(id) && has_room(id);
@@ -402,8 +404,8 @@ async fn next_member<H: Hooks>(
     ))
 }
 
-/// The index in `todo` of the member that may be updated now. One that is down may always be updated; any other only if
-/// its limits allow one more to be down, and those of `update_last` only when no others are left.
+/// Returns the index in `todo` of a member that may be updated now. A member that is down may always be updated. Any other member needs
+/// room under its limits. Members in `update_last` wait until no other members remain.
 fn choose(
     todo: &[ObjectId],
     is_down: impl Fn(&ObjectId) -> bool,
@@ -482,7 +484,7 @@ mod tests {
         let limits = [limit(&[&a, &b], 1), limit(&[&b, &c], 0), limit(&[&d], 1)];
         let none = BTreeMap::new();
         let down = BTreeMap::from([(a.clone(), String::new())]);
-        let most = |id, down| blocking_limit(&limits, id, down).map(|it| it.most);
+        let most = |id, down| blocking_limit(&limits, id, down).map(|limit| limit.most);
         assert_eq!((most(&a, &none), most(&b, &none)), (None, Some(0)));
         assert_eq!((most(&c, &none), most(&d, &none)), (Some(0), None));
         assert_eq!((most(&b, &down), most(&d, &down)), (Some(1), None));

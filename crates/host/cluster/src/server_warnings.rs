@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use http::HeaderMap;
 use http::header::WARNING;
 
-/// A policy may name each object of a large chain in its warning.
+/// The maximum number of warnings shown. A policy may warn separately about each object of a large chain.
 const MAX_WARNINGS: usize = 50;
 
 static SHOWN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());

@@ -69,7 +69,7 @@ pub(super) async fn observe<T, E>(
     }
 }
 
-/// Calls `update` with the server's silence, which starts now if there is none.
+/// Calls `update` with the server's [`Silence`] record, and creates the record if it is missing.
 fn with_silence<R>(server: &str, update: impl FnOnce(&mut Silence) -> R) -> R {
     let mut servers = silent();
     let silence = servers.entry(server.to_owned()).or_insert_with(|| Silence {

@@ -1,5 +1,5 @@
-//! Copies of volumes at one moment, while their nodes run: `VolumeSnapshot` objects, where the cluster has them and the
-//! storage of a volume makes them. From a snapshot a second claim is made, which can be read like the first.
+//! Creates point-in-time copies of volumes while their nodes run. This requires the `VolumeSnapshot` API and a storage driver that
+//! supports it. Each snapshot is restored to a second PVC, which can be read like the original.
 
 use std::time::Duration;
 
@@ -18,17 +18,14 @@ use chain_model::state::ObjectId;
 /// The API group of snapshots.
 pub const GROUP: &str = "snapshot.storage.k8s.io";
 const API_VERSION: &str = "snapshot.storage.k8s.io/v1";
-/// Annotation of the class that is taken when none is named.
+/// The annotation that marks the default `VolumeSnapshotClass`.
 const DEFAULT_CLASS: &str = "snapshot.storage.kubernetes.io/is-default-class";
 /// How long a driver may take to upload a snapshot, while it reports no error.
 const LONGEST_UPLOAD: Duration = Duration::from_hours(12);
 const POLL: Duration = Duration::from_millis(500);
 
-/// The class of snapshots for a claim of the connection's namespace. None where the cluster has no snapshots, the
-/// storage of the claim makes none, or the user may not see that.
-///
-/// # Errors
-/// The server does not answer.
+/// Returns the snapshot class for a PVC in the connection's namespace. Returns `None` if the cluster or the PVC's storage driver does
+/// not support snapshots, or if the user may not read the classes.
 pub async fn class_for(
     connection: &Connection,
     claim: &str,
@@ -52,14 +49,14 @@ async fn find_class(connection: &Connection, claim: &str) -> Result<Option<Strin
         return Ok(None);
     };
     let storage = connection.get(&kind, "", storage).await?;
-    let driver = storage.as_ref().and_then(|it| it.get("provisioner"));
+    let driver = storage.as_ref().and_then(|class| class.get("provisioner"));
     let Some(driver) = driver else {
         return Ok(None);
     };
     let all = connection.list(&classes, "", ListQuery::default()).await?;
     let mut fitting: Vec<&Value> = all
         .iter()
-        .filter(|it| it.get("driver") == Some(driver))
+        .filter(|class| class.get("driver") == Some(driver))
         .collect();
     fitting.sort_by_key(|class| {
         (
@@ -67,7 +64,7 @@ async fn find_class(connection: &Connection, claim: &str) -> Result<Option<Strin
             annotation(class, DEFAULT_CLASS) != "true",
         )
     });
-    Ok(fitting.first().map(|it| meta(it, "name").to_owned()))
+    Ok(fitting.first().map(|class| meta(class, "name").to_owned()))
 }
 
 async fn existing(connection: &Connection, kind: &str, name: &str) -> Result<Value, ClusterError> {
@@ -80,16 +77,15 @@ async fn existing(connection: &Connection, kind: &str, name: &str) -> Result<Val
     found.ok_or_else(missing)
 }
 
-/// The name of the snapshot of a claim, and of the claim that is made of it.
+/// Returns the name of a PVC's snapshot, which is also the name of the PVC restored from it.
 pub fn copy_name(claim: &str) -> String {
     format!("{claim}-backup")
 }
 
-/// Takes a snapshot of a claim of the connection's namespace, and returns the name of a claim with its content. What a
-/// killed run left is replaced.
+/// Takes a snapshot of a PVC in the connection's namespace, and returns the name of a new PVC with its content. Replaces leftovers from
+/// a killed run.
 ///
-/// # Errors
-/// The snapshot is not there in time, with what the storage says, or the server refuses.
+/// Fails with the storage driver's message if the snapshot is not ready in time.
 pub async fn copy(
     connection: &Connection,
     claim: &str,
@@ -149,7 +145,7 @@ pub async fn provision(
         "/spec/resources/requests/storage",
     ]
     .iter()
-    .find_map(|it| original.pointer(it)?.as_str());
+    .find_map(|pointer| original.pointer(pointer)?.as_str());
     let size = [smallest, size].into_iter().flatten();
     let size = size.max_by(|one, other| {
         let order = quantity(one).partial_cmp(&quantity(other));
@@ -288,10 +284,7 @@ pub(crate) async fn unretain(connection: &Connection, temporary: &Value) -> Opti
         .then(|| format!("{}/{name}", kind.to_lowercase()))
 }
 
-/// Removes the copy of a claim and its snapshot. Does nothing where there is none.
-///
-/// # Errors
-/// The server refuses.
+/// Deletes a PVC's copy and snapshot, if they exist.
 pub async fn remove(connection: &Connection, claim: &str) -> Result<(), ClusterError> {
     let (name, namespace) = (copy_name(claim), &connection.namespace);
     let conditions = Preconditions::default();
@@ -306,7 +299,7 @@ pub async fn remove(connection: &Connection, claim: &str) -> Result<(), ClusterE
     Ok(())
 }
 
-/// Gives an object a minute to go: a later run needs its name.
+/// Waits up to one minute for an object's deletion, because a later run reuses its name.
 async fn wait_gone(
     connection: &Connection,
     kind: &ApiKind,

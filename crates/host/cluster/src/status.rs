@@ -1,9 +1,10 @@
-//! The status of a chain and its nodes: compares the head and the current revision with the objects in the cluster.
+//! Computes the status of a chain and its nodes by comparing the chain's state and current revision with the live objects.
 //!
-//! There are two rounds of concurrent requests: heads, workloads, pods and Services; then the revisions, the metadata
-//! of all other objects, and events where something is not ready. The rights of the role `view` are enough, without any
-//! cluster-wide ones: `<node>` stands for the address of a `NodePort`, which would need the right to read nodes. Kinds
-//! that may not be listed are named, and all else is shown.
+//! There are two rounds of concurrent requests. The first reads chain states, workloads, pods and Services. The second reads revisions,
+//! the metadata of all other objects and, if a workload is not ready, events.
+//!
+//! The `view` role is sufficient, and no cluster-wide permission is needed. For this reason, a `NodePort` address has the placeholder
+//! `<node>` instead of a Kubernetes node's address. The status names any kinds that the user may not list, and shows everything else.
 
 mod endpoint;
 mod namespace_objects;
@@ -33,47 +34,47 @@ pub use node::{ContainerStatus, NodeStatus};
 pub use schedule::{ScheduleState, ScheduleStatus};
 pub use tolerance::{DomainTolerance, FaultTolerance};
 
-/// A chain in one namespace.
+/// The status of a chain.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ChainStatus {
-    /// Name of the chain.
+    /// The chain's name.
     pub name: String,
-    /// Namespace of the objects.
+    /// The namespace from which the status was read.
     pub namespace: String,
-    /// The stack's name, as the head says.
+    /// The stack's name, from the chain's state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stack: Option<String>,
-    /// The stack's release, as the head says.
+    /// The stack's release, from the chain's state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
-    /// `forming`, `formed`, `stopped` or `tombstone`, as the head says.
+    /// The phase from the chain's state: `forming`, `formed`, `stopped` or `tombstone`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<String>,
-    /// Who is changing it right now: `apply by alice@laptop`.
+    /// The command that is currently changing the chain, such as `apply by alice@laptop`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
-    /// The errors of clusters that cannot be reached, whose nodes are missing here.
+    /// The errors of unreachable clusters. The status omits their nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unreached: Vec<String>,
-    /// What is wrong with it, except for its nodes.
+    /// Problems with the chain, apart from the state of individual nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Finding>,
     /// Objects of the current revision that do not exist.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<ObjectId>,
-    /// Kinds that the user may not list: `secrets`.
+    /// The kinds that the user may not list, such as `secrets`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub not_listed: BTreeSet<String>,
-    /// Names of the plugins that the current revision was made with.
+    /// The names of the plugins that produced the current revision.
     #[serde(skip)]
     pub plugins: BTreeSet<String>,
     /// The failures that the chain survives now. Only the chain's plugins can provide this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault_tolerance: Option<FaultTolerance>,
-    /// Nodes that are ready.
+    /// The number of ready nodes.
     pub ready: usize,
-    /// Nodes, sorted as people count: node2 before node10. The pods of add-ons come last.
+    /// The nodes in natural order (`node2` before `node10`), followed by the pods of add-ons.
     pub nodes: Vec<NodeStatus>,
     /// The schedules, by name. They do not affect [`is_ready`](Self::is_ready).
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -90,7 +91,7 @@ pub fn repair_command(node: &str, chain: &str, home: &str) -> String {
 }
 
 impl ChainStatus {
-    /// A chain without any nodes yet.
+    /// Creates a status without nodes.
     fn empty(name: &str, namespace: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -99,13 +100,13 @@ impl ChainStatus {
         }
     }
 
-    /// Whether all nodes are ready or stopped, and nothing else is wrong.
+    /// Returns whether all nodes are ready or stopped, and the chain has no other problems.
     pub fn is_ready(&self) -> bool {
         let fine = |node: &NodeStatus| !node.is_unavailable();
         self.unreached.is_empty() && self.faults.is_empty() && self.nodes.iter().all(fine)
     }
 
-    /// Adds the nodes in one namespace.
+    /// Adds the chain's nodes from one namespace.
     fn add(&mut self, place: &NamespaceObjects) {
         self.nodes.extend(node::nodes(place, &self.name));
     }
@@ -154,7 +155,7 @@ impl ChainStatus {
         self.faults.splice(..0, findings);
     }
 
-    /// Sorts the nodes and counts those that are ready.
+    /// Sorts the nodes and counts the ready nodes.
     fn finish(&mut self) {
         self.nodes
             .sort_by_cached_key(|node| (node.is_addon, natural(&node.name)));
@@ -162,27 +163,26 @@ impl ChainStatus {
     }
 }
 
-/// What to read the status of.
+/// The input for reading the status of chains.
 #[derive(Debug, Clone, Copy)]
 pub struct StatusReader<'a> {
-    /// The connection to the home of the chains.
+    /// The connection to the chains' primary namespace.
     pub connection: &'a Connection,
-    /// One chain by its name; none for all.
+    /// The chain's name, or `None` for all chains.
     pub chain: Option<&'a str>,
-    /// The heads in that namespace.
+    /// The chain states in the primary namespace.
     pub heads: &'a [Head],
     /// The other namespaces in which these chains have subjects.
     pub other_namespaces: &'a OtherNamespaces,
-    /// Now, in milliseconds since 1970.
+    /// The current time, in milliseconds since the Unix epoch.
     pub now_ms: u64,
 }
 
-/// Reads the status of a chain, or without a name of every chain with workloads in the connection's namespace,
-/// including its workloads in other namespaces. No head is read, so missing objects do not show. Empty when there is no
-/// chain.
+/// Reads the status of `chain`, or of every chain with workloads in the connection's namespace. Includes their workloads in other
+/// namespaces. The result is empty if there is no chain.
 ///
-/// # Errors
-/// The cluster could not be asked. Kinds that may not be listed are skipped, except `StatefulSets` and pods.
+/// The chain's state is not read, so missing objects go undetected. Fails if the user may not list `StatefulSet`s or pods. Other
+/// forbidden kinds are skipped.
 pub async fn read(
     connection: &Connection,
     chain: Option<&str>,
@@ -199,11 +199,8 @@ pub async fn read(
 }
 
 impl StatusReader<'_> {
-    /// The status of each chain that has a head or workloads here. `here` has the objects of the home if they were
-    /// listed already.
-    ///
-    /// # Errors
-    /// As [`read`].
+    /// Reads the status of each chain that has a state `ConfigMap` or workloads in the namespace. Pass the namespace's objects in
+    /// `here` if they are already listed. Fails in the same cases as [`read`].
     pub async fn read(
         &self,
         here: Option<NamespaceObjects>,
@@ -216,7 +213,11 @@ impl StatusReader<'_> {
             if head.group_kinds.contains("CronJob.batch") {
                 kinds.insert("Job.batch".to_owned());
             }
-            if head.subjects.values().any(|it| !it.vaults.is_empty()) {
+            if head
+                .subjects
+                .values()
+                .any(|record| !record.vaults.is_empty())
+            {
                 kinds.insert("Secret".to_owned());
             }
         }
@@ -224,7 +225,7 @@ impl StatusReader<'_> {
         let others = self
             .other_namespaces
             .iter()
-            .map(|it| self.read_other(it, &kinds));
+            .map(|other| self.read_other(other, &kinds));
         let revisions = self.heads.iter().map(|head| async {
             if head.revision == 0 {
                 return (None, None);
@@ -247,7 +248,7 @@ impl StatusReader<'_> {
             .chain(
                 self.other_namespaces
                     .iter()
-                    .flat_map(|it| it.chains.iter().map(String::as_str)),
+                    .flat_map(|other| other.chains.iter().map(String::as_str)),
             )
             .map(|name| (name, ChainStatus::empty(name, home)))
             .collect();
@@ -282,14 +283,14 @@ impl StatusReader<'_> {
             chain.add_outages(&places);
             chain.finish();
         }
-        let is_seen = |it: &ChainStatus| {
-            let is_known = recorded.contains_key(it.name.as_str());
-            is_known || !it.nodes.is_empty() || !it.unreached.is_empty()
+        let is_seen = |status: &ChainStatus| {
+            let is_known = recorded.contains_key(status.name.as_str());
+            is_known || !status.nodes.is_empty() || !status.unreached.is_empty()
         };
         Ok(chains.into_values().filter(is_seen).collect())
     }
 
-    /// See [`NamespaceObjects::complete`].
+    /// Calls [`NamespaceObjects::complete`] with this reader's chains.
     async fn complete(
         &self,
         known: Option<NamespaceObjects>,
@@ -297,11 +298,12 @@ impl StatusReader<'_> {
         location: (&str, &str),
         kinds: &BTreeSet<String>,
     ) -> Result<NamespaceObjects, ClusterError> {
-        let recorded = self.heads.iter().map(|it| it.chain.as_str()).collect();
+        let recorded = self.heads.iter().map(|head| head.chain.as_str()).collect();
         NamespaceObjects::complete(known, connection, location, self.chain, kinds, &recorded).await
     }
 
-    /// The objects in one other namespace. If its cluster does not answer, that is no error for the whole status.
+    /// Reads the objects in a non-primary namespace. An error from another cluster becomes the inner `Err`, so the rest of the status
+    /// is still shown.
     async fn read_other(
         &self,
         other: &OtherNamespace,
@@ -321,7 +323,7 @@ impl StatusReader<'_> {
     }
 }
 
-/// The string at a JSON pointer, "" if there is none.
+/// Returns the string at a JSON pointer, or "" if it is missing.
 fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
     object
         .pointer(pointer)
@@ -329,7 +331,7 @@ fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
         .unwrap_or_default()
 }
 
-/// The entries of a list at a JSON pointer.
+/// Iterates over the array at a JSON pointer.
 fn entries<'a>(object: &'a Value, pointer: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
     object
         .pointer(pointer)
@@ -345,7 +347,7 @@ fn job_ended(job: &Value, outcome: &str) -> Option<jiff::Timestamp> {
     time.filter(|_| field("status") == "True")
 }
 
-/// A key that sorts numbers within names by their value.
+/// Returns a sort key that orders the numbers within names by value.
 fn natural(name: &str) -> Vec<(String, u64)> {
     let mut parts = Vec::new();
     let mut rest = name;
@@ -364,10 +366,10 @@ fn natural(name: &str) -> Vec<(String, u64)> {
     parts
 }
 
-/// More columns for the table of nodes: a header, and a value by node name.
+/// Additional columns for the node table. Each column has a header and a value per node name.
 pub type ExtraColumns = Vec<(String, BTreeMap<String, String>)>;
 
-/// The same by chain, since two chains may have nodes of the same name.
+/// Additional columns by chain name, because two chains may have nodes of the same name.
 pub type ChainColumns = BTreeMap<String, ExtraColumns>;
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! The order in which workloads stop: some can only end well while others still run.
+//! The order in which workloads stop. Some workloads can shut down cleanly only while others are still running.
 //!
-//! A stack lists the kinds of a group in the order in which they stop. When several of them stop together, each waits until the
-//! pods of those before it are gone.
+//! A stack lists the kinds of a group in stop order. When several kinds stop together, each kind waits until the pods of the earlier
+//! kinds are deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,12 +18,12 @@ use super::object_api::{ApiKind, show_object};
 use super::wakeup::Wakeup;
 use chain_model::state::ObjectId;
 
-/// How many kinds of its group stop before a kind, for those that are not the first.
+/// The position of each kind in its group's stop order. Kinds at position 0 are omitted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StopOrder(BTreeMap<String, usize>);
 
 impl StopOrder {
-    /// The order in groups of kinds.
+    /// Creates the order from groups, each of which lists its kinds in stop order.
     pub fn new<'a>(groups: impl IntoIterator<Item = &'a [String]>) -> Self {
         let places = groups
             .into_iter()
@@ -36,18 +36,18 @@ impl StopOrder {
         self.0.get(kind).copied().unwrap_or(0)
     }
 
-    /// The place of a pod.
+    /// Returns a pod's position in the stop order.
     pub(super) fn of_pod(&self, pod: &Value) -> usize {
         self.place(label(pod, KIND))
     }
 
-    /// The place of a workload: that of its pods.
+    /// Returns a workload's position, based on its pod template.
     fn of_workload(&self, workload: &Value) -> usize {
         let template = workload.pointer("/spec/template");
         self.of_pod(template.unwrap_or(workload))
     }
 
-    /// Workloads by their place, the first to stop first.
+    /// Groups workloads by their position in the stop order.
     pub(super) fn stages<'a>(
         &self,
         workloads: Vec<(&'a ObjectId, &'a Value)>,
@@ -60,7 +60,7 @@ impl StopOrder {
         stages
     }
 
-    /// Separates the items that stop a running workload after others, by their place, from all others.
+    /// Separates the items that stop a running workload at a later position from the items that can be applied immediately.
     pub(super) fn split<'i, 'a>(&self, items: Vec<&'i Item<'a>>) -> StopStages<'i, 'a> {
         let (mut at_once, mut later) = (Vec::new(), BTreeMap::new());
         for item in items {
@@ -76,14 +76,14 @@ impl StopOrder {
     }
 }
 
-/// Items that are applied at once, and those that stop later, by their place.
+/// The items to apply immediately, and the items that stop later, keyed by position.
 pub(super) type StopStages<'i, 'a> = (Vec<&'i Item<'a>>, BTreeMap<usize, Vec<&'i Item<'a>>>);
 
 fn is_stopped(workload: &Value) -> bool {
     workload.pointer("/spec/replicas").and_then(Value::as_i64) == Some(0)
 }
 
-/// Waits until the pods of all workloads are gone that the plan has stopped, and that stop before `place`.
+/// Waits until the stopped workloads before position `place` have no pods left.
 pub(super) async fn wait_for_earlier<H: Hooks>(
     applier: &Applier<'_, H>,
     place: usize,
@@ -98,9 +98,9 @@ pub(super) async fn wait_for_earlier<H: Hooks>(
     let earlier = plan
         .objects
         .iter()
-        .filter(|it| is_stopped(it) && order.of_workload(it) < place);
+        .filter(|object| is_stopped(object) && order.of_workload(object) < place);
     let stopped: BTreeSet<(String, &str)> = earlier
-        .map(|it| (namespace(it), meta(it, "name")))
+        .map(|workload| (namespace(workload), meta(workload, "name")))
         .collect();
     let leaving = LeavingPods {
         cluster: plan.cluster,
@@ -118,21 +118,21 @@ pub(super) async fn wait_for_earlier<H: Hooks>(
         .await
 }
 
-/// Pods of a chain in one cluster that must be gone before something else may go.
+/// A chain's pods in one cluster that must terminate before the next step.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LeavingPods<'a> {
-    /// The cluster's name in the spec, "" for home.
+    /// The cluster's name in the spec, or "" for the primary cluster.
     pub cluster: &'a str,
     /// The chain's name.
     pub chain: &'a str,
-    /// Where they are.
+    /// The namespaces of the pods.
     pub namespaces: &'a BTreeSet<String>,
     /// How long to wait.
     pub timeout: Duration,
 }
 
 impl LeavingPods<'_> {
-    /// Waits until none of those is left for which `is_awaited` is true.
+    /// Waits until no pod matches `is_awaited`.
     pub async fn wait<H: Hooks>(
         &self,
         connection: &Connection,
@@ -143,7 +143,9 @@ impl LeavingPods<'_> {
             return Ok(());
         };
         let namespaces = self.namespaces.iter();
-        let kinds: BTreeSet<_> = namespaces.map(|it| (pods.clone(), it.clone())).collect();
+        let kinds: BTreeSet<_> = namespaces
+            .map(|namespace| (pods.clone(), namespace.clone()))
+            .collect();
         let begun = Instant::now();
         let mut reported = BTreeSet::new();
         let mut wakeup = Wakeup::default();
@@ -151,7 +153,7 @@ impl LeavingPods<'_> {
             wakeup.watch_chain(connection, &pods, namespace, self.chain);
         }
         loop {
-            // Pods need not carry the chain's UID: its name, in one of its namespaces, is enough.
+            // Pods may lack the chain's UID label, so match them by chain name and namespace.
             let live = LiveObjects::list(connection, self.cluster, self.chain, &kinds).await?;
             let awaited = live.iter().filter(|(_, pod)| is_awaited(pod));
             let left: Vec<&ObjectId> = awaited.map(|(id, _)| id).collect();
@@ -201,7 +203,7 @@ mod tests {
         let order = StopOrder::new(groups.iter().map(Vec::as_slice));
         let all = [("a", "keeper"), ("b", "node"), ("c", "broker"), ("d", "")];
         let all = all.map(|(name, kind)| (id(name), workload(kind, 1)));
-        let stages = order.stages(all.iter().map(|(id, it)| (id, it)).collect());
+        let stages = order.stages(all.iter().map(|(id, object)| (id, object)).collect());
         let names = |place: usize| -> Vec<&str> {
             let stage = &stages[&place];
             stage.iter().map(|(id, _)| id.name.as_str()).collect()
@@ -234,7 +236,7 @@ mod tests {
         ];
         let (at_once, later) = order.split(items.iter().collect());
         assert_eq!(at_once.len(), 4);
-        let names: Vec<&str> = later[&1].iter().map(|it| it.id.name.as_str()).collect();
+        let names: Vec<&str> = later[&1].iter().map(|item| item.id.name.as_str()).collect();
         assert_eq!(names, ["stops"]);
     }
 }

@@ -1,9 +1,9 @@
-//! The store of a chain in its clusters: head, revisions and public parts in `ConfigMaps`, vaults in Secrets, each
-//! vault in the cluster of its subject.
+//! Stores a chain's records in its clusters. The state, revisions and public data are `ConfigMap`s. Keys are Secrets in the cluster of
+//! their subject.
 //!
-//! Nothing here is written by server-side apply: of two runs with the same manager both would succeed, and one would
-//! lose its keys. The head is created by POST and changed by PUT with the version that was read; everything else is
-//! immutable and only created (and, when it is too old, deleted).
+//! This module never uses server-side apply: two runs with the same field manager would both succeed, and one run's keys would be lost.
+//! The state `ConfigMap` is created with POST and updated with a versioned PUT. All other records are immutable, so they are only
+//! created, and deleted when they are too old.
 
 pub(super) mod chunked;
 
@@ -32,27 +32,27 @@ use chain_model::state::{
     Revision, Store, StoreError, StoredHead, Vault, VaultCreation, VaultRef,
 };
 
-/// The records of one chain, with its head in one namespace.
+/// The store for one chain's records.
 #[derive(Debug, Clone)]
 pub struct ClusterStore {
     pub(super) connection: Connection,
     clusters: Clusters,
     pub(super) chain: String,
     namespace: String,
-    /// UID of the chain, for the labels of revisions.
+    /// The chain's UID, for labeling revisions.
     uid: String,
-    /// UID of the namespace, "" where it is not known.
+    /// The primary namespace's UID, or "" if it is unknown.
     pub(super) home_uid: String,
     pub(super) reference_cache: ReferenceCache,
     pub(super) config_map: ApiKind,
     secret: ApiKind,
-    /// What vaults say of the birth of their subjects, by subject.
+    /// The creation data to record in each subject's key Secrets, by subject.
     births: BTreeMap<String, String>,
 }
 
 impl ClusterStore {
-    /// The store of the chain called `chain` with this UID, whose head is in `namespace`. The UID is only used for
-    /// labels: a head found there may have another, and the caller decides.
+    /// Creates the store for `chain`, whose primary namespace is `namespace`. `uid` is used only for labels. The stored state may have
+    /// a different UID, which the caller must handle.
     pub fn new(connection: &Connection, chain: &str, uid: &str, namespace: &str) -> Self {
         let core = |kind: &str, plural: &str| ApiKind {
             group: String::new(),
@@ -75,47 +75,47 @@ impl ClusterStore {
         }
     }
 
-    /// The same store for another UID, when the head that was found has one.
+    /// Sets the chain's UID, for example to the UID in the stored state.
     #[must_use]
     pub fn with_uid(mut self, uid: &str) -> Self {
         uid.clone_into(&mut self.uid);
         self
     }
 
-    /// The same store, which notes in vaults when their subjects were born, as `head` has it.
+    /// Makes the store record each subject's creation time from `head` in its key Secrets.
     #[must_use]
     pub fn with_births(mut self, head: &Head) -> Self {
         self.births = births(head);
         self
     }
 
-    /// The same store, with connections to the chain's other clusters for the vaults there.
+    /// Adds connections to the chain's other clusters, for the key Secrets there.
     #[must_use]
     pub fn reaching(mut self, clusters: &Clusters) -> Self {
         self.clusters.clone_from(clusters);
         self
     }
 
-    /// The same store, which writes the UID of its namespace into home references.
+    /// Sets the primary namespace's UID, which is written to reference `ConfigMap`s.
     #[must_use]
     pub fn at_home(mut self, namespace_uid: &str) -> Self {
         namespace_uid.clone_into(&mut self.home_uid);
         self
     }
 
-    /// The connection to the cluster of a namespace.
+    /// Returns the connection to a namespace's cluster.
     pub(super) fn of(&self, location: ClusterNamespace<'_>) -> Result<&Connection, StoreError> {
         let found = self.clusters.of(location.cluster);
         found.map_err(|error| backend(format!("reach {location}"), error))
     }
 
-    /// The namespace of the head.
+    /// Returns the chain's primary namespace.
     pub fn namespace(&self) -> &str {
         &self.namespace
     }
 }
 
-/// Turns a cluster error into a store error, with its hint.
+/// Converts a cluster error to a store error, keeping its hint.
 pub(super) fn backend(action: String, error: ClusterError) -> StoreError {
     match error {
         ClusterError::Store(error) => error,
@@ -387,7 +387,7 @@ impl Store for ClusterStore {
         if differing.iter().all(Option::is_none) {
             return Ok(());
         }
-        // Left by a run that stopped before it updated the head, or written by a concurrent run.
+        // These parts were left by a run that stopped before updating the state, or were written by a concurrent run.
         let known = self
             .load_head()
             .await?
@@ -446,7 +446,7 @@ impl Store for ClusterStore {
                 Err(_) => {}
             }
         }
-        // The revisions first: a public part that a revision names is never missing.
+        // Delete the revisions first, so that no revision ever refers to missing public data.
         self.delete_records(old).await?;
         let prefix = |object: &serde_json::Value| {
             let name = meta(object, "name");

@@ -52,7 +52,7 @@ pub(super) struct TarProcess {
 
 /// The messages from the container.
 struct Output {
-    /// `pod/container`.
+    /// The container, as `pod/container`.
     place: String,
     messages: BoxStream<'static, tungstenite::Result<Message>>,
     /// The unread rest of the last message on stdout.

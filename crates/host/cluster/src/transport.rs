@@ -1,9 +1,8 @@
-//! HTTP clients for the API server, with proxies and TLS: one for requests and one for streams.
+//! Builds two HTTP clients for the API server, one for requests and one for streams. Both support proxies and TLS.
 //!
-//! Requests share one HTTP/2 connection where the server offers it in the TLS handshake, and take one HTTP/1.1
-//! connection each where it does not: over HTTP/1.1 sixty requests side by side are sixty handshakes. Streams (logs,
-//! exec, attach, port-forward, watch) keep to HTTP/1.1, since their `WebSocket`s begin as an upgrade of a connection.
-//! Both authenticate by the same layers and share certificates, so that a credential plugin runs once.
+//! Requests share one HTTP/2 connection if the server offers HTTP/2 in the TLS handshake. Otherwise, each concurrent request needs its
+//! own HTTP/1.1 connection and handshake. Streams (logs, exec, attach, port-forward, watch) always use HTTP/1.1, because a `WebSocket`
+//! starts as a connection upgrade. The clients share authentication layers and certificates, so a credential plugin runs only once.
 
 mod renewal;
 
@@ -31,13 +30,13 @@ use super::silence;
 use super::token_file::TokenFile;
 use chain_process::proxy::{self, Connector, Proxy, TlsServerName};
 
-/// Interval of HTTP/2 pings on a silent connection: without them, requests on a connection that broke unnoticed would
-/// all wait for their timeouts.
+/// The interval of HTTP/2 pings on an idle connection. Without pings, all requests on a silently broken connection would wait for their
+/// timeouts.
 const PING_AFTER: Duration = Duration::from_secs(15);
 /// How long the server may take to answer a ping.
 const PONG_WITHIN: Duration = Duration::from_secs(15);
 
-/// The ALPN protocols that are offered for requests, the preferred one first.
+/// The ALPN protocols offered for requests, in order of preference.
 const REQUESTS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
 /// Selects a connection pool.
@@ -51,18 +50,16 @@ enum Traffic {
 type Pools = Arc<dyn Fn(Traffic, http::Request<Body>) -> PendingResponse + Send + Sync>;
 type PendingResponse = BoxFuture<'static, Result<http::Response<Incoming>, BoxError>>;
 
-/// Both clients of one configuration.
+/// The two clients for one configuration.
 pub(super) struct Clients {
-    /// For requests that are answered at once.
+    /// The client for ordinary requests.
     pub requests: Client,
-    /// For streams.
+    /// The client for streams.
     pub streams: Client,
 }
 
-/// Builds both clients for the URL `server`. Sends nothing, but may run a credential plugin.
-///
-/// # Errors
-/// Credentials or certificates that cannot be used.
+/// Builds both clients for the URL `server`. Sends nothing, but may run a credential plugin. Fails if the credentials or certificates
+/// are unusable.
 pub(super) fn clients(
     config: &Config,
     server: &str,
@@ -108,7 +105,7 @@ fn pools(
     let proxy_connector = proxy_connector(proxy, tls.clone(), Arc::clone(names));
     let pool = |protocols: &[&[u8]]| {
         let mut tls = tls.clone();
-        tls.alpn_protocols = protocols.iter().map(|it| it.to_vec()).collect();
+        tls.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
         let https = HttpsConnector::new(proxy_connector.clone(), tls, false, Arc::clone(names));
         let mut connector = TimeoutConnector::new(https);
         connector.set_connect_timeout(config.connect_timeout);
@@ -155,7 +152,7 @@ fn pools(
     )
 }
 
-/// The layers that do not depend on who the user is.
+/// Adds the layers that do not depend on the user's credentials.
 fn build_client<S>(builder: ClientBuilder<S>, config: &Config) -> Client
 where
     S: Service<http::Request<Body>, Response = http::Response<Incoming>, Error = BoxError>
@@ -169,11 +166,11 @@ where
         .build()
 }
 
-/// Connects to the server, through a proxy if there is one.
+/// Returns a connector that reaches the server directly or through `proxy`.
 fn proxy_connector(proxy: Option<Proxy>, tls: ClientConfig, names: TlsServerName) -> Connector {
     let mut direct = HttpConnector::new();
     direct.enforce_http(false);
-    // A request must not wait until the server has acknowledged the one before.
+    // Disable Nagle's algorithm, so that a request does not wait for the previous request's ACK.
     direct.set_nodelay(true);
     Connector::new(service_fn(move |server: Uri| {
         proxy::connect(

@@ -1,7 +1,7 @@
-//! A vault as an immutable Secret.
+//! Converts a vault to and from its immutable key Secret.
 //!
-//! One key per item, so that a pod can mount an item by its key, and `index.json`, which says what each key is. No
-//! error and no log line contains a byte of it.
+//! Each item has its own data key, so that a pod can mount it individually. `index.json` describes each key. Errors and log lines never
+//! contain the Secret's data.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use chain_model::state::{KeptItem, StoreError, Vault};
 
 const INDEX: &str = "index.json";
 
-/// What `index.json` says of one item.
+/// An item's entry in `index.json`.
 #[derive(Serialize, Deserialize)]
 struct Entry {
     role: String,
@@ -27,11 +27,11 @@ struct Entry {
     name: String,
     secret: bool,
     media: String,
-    /// Key in the Secret's data.
+    /// The item's key in the Secret's data.
     key: String,
 }
 
-/// The Secret of a vault.
+/// Builds the key Secret for a vault.
 pub(super) fn to_object(
     chain: &str,
     namespace: &str,
@@ -97,7 +97,7 @@ pub(super) fn to_object(
     }))
 }
 
-/// Reads the vault of a Secret.
+/// Parses a key Secret.
 pub(super) fn from_object(object: &Value) -> Result<Vault, StoreError> {
     let what = format!(
         "secret {:?} in namespace {:?}",

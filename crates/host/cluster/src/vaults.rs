@@ -1,6 +1,6 @@
-//! Checks that the vaults that a head lists exist: by the metadata of their Secrets alone, so that no key is read.
+//! Checks that the key Secrets listed in a chain's state exist. Reads only their metadata, never the keys.
 //!
-//! It works without the right to list Secrets: the namespaces without it are reported instead.
+//! Namespaces in which the user may not list Secrets are reported instead of causing an error.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -18,29 +18,29 @@ use super::request::ListQuery;
 use chain_model::state::{ClusterNamespace, Head, SubjectRecord, VaultRef};
 use chain_process::suggestion::Suggestion;
 
-/// A vault that is missing, or differs from what the head has recorded.
+/// A key Secret that is missing, or differs from the record in the chain's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostVault {
-    /// The subject whose keys it holds.
+    /// The subject whose keys the Secret holds.
     pub subject: String,
-    /// Name of the Secret.
+    /// The Secret's name.
     pub name: String,
-    /// Namespace, and cluster where that is not the home.
+    /// The Secret's namespace, and its cluster unless that is the primary cluster.
     pub place: String,
-    /// What is wrong with it.
+    /// What is wrong with the Secret.
     pub state: VaultState,
     /// The command that recreates the Secret from an extracted backup.
     pub restore: Suggestion,
 }
 
-/// What is wrong with a vault.
+/// What is wrong with a key Secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VaultState {
-    /// There is no Secret of its name.
+    /// The Secret does not exist.
     Missing,
-    /// The Secret of its name has other content.
+    /// A Secret with this name exists, but has different content.
     Replaced,
-    /// It is being deleted, and a finalizer still holds it.
+    /// The Secret is being deleted, and only a finalizer keeps it.
     Terminating,
 }
 
@@ -67,7 +67,7 @@ impl fmt::Display for LostVault {
 
 /// Returns the hint for lost key Secrets, as it is printed after `hint:`. It has one command for each Secret.
 pub fn restore_hint(lost: &[LostVault]) -> String {
-    let commands: Vec<String> = lost.iter().map(|it| it.restore.to_string()).collect();
+    let commands: Vec<String> = lost.iter().map(|vault| vault.restore.to_string()).collect();
     format!(
         "lost keys cannot be regenerated; extract a backup with `age -d -i KEY_FILE BACKUP_FILE | tar x`, then run:\n  {}",
         commands.join("\n  ")
@@ -83,13 +83,10 @@ fn restore_command(name: &str, state: VaultState) -> Suggestion {
     command.with(["-f".to_owned(), format!("vaults/{name}.json")])
 }
 
-/// The Secrets of one namespace by name, each with its metadata; none where they may not be listed.
+/// The metadata of one namespace's Secrets, by name. `None` if the user may not list them.
 pub type Secrets = Option<BTreeMap<String, Value>>;
 
-/// The Secrets of a chain, or of all, in a namespace.
-///
-/// # Errors
-/// The server does not answer.
+/// Lists the metadata of one chain's Secrets, or of all chains' Secrets, in a namespace.
 pub async fn list_secrets(
     connection: &Connection,
     namespace: &str,
@@ -109,8 +106,8 @@ pub async fn list_secrets(
     Ok(found.map(|secrets| secrets.into_iter().map(named).collect()))
 }
 
-/// The lost vaults of a head, without those of retired subjects. `secrets` returns the Secrets of a namespace; a
-/// namespace for which it returns `None` is left out.
+/// Returns a chain's lost key Secrets, ignoring retired subjects. `secrets` returns the Secrets of a namespace, or `None` to skip that
+/// namespace.
 pub fn lost<'a>(
     head: &Head,
     secrets: impl Fn(ClusterNamespace<'_>) -> Option<&'a BTreeMap<String, Value>>,
@@ -122,7 +119,7 @@ pub fn lost<'a>(
             continue;
         };
         let cluster = head.clusters.get(location.cluster);
-        let context = cluster.map_or("", |it| it.context.as_str());
+        let context = cluster.map_or("", |record| record.context.as_str());
         for vault in &remembered.vaults {
             if let Some(state) = vault_state(there.get(&vault.name), vault) {
                 all.push(LostVault {
@@ -142,7 +139,7 @@ pub fn lost<'a>(
 
 fn wanted(head: &Head) -> impl Iterator<Item = (&String, &SubjectRecord)> {
     let all = head.subjects.iter();
-    all.filter(|(_, it)| !it.retired && !it.vaults.is_empty())
+    all.filter(|(_, record)| !record.retired && !record.vaults.is_empty())
 }
 
 fn vault_state(there: Option<&Value>, vault: &VaultRef) -> Option<VaultState> {
@@ -158,20 +155,17 @@ fn vault_state(there: Option<&Value>, vault: &VaultRef) -> Option<VaultState> {
     }
 }
 
-/// The Secrets of a chain in all namespaces in which it has vaults.
+/// A chain's Secrets in all namespaces that hold its keys.
 #[derive(Debug, Default)]
 pub struct KnownSecrets {
     by_namespace: BTreeMap<(String, String), Secrets>,
 }
 
 impl KnownSecrets {
-    /// Lists them, in all namespaces at once.
-    ///
-    /// # Errors
-    /// A server does not answer, or there is no connection to a cluster of the head.
+    /// Lists the Secrets of all namespaces concurrently. Fails if `clusters` lacks one of the chain's clusters.
     pub async fn list(clusters: &Clusters, head: &Head) -> Result<Self, ClusterError> {
         let locations: BTreeSet<ClusterNamespace<'_>> =
-            wanted(head).map(|(_, it)| it.location()).collect();
+            wanted(head).map(|(_, record)| record.location()).collect();
         let lists = locations.into_iter().map(|location| async move {
             let connection = clusters.of(location.cluster)?;
             let secrets = list_secrets(connection, location.namespace, Some(&head.chain)).await;
@@ -183,7 +177,7 @@ impl KnownSecrets {
         Ok(Self { by_namespace })
     }
 
-    /// The vaults of the head that are lost, see [`lost`].
+    /// Returns the chain's lost key Secrets. See [`lost`].
     pub fn lost(&self, head: &Head) -> Vec<LostVault> {
         lost(head, |location| {
             let place = (location.cluster.to_owned(), location.namespace.to_owned());
@@ -191,9 +185,12 @@ impl KnownSecrets {
         })
     }
 
-    /// The namespaces in which the user may not list Secrets.
+    /// Returns the namespaces in which the user may not list Secrets.
     pub fn forbidden_namespaces(&self) -> Vec<String> {
-        let forbidden_namespaces = self.by_namespace.iter().filter(|(_, it)| it.is_none());
+        let forbidden_namespaces = self
+            .by_namespace
+            .iter()
+            .filter(|(_, secrets)| secrets.is_none());
         let shown = forbidden_namespaces
             .map(|((cluster, namespace), _)| ClusterNamespace { cluster, namespace }.to_string());
         shown.collect()
@@ -241,7 +238,7 @@ mod tests {
         });
         let states: Vec<_> = lost
             .iter()
-            .map(|it| (it.subject.as_str(), it.state))
+            .map(|vault| (vault.subject.as_str(), vault.state))
             .collect();
         assert_eq!(
             states,

@@ -1,5 +1,5 @@
-//! A pod that has the volumes of a node while the node is stopped, so that its data can be read and written: claims cannot be
-//! reached in any other way. It runs as the node's own, of the same image, user and place, and does nothing.
+//! An idle helper pod that mounts a stopped node's volumes, because a PVC can be read and written only through a pod. The helper uses
+//! the node's image, user and scheduling constraints.
 
 mod manifest;
 mod placing;
@@ -24,37 +24,34 @@ use crate::labels::label;
 use crate::scheduling::condition;
 use chain_model::state::ObjectId;
 
-/// Name of its container.
+/// The name of the pod's container.
 const CONTAINER: &str = "volumes";
-/// Value of [`RECORD`]: no command takes the pod for one of the chain's nodes.
+/// The value of the [`RECORD`] label, which keeps commands from mistaking the pod for a node.
 const VOLUMES: &str = "volumes";
-/// The container of a node that prepares its volumes, and so has a shell and the right to write to them.
+/// The node's init container. It prepares the volumes, so it has a shell and write access to them.
 pub(super) const INIT: &str = "chain-init";
 
 /// The volumes of one node.
 #[derive(Debug, Clone, Copy)]
 pub struct VolumePod<'a> {
-    /// The node's workload, as the server has it.
+    /// The node's live workload.
     pub workload: &'a Value,
     /// The chain's UID.
     pub uid: &'a str,
-    /// Folders below which the volumes appear, each with its claim.
+    /// Pairs of mount folder and PVC name.
     pub claims: &'a [(String, String)],
-    /// An image with `sh` and `tar`, where the node's own has none.
+    /// An image with `sh` and `tar`, if the node's image lacks them.
     pub image: Option<&'a str>,
 }
 
-/// The claims that the pods of a workload use.
+/// Returns the names of the PVCs that a workload's pods use.
 pub fn claims(workload: &Value) -> Vec<String> {
     let pod = workload.pointer("/spec/template").unwrap_or_default();
     crate::scheduling::claims(pod).map(str::to_owned).collect()
 }
 
-/// Asks the server in a dry run whether it would accept the pod. Call this before stopping a node. `stops_node` tells whether the
-/// node is stopped first, which frees its share of a quota.
-///
-/// # Errors
-/// The server refuses the pod, or does not answer.
+/// Checks in a dry run that the API server would accept the pod. Call this before stopping a node. Set `stops_node` if the node will be
+/// stopped first, which frees its share of a quota.
 pub async fn check(
     connection: &Connection,
     volumes: VolumePod<'_>,
@@ -80,11 +77,8 @@ pub async fn check(
     Err(error)
 }
 
-/// Starts the pod in the connection's namespace, and waits until commands can run in it. `command` of the result is to
-/// be filled in. A pod that a killed run left is replaced.
-///
-/// # Errors
-/// It is not ready in time, or the server refuses it.
+/// Starts the pod in the connection's namespace and waits until it can run commands. Replaces a pod left by a killed run. The caller
+/// sets `command` in the returned request.
 pub async fn start(
     connection: &Connection,
     volumes: VolumePod<'_>,
@@ -140,10 +134,7 @@ async fn wait_for_containers(
     }
 }
 
-/// Removes the pod, and waits until it has let go of the volumes.
-///
-/// # Errors
-/// It does not go in time, or the server does not answer.
+/// Deletes the pod and waits until it has released the volumes.
 pub async fn remove(connection: &Connection, request: &ExecRequest) -> Result<(), WaitError> {
     let Some(kind) = ApiKind::known("", "Pod") else {
         return Ok(());
@@ -196,18 +187,15 @@ pub async fn remove_temporary(
     connection
         .delete(&kind, &id.namespace, &id.name, &conditions)
         .await?;
-    // The pod runs no key, so it needs no proof that its Kubernetes node is powered off.
+    // The pod uses no keys, so it can be force-deleted without proof that its Kubernetes node is powered off.
     for outage in Box::pin(crate::outage::find(connection, std::iter::once(&object))).await? {
         connection.force_delete_pod(&outage.pod).await?;
     }
     crate::apply::wait_gone(connection, &kind, id, timeout).await
 }
 
-/// Removes the pods of a chain that killed runs have left in a namespace. As long as one has a volume, that cannot be deleted,
-/// nor may its node start on another machine.
-///
-/// # Errors
-/// The server does not answer, or refuses.
+/// Deletes the helper pods that killed runs have left in a namespace. While such a pod mounts a volume, the volume cannot be deleted
+/// and its node may be unable to start on another Kubernetes node.
 pub async fn remove_left(
     connection: &Connection,
     namespace: &str,
@@ -257,10 +245,7 @@ pub async fn node_pod(
         .pop())
 }
 
-/// Waits until a workload that was scaled to zero has no pod any more.
-///
-/// # Errors
-/// One is still there after `timeout`, or the server does not answer.
+/// Waits until a workload that was scaled to zero has no pods. Fails if a pod remains after `timeout`.
 pub async fn wait_stopped(
     connection: &Connection,
     workload: &Value,

@@ -1,4 +1,4 @@
-//! Streams the content of a volume out of a pod that has it, and into one, as an archive of `tar`. Nothing of it is kept here.
+//! Streams a volume's content out of or into a pod as a tar archive, without storing it locally.
 
 mod download;
 pub(crate) mod job;
@@ -26,7 +26,7 @@ done
 case $(tar --version 2>/dev/null) in *"GNU tar"*) set -- --sparse --format=gnu "$@" ;; esac
 exec tar cf - "$@""#;
 
-/// Fills a folder with what an archive has, in place of what is there.
+/// Replaces a folder's content with the archive on stdin.
 const FILL: &str = r#"cd "$1" || exit
 for it in * .[!.]* ..?*; do
 	[ "$it" = lost+found ] || rm -rf "./$it" || exit
@@ -100,9 +100,9 @@ pub(crate) async fn run(
 
 /// Where an archive comes from.
 enum Source {
-    /// One connection.
+    /// A process that uses a single connection.
     Process(Box<TarProcess>),
-    /// As many connections as it takes.
+    /// A job that reconnects as often as needed.
     Job(Box<Download>),
 }
 
@@ -122,9 +122,6 @@ pub struct VolumeDownload {
 
 impl VolumeDownload {
     /// Starts to archive a folder in a pod. `command` of the request is not used.
-    ///
-    /// # Errors
-    /// See [`CopyError`].
     #[allow(clippy::unused_async, reason = "the signature is released")]
     pub async fn begin(
         client: &kube::Client,
@@ -182,10 +179,8 @@ impl VolumeDownload {
         }
     }
 
-    /// Reads the next `length` bytes of the archive, or fewer at its end.
-    ///
-    /// # Errors
-    /// The program failed, or no data arrives within the request's timeout.
+    /// Reads the next `length` bytes of the archive, or fewer at its end. Fails if the remote command fails, or if no data arrives
+    /// within the request's timeout.
     pub async fn read(&mut self, length: usize) -> Result<Vec<u8>, CopyError> {
         let (mut bytes, mut chunk) = (std::mem::take(&mut self.pending), vec![0; CHUNK]);
         bytes.reserve(length + self.marker.len() + CHUNK);
@@ -218,10 +213,7 @@ impl VolumeDownload {
         Ok(bytes)
     }
 
-    /// Checks that the archive was complete.
-    ///
-    /// # Errors
-    /// The program failed, or the end of the archive was lost.
+    /// Checks that the remote command succeeded and that the archive was complete.
     pub async fn finish(mut self) -> Result<(), CopyError> {
         while !self.read(CHUNK).await?.is_empty() {}
         let process = match self.source {
@@ -252,10 +244,7 @@ fn new_marker() -> String {
 pub struct VolumeUpload(Upload);
 
 impl VolumeUpload {
-    /// Empties a folder in a pod, and begins to fill it. `command` of the request is not used.
-    ///
-    /// # Errors
-    /// See [`CopyError`].
+    /// Empties a folder in a pod and starts to fill it. Ignores `request.command`.
     #[allow(clippy::unused_async, reason = "the signature is released")]
     pub async fn begin(
         client: &kube::Client,
@@ -265,18 +254,14 @@ impl VolumeUpload {
         Ok(Self(Upload::new(client, request, FILL, &[folder])))
     }
 
-    /// Sends the next bytes of the archive. Returns false when the program has ended: [`finish`](Self::finish) tells why.
-    ///
-    /// # Errors
-    /// The pod accepts no data within the request's timeout.
+    /// Sends the next bytes of the archive. Returns `false` if the remote command has exited; [`finish`](Self::finish) then returns the
+    /// reason. Fails if the pod accepts no data within the request's timeout.
     pub async fn write(&mut self, bytes: &[u8]) -> Result<bool, CopyError> {
         self.0.write(bytes).await
     }
 
-    /// Ends the archive, and waits until all of it is written.
-    ///
-    /// # Errors
-    /// The program failed, for instance since the volume is full.
+    /// Ends the archive and waits until it is fully extracted. Fails if the remote command fails, for example because the volume is
+    /// full.
     pub async fn finish(self) -> Result<(), CopyError> {
         self.0.finish().await
     }
@@ -342,7 +327,7 @@ mod tests {
         assert!(save.wait().unwrap().success() && fill.wait().unwrap().success());
         let mut names: Vec<String> = std::fs::read_dir(at("to"))
             .unwrap()
-            .map(|it| it.unwrap().file_name().into_string().unwrap())
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
             .collect();
         names.sort();
         assert_eq!(names, ["-x", ".chain-seed", "deep", "link"]);

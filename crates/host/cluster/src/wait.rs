@@ -1,4 +1,4 @@
-//! Waits until one workload or pod is ready or gone: the act `wait` of the contract.
+//! Waits until a workload or pod is ready or deleted. Implements the `wait` act of the plugin contract.
 
 use std::time::Duration;
 
@@ -15,21 +15,21 @@ use super::scheduling::condition;
 use super::wakeup::Wakeup;
 use super::watch::list_events;
 
-/// The object that is waited for.
+/// The object to wait for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WaitTarget {
-    /// A `StatefulSet` by its name.
+    /// The `StatefulSet` with this name.
     StatefulSet(String),
-    /// A pod by its name.
+    /// The pod with this name.
     Pod(String),
 }
 
-/// The condition that is waited for.
+/// The condition to wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WaitCondition {
-    /// It is ready.
+    /// The object is ready.
     Ready,
-    /// It is not there any more.
+    /// The object no longer exists.
     Gone,
 }
 
@@ -41,25 +41,25 @@ pub enum WaitError {
         "cannot wait for {0}: expected {{\"object\": \"statefulset/NAME\" or \"pod/NAME\", \"condition\": \"ready\" or \"gone\"}}"
     )]
     Request(String),
-    /// It took too long.
+    /// The condition was not met in time.
     #[error("{what} is not {until} after {} s{}", after.as_secs_f32(), why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
     Timeout {
-        /// `statefulset/NAME`.
+        /// The object, such as `statefulset/NAME`.
         what: String,
-        /// `ready` or `gone`.
+        /// The condition: `ready` or `gone`.
         until: &'static str,
-        /// How long was waited.
+        /// How long the wait lasted.
         after: Duration,
-        /// Why it is not ready, if known.
+        /// Why the object is not ready, if known.
         why: Option<String>,
     },
-    /// The cluster could not be asked.
+    /// A request to the API server failed.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
 }
 
 impl WaitError {
-    /// The value of the contract's `failure.kind`.
+    /// Returns the plugin contract's `failure.kind` for this error.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Request(_) => "invalid",
@@ -70,10 +70,7 @@ impl WaitError {
     }
 }
 
-/// Reads the JSON of the contract's act: `{"object": "statefulset/NAME", "condition": "ready"}`.
-///
-/// # Errors
-/// [`WaitError::Request`].
+/// Parses the JSON of a `wait` act, such as `{"object": "statefulset/NAME", "condition": "ready"}`.
 pub fn parse_wait(request: &Value) -> Result<(WaitTarget, WaitCondition), WaitError> {
     let bad = || WaitError::Request(request.to_string());
     let text = |key: &str| request.get(key).and_then(Value::as_str).ok_or_else(bad);
@@ -90,10 +87,7 @@ pub fn parse_wait(request: &Value) -> Result<(WaitTarget, WaitCondition), WaitEr
     Ok((what, until))
 }
 
-/// Waits at most `timeout`.
-///
-/// # Errors
-/// It took too long, or the cluster refuses.
+/// Waits until an object meets a condition. Fails after `timeout`.
 pub async fn wait(
     connection: &Connection,
     namespace: &str,
@@ -139,7 +133,7 @@ pub async fn wait(
     }
 }
 
-/// Why a workload is not ready, as its pods and events show; `None` if they may not be read.
+/// Returns why a workload is not ready, based on its pods and events. Returns `None` if they cannot be read.
 async fn explain(connection: &Connection, namespace: &str, workload: &Value) -> Option<String> {
     let selector = workload
         .pointer("/spec/selector/matchLabels")?
@@ -190,7 +184,7 @@ fn is_pod(object: &Value) -> bool {
     object.get("kind").and_then(Value::as_str) == Some("Pod")
 }
 
-/// A pod that is being deleted is not ready, whatever its conditions still say.
+/// Checks whether a pod is ready. A terminating pod is never ready, regardless of its conditions.
 fn pod_is_ready(pod: &Value) -> WaitState {
     if pod.pointer("/metadata/deletionTimestamp").is_some() {
         return WaitState::NotMet(Some("it is being deleted".to_owned()));
@@ -202,10 +196,7 @@ fn pod_is_ready(pod: &Value) -> WaitState {
     WaitState::NotMet((!message.is_empty()).then(|| message.to_owned()))
 }
 
-/// The name of a ready pod of a workload, if it has one.
-///
-/// # Errors
-/// Permissions are missing, or the server does not answer.
+/// Returns the name of a ready pod of a workload, if there is one.
 pub async fn ready_pod(
     connection: &Connection,
     namespace: &str,

@@ -1,7 +1,7 @@
-//! Waits until the chain's workloads are ready, and reports why one is not.
+//! Waits until a chain's workloads are ready, and reports why a workload is not ready.
 //!
-//! One label-selected watch for `StatefulSets`, Deployments and pods per namespace, however many nodes the chain has;
-//! events are listed now and then, and only while something is not ready.
+//! Each namespace has one label-selected watch per kind (`StatefulSet`, Deployment and pod), regardless of the number of nodes. Events
+//! are listed periodically, and only while a workload is not ready.
 
 mod failed_container;
 
@@ -30,15 +30,15 @@ use chain_model::state::ObjectId;
 /// The readiness of one workload, for printing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Progress {
-    /// The workload.
+    /// The workload's ID.
     pub id: ObjectId,
-    /// Whether it is ready.
+    /// Whether the workload is ready.
     pub ready: bool,
-    /// Ready and wanted pods.
+    /// The number of ready pods.
     pub available: i64,
-    /// Ready and wanted pods.
+    /// The number of desired pods.
     pub wanted: i64,
-    /// Why it is not ready, in one line.
+    /// A one-line reason why the workload is not ready.
     pub why: Option<Reason>,
 }
 
@@ -48,7 +48,7 @@ const EVENT_INTERVAL: Duration = Duration::from_secs(2);
 /// Changes within this time are reported together.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The chain's objects as the watches have seen them.
+/// The chain's objects, as last seen by the watches.
 #[derive(Default)]
 struct WatchedObjects {
     workloads: BTreeMap<ObjectId, Value>,
@@ -59,21 +59,19 @@ struct WatchedObjects {
     expected: BTreeMap<[String; 3], ObjectId>,
     /// The workloads whose progress may have changed.
     changed: BTreeSet<ObjectId>,
-    /// Which watches have given their first full answer.
+    /// The watches that have completed their initial list.
     complete: BTreeSet<usize>,
-    /// Workloads that were there and are not any more.
+    /// The workloads that were deleted during the wait.
     deleted: BTreeSet<ObjectId>,
-    /// The names that a restarted watch has listed so far, by watch.
+    /// The names that each restarted watch has listed so far.
     relisted: BTreeMap<usize, BTreeSet<String>>,
 }
 
-/// Waits until all of `expected` (`StatefulSets` and Deployments of one cluster) are ready. `progress` is called with
-/// the workloads that changed, several at once if they changed together, and now and then with none while nothing
-/// changes.
+/// Waits until all `expected` workloads (`StatefulSet`s and Deployments of one cluster) are ready. Calls `progress` with each batch of
+/// changed workloads, and periodically with an empty slice while nothing changes.
 ///
-/// # Errors
-/// [`ClusterError::ManyNotReady`] after `timeout`, with the reason for each; [`ClusterError::DeletedWhileWaiting`] if one is deleted
-/// while it is waited for; [`ClusterError::ContainerFailed`] as soon as a container fails that is marked for that.
+/// Fails with [`ClusterError::ManyNotReady`] after `timeout`, and with [`ClusterError::DeletedWhileWaiting`] if a workload is deleted.
+/// Fails immediately with [`ClusterError::ContainerFailed`] if a container fails that is marked as not worth retrying.
 pub async fn wait_ready(
     connection: &Connection,
     chain: &str,
@@ -124,7 +122,7 @@ pub async fn wait_ready(
             failure = seen.handle_change(change).err();
         }
         if let Some(source) = failure {
-            // The watcher retries by itself; only a refusal is final.
+            // The watcher retries by itself. Only an authentication or authorization error is final.
             if let Some(error) = refusal(connection, &source) {
                 return Err(error);
             }
@@ -141,7 +139,7 @@ pub async fn wait_ready(
             }
             seen.changed.extend(expected.iter().cloned());
         }
-        // Changes come in bursts: so workloads are checked a few times a second, not at each change.
+        // Changes come in bursts, so workloads are checked a few times per second and not on each change.
         if (seen.complete.len() < wanted_watches || Instant::now() < next_report) && !late {
             continue;
         }
@@ -190,11 +188,8 @@ pub async fn wait_ready(
     }
 }
 
-/// The current readiness of workloads, by one list each of workloads, pods and events. For callers that poll by
-/// themselves and report why nothing changes.
-///
-/// # Errors
-/// Rights are missing, or the server does not answer.
+/// Returns the current readiness of workloads, using one list each of workloads, pods and events. Meant for callers that do their own
+/// polling and need to explain a delay.
 pub async fn current_progress(
     connection: &Connection,
     chain: &str,
@@ -236,7 +231,7 @@ pub async fn current_progress(
     Ok(expected.iter().map(|id| seen.progress(id)).collect())
 }
 
-/// The events of a namespace that can explain why `pods` are not ready. Empty if they may not be read, since they only explain.
+/// Lists the events of a namespace that can explain why `pods` are not ready. Ignores read errors, because events only add detail.
 pub(super) async fn list_events<'a>(
     connection: &Connection,
     namespace: &str,
@@ -260,7 +255,7 @@ pub(super) async fn list_events<'a>(
     events
 }
 
-/// A change that a watch saw.
+/// An event from one of the watches.
 struct Change {
     watch: usize,
     kind: ApiKind,
@@ -290,7 +285,7 @@ fn watch(
         .boxed()
 }
 
-/// The error of a watch that a retry will not solve.
+/// Converts a watch error that retries cannot fix. Returns `None` for other errors.
 fn refusal(connection: &Connection, error: &watcher::Error) -> Option<ClusterError> {
     let status = match error {
         watcher::Error::InitialListFailed(kube::Error::Api(status))
@@ -330,7 +325,7 @@ impl WatchedObjects {
         }
     }
 
-    /// Marks the expected workload that an object is, or belongs to, as changed, and returns it.
+    /// Finds the expected workload that is or owns `object`, marks it as changed, and returns it.
     fn mark_changed(&mut self, kind: &ApiKind, object: &Value) -> Option<ObjectId> {
         let (kind, name) = match kind.kind.as_str() {
             "Pod" => owner(object)?,
@@ -437,7 +432,7 @@ impl WatchedObjects {
             .collect()
     }
 
-    /// Fails if a container of the workload has failed that is marked to end the wait.
+    /// Fails if one of the workload's fail-fast containers has failed.
     async fn check_containers(
         &self,
         connection: &Connection,
@@ -451,7 +446,7 @@ impl WatchedObjects {
         if failed_container::find(workload, self.pods_named_after(id)).is_none() {
             return Ok(());
         }
-        // The watch of pods may lag behind that of workloads, and miss the pod that replaces the failed one.
+        // The pod watch may lag behind the workload watch, and miss the pod that replaces the failed pod.
         let query = ListQuery {
             labels: &format!("{CHAIN}={chain}"),
             ..ListQuery::default()

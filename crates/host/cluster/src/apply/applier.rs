@@ -1,4 +1,4 @@
-//! Applies the objects of a plan: one, or many concurrently.
+//! Applies the objects of a plan, individually or concurrently.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::request::ApplyMode;
 use crate::wakeup::Wakeup;
 use chain_model::state::ObjectId;
 
-/// A plan with the connection and the hooks that it is applied with.
+/// A plan, with the connection and the hooks that are used to apply it.
 pub(crate) struct Applier<'a, H> {
     pub connection: &'a Connection,
     pub plan: &'a ApplyPlan<'a>,
@@ -39,13 +39,13 @@ impl<'a, H> Applier<'a, H> {
 /// kubectl's annotation with the time of the last restart.
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
-/// Services applied at once. The server allocates their addresses one after the other, so more of them would only keep
-/// other objects waiting.
+/// The maximum number of Services that are applied concurrently. The API server allocates their addresses sequentially, so a higher
+/// limit would only delay other objects.
 const MAX_CONCURRENT_SERVICES: usize = 16;
 
 impl<H: Hooks> Applier<'_, H> {
-    /// Applies items concurrently. After an error of one object the others of the wave are still tried; after a fatal
-    /// one nothing new is started.
+    /// Applies items concurrently. If one object fails, the rest of the wave is still attempted. After a fatal error, no new requests
+    /// start.
     pub(super) async fn apply_all(
         &self,
         items: &[&Item<'_>],
@@ -79,8 +79,8 @@ impl<H: Hooks> Applier<'_, H> {
         }
     }
 
-    /// Applies Services. When a node port moves from one of them to another, the new owner is refused until the old one
-    /// has been changed: so refused ones are tried again as long as others succeed.
+    /// Applies Services. When a node port moves between Services, the API server rejects the new owner until the old owner is updated.
+    /// Rejected Services are therefore retried as long as other Services succeed.
     async fn apply_services(
         &self,
         mut items: Vec<&Item<'_>>,
@@ -144,7 +144,7 @@ impl<H: Hooks> Applier<'_, H> {
                 &item.id.name,
                 restart.as_ref().unwrap_or(item.object),
                 ApplyMode {
-                    // Somebody else may have restarted it last.
+                    // Another field manager may own the annotation from the last restart.
                     force: self.plan.options.force_conflicts || restart.is_some(),
                     restart: restart.is_some(),
                     dry_run,
@@ -155,7 +155,7 @@ impl<H: Hooks> Applier<'_, H> {
             .await
     }
 
-    /// What the server would store for an item that exists.
+    /// Returns the object that the API server would store for an existing item.
     pub async fn dry_run(&self, item: &Item<'_>) -> Result<Value, ClusterError> {
         self.patch(item, false, true).await
     }
@@ -189,8 +189,7 @@ impl<H: Hooks> Applier<'_, H> {
                 }
                 None => match self.patch(item, true, false).await {
                     Ok(_) => return Ok(Outcome::Created),
-                    // It exists, although the list by label did not show it: it belongs to somebody else, or was just
-                    // created.
+                    // The object exists although the list by label did not return it. It has another owner, or was just created.
                     Err(
                         error
                         @ (ClusterError::Conflict { .. } | ClusterError::FieldConflict { .. }),
@@ -253,7 +252,7 @@ impl<H: Hooks> Applier<'_, H> {
     }
 }
 
-/// The part of a workload for which its pods are replaced: the annotation that `kubectl rollout restart` sets.
+/// Returns the patch that restarts a workload's pods. It sets the same annotation as `kubectl rollout restart`.
 fn restart_of(item: &Item<'_>, time: &str) -> Value {
     json!({
         "apiVersion": item.kind.api_version(),
@@ -263,7 +262,7 @@ fn restart_of(item: &Item<'_>, time: &str) -> Value {
     })
 }
 
-/// Waits until an object that is being deleted is gone, or was replaced by one that is not being deleted.
+/// Waits until a terminating object has been deleted or replaced by a new object.
 pub(crate) async fn wait_gone(
     connection: &Connection,
     kind: &ApiKind,

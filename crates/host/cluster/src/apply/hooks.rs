@@ -1,4 +1,4 @@
-//! The callbacks of an apply: how its caller follows it, and decides in between.
+//! Callbacks through which the caller observes and controls an apply.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -9,24 +9,24 @@ use super::DownLimit;
 use crate::error::ClusterError;
 use chain_model::state::ObjectId;
 
-/// What happened to one object; `Display` is kubectl's word.
+/// What happened to an object. `Display` prints the same word as kubectl.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was not there.
+    /// The object did not exist and was created.
     Created,
-    /// It was changed.
+    /// The object was modified.
     Configured,
-    /// Its pods were replaced, and nothing else of it.
+    /// The workload's pods were replaced. Nothing else changed.
     Restarted,
     /// Nothing was written.
     Unchanged,
-    /// It is no longer wanted and was deleted.
+    /// The object is no longer needed and was deleted.
     Pruned,
-    /// The chain is being deleted, and it with it.
+    /// The object was deleted together with its chain.
     Deleted,
-    /// It is no longer wanted and was left: it is not (only) ours, or it holds data.
+    /// The object is no longer needed but was kept, because it has another owner or holds data.
     Kept,
-    /// It is missing or differs from Git. Only the tool that applies the chain may change it.
+    /// The object is missing or differs from Git. Only the GitOps tool may change it.
     OutOfSync,
 }
 
@@ -47,10 +47,10 @@ impl std::fmt::Display for Outcome {
 
 /// Callbacks of apply, prune and delete. All methods have a default.
 pub trait Hooks {
-    /// An object was handled. Called at once, in no fixed order within a wave.
+    /// Called as soon as an object has been handled. The order within a wave is unspecified.
     fn done(&self, _id: &ObjectId, _outcome: Outcome) {}
 
-    /// Something takes its time, e.g. an object that is being deleted, or a pod that is not ready.
+    /// Called during a long wait, such as for an object to be deleted or for a pod to become ready.
     fn waiting(&self, _id: &ObjectId, _why: &str) {}
 
     /// Whether this run still holds the operation lock. Called before each write, so it should cache its answer briefly.
@@ -71,8 +71,7 @@ pub trait Hooks {
         async {}
     }
 
-    /// Those of `members` of `group` that are to be updated after the others, such as the current leader. Their plugin
-    /// is asked each time.
+    /// Returns the `members` of `group` that should be updated last, such as the current leader. Each call queries their plugin.
     fn update_last(
         &self,
         _group: &str,
@@ -82,8 +81,8 @@ pub trait Hooks {
         async { Ok(BTreeSet::new()) }
     }
 
-    /// Limits that hold for some of `members` in place of their group's `max_unavailable`, as their plugins compute
-    /// them now. `down` are the members that are down.
+    /// Returns the limits that currently override the group's `max_unavailable` for some of `members`, as computed by their plugins.
+    /// `down` lists the members that are down.
     fn limits(
         &self,
         _group: &str,
@@ -94,13 +93,14 @@ pub trait Hooks {
         async { Ok(Vec::new()) }
     }
 
-    /// Whether the last call of [`Self::limits`] has found that this ready member takes no part. Such a member is updated first.
+    /// Returns whether the last call of [`Self::limits`] found that this member is ready but does not participate. Such a member is
+    /// updated first.
     fn is_broken(&self, _member: &ObjectId) -> bool {
         false
     }
 
-    /// Called before a running `member` of `group` is updated. From here on its health gate is pending, also for a
-    /// later run that finds it updated already.
+    /// Called before a running `member` of `group` is updated. From then on, the member's health check is pending, even for a later run
+    /// that finds the member already updated.
     fn before_update(
         &self,
         _group: &str,
@@ -109,7 +109,7 @@ pub trait Hooks {
         async { Ok(()) }
     }
 
-    /// Whether an interrupted run updated this member and did not see it pass its health gate.
+    /// Returns whether an interrupted run updated this member but did not see it pass its health check.
     fn is_gate_pending(&self, _member: &ObjectId) -> bool {
         false
     }
@@ -119,7 +119,7 @@ pub trait Hooks {
         async { false }
     }
 
-    /// The plugin's health gate, after `member` of `group` is ready again and before the next one is touched.
+    /// Runs the plugin's health check. Called after `member` of `group` is ready again, and before the next member is updated.
     fn gate(
         &self,
         _group: &str,

@@ -1,4 +1,4 @@
-//! The objects of a plan, each with its kind and its live object.
+//! Pairs each object of a plan with its kind and its live object.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use crate::object_api::{ApiKind, identify};
 use chain_model::state::ObjectId;
 use chain_process::parallel;
 
-/// One object of the plan, and the live one of the same name if there is one.
+/// An object of the plan, and the live object of the same name if it exists.
 pub(crate) struct Item<'a> {
     pub id: ObjectId,
     pub kind: ApiKind,

@@ -1,8 +1,8 @@
-//! Who owns an existing object that has the name of one in the plan, and whether the chain may take it over.
+//! Determines who owns an existing object whose name the plan uses, and whether the chain may take it over.
 //!
-//! `--adopt` takes over what no chain owns. A chain owns its objects as long as a head or a home reference of it
-//! exists. That includes a chain that was deleted without `--purge`: its keys and volumes are kept for `create` to
-//! revive it, which would fail if its objects served another chain.
+//! `--adopt` takes over objects that no chain owns. A chain owns its objects as long as its state `ConfigMap` or one of its reference
+//! `ConfigMap`s exists. This includes a chain that was deleted without `--purge`. `create` can recreate such a chain from its keys and
+//! volumes, which would fail if another chain had adopted its objects.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -20,21 +20,21 @@ use crate::{head_object, home_of, home_reference_object};
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::suggest;
 
-/// The chain that an object's labels name.
+/// The owner of an object, according to its labels.
 #[derive(Debug, Clone)]
 pub(super) enum Owner {
-    /// It has neither a head nor a home reference any more, or the object has no such label.
+    /// The object has no chain label, or its chain no longer has a state or reference `ConfigMap`.
     NoChain,
-    /// It exists, or was deleted and can be revived.
+    /// The chain exists, or was deleted and can be recreated.
     Chain {
-        /// Where its home is and whether it was deleted, for the error.
+        /// The chain's primary namespace and whether the chain was deleted, for the error message.
         description: String,
-        /// The command that frees the name, if no running chain would be harmed.
+        /// The command that frees the name. `None` if it would harm a running chain.
         remedy: Option<String>,
     },
 }
 
-/// Owners found so far, by namespace and UID: usually many objects of one chain are in the way at once.
+/// A cache of owners by namespace and UID. Conflicts usually involve many objects of the same chain.
 #[derive(Debug, Default)]
 pub(crate) struct Owners(Mutex<BTreeMap<(String, String), Owner>>);
 
@@ -60,8 +60,8 @@ impl Owners {
     }
 }
 
-/// Looks for the head or a home reference of a chain: in the namespace of its object, where one should be, then in all
-/// namespaces that may be listed, since somebody may have deleted that one.
+/// Looks for a chain's state or reference `ConfigMap` in the object's namespace. It may have been deleted there, so the search
+/// continues in all namespaces that the user may list.
 async fn find_owner(
     connection: &Connection,
     namespace: &str,
@@ -95,7 +95,7 @@ async fn find_owner(
     })
 }
 
-/// Describes the chain whose head or home reference was found in a namespace.
+/// Describes the chain whose state or reference `ConfigMap` was found in a namespace.
 async fn describe_owner(
     connection: &Connection,
     namespace: &str,
@@ -140,7 +140,7 @@ async fn describe_owner(
     };
     match home_of(&connection.in_namespace(namespace), &reference).await {
         Ok((home, head)) => of_head(&home.namespace, reference.home.context.as_deref(), &head),
-        // The home cannot be read from here; the home reference still tells where it is.
+        // The primary namespace cannot be read from here, but the reference `ConfigMap` still names it.
         Err(error) => Owner::Chain {
             description: format!("whose state is stored in {}", reference.home),
             remedy: matches!(error, ClusterError::HomeMissing { .. })
@@ -151,7 +151,7 @@ async fn describe_owner(
 }
 
 impl<H: Hooks> Applier<'_, H> {
-    /// Checks that an existing object may be changed: it is the chain's own, or no chain owns it and `--adopt` is set.
+    /// Checks that an existing object may be modified: either it belongs to this chain, or no chain owns it and `--adopt` is set.
     pub(super) async fn check_owner(
         &self,
         item: &Item<'_>,
@@ -203,7 +203,7 @@ impl<H: Hooks> Applier<'_, H> {
         })
     }
 
-    /// How to avoid this object name. Most object names begin with the chain's name.
+    /// Returns a hint on how to avoid a conflict over this object name. Most object names start with the chain's name.
     fn rename_hint(&self, object: &str) -> String {
         let stacks = &self.plan.options.name_taken;
         if object.starts_with(self.plan.chain) || stacks.is_empty() {

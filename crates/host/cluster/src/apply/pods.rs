@@ -1,7 +1,7 @@
-//! Tries pods of the plan's workloads by a server dry run, one of each shape.
+//! Validates the pods of the plan's workloads with a server dry run of one pod per shape.
 //!
-//! The server refuses a pod for pod security, for a quota on resources that its containers do not set, for a
-//! `LimitRange`, or for a missing priority class; and it fills in the defaults that a `LimitRange` gives.
+//! The API server may reject a pod because of Pod Security, a quota on resources that its containers do not set, a `LimitRange`, or a
+//! missing priority class. The dry run also fills in the defaults of a `LimitRange`.
 
 use std::collections::BTreeMap;
 
@@ -14,18 +14,18 @@ use crate::error::ClusterError;
 use crate::object_api::ApiKind;
 use chain_model::state::ObjectId;
 
-/// The server's answer for pods of one shape.
+/// The dry-run result for the pods of one shape.
 #[derive(Debug)]
 pub struct PodSample {
-    /// The workloads with such pods.
+    /// The workloads whose pods have this shape.
     pub workloads: Vec<ObjectId>,
     /// Whether one of these workloads has no pods yet.
     pub has_new_workload: bool,
-    /// The pod as it would be stored, or why it would be refused.
+    /// The pod as it would be stored, or the reason for its rejection.
     pub result: Result<Value, ClusterError>,
 }
 
-/// Whether a workload will have pods: one that is stopped has none.
+/// Returns whether an item is a workload that will have pods. A stopped workload has no pods.
 pub(super) fn starts_pods(item: &Item<'_>) -> bool {
     matches!(item.kind.kind.as_str(), "StatefulSet" | "Deployment")
         && item
@@ -35,14 +35,14 @@ pub(super) fn starts_pods(item: &Item<'_>) -> bool {
             != Some(0)
 }
 
-/// Whether applying a workload adds pods to the namespace: it is new, or was stopped. Pods that are replaced need no
-/// more quota than before.
+/// Returns whether applying a workload adds pods to the namespace, because the workload is new or was stopped. Replacing pods needs no
+/// additional quota.
 pub(super) fn adds_pods(item: &Item<'_>) -> bool {
     let replicas = |live: &Value| live.pointer("/spec/replicas").and_then(Value::as_u64);
     starts_pods(item) && item.live.is_none_or(|live| replicas(live) == Some(0))
 }
 
-/// Tries one pod of each shape. `workloads` has each workload with its shape.
+/// Creates one pod of each shape in a dry run. `workloads` pairs each workload with its shape.
 pub(super) async fn try_pods<'a>(
     connection: &Connection,
     workloads: Vec<(&'a Item<'a>, String)>,
@@ -52,7 +52,7 @@ pub(super) async fn try_pods<'a>(
     };
     let mut shapes: BTreeMap<(String, String), Vec<&Item<'_>>> = BTreeMap::new();
     for (item, mut shape) in workloads {
-        // A shape has no digits, but quotas and limits depend on the amounts.
+        // A shape omits digits, but quotas and limits depend on the resource amounts.
         for list in ["containers", "initContainers"] {
             shape.push_str(&amounts(item.object, list));
         }
@@ -73,15 +73,17 @@ pub(super) async fn try_pods<'a>(
     join_all(asked).await
 }
 
-/// The resources that the containers of a workload request, as text.
+/// Serializes the resources of a workload's containers.
 fn amounts(workload: &Value, list: &str) -> String {
     let containers = workload.pointer(&format!("/spec/template/spec/{list}"));
     let containers = containers.and_then(Value::as_array).into_iter().flatten();
-    let amounts: Vec<Option<&Value>> = containers.map(|it| it.get("resources")).collect();
+    let amounts: Vec<Option<&Value>> = containers
+        .map(|container| container.get("resources"))
+        .collect();
     serde_json::to_string(&amounts).unwrap_or_default()
 }
 
-/// A pod as the workload's controller would make it.
+/// Builds the pod that the workload's controller would create.
 fn pod_of(item: &Item<'_>) -> Option<Value> {
     let template = item.object.pointer("/spec/template")?;
     let mut metadata = template.get("metadata").cloned().unwrap_or(json!({}));
@@ -92,7 +94,7 @@ fn pod_of(item: &Item<'_>) -> Option<Value> {
             format!("{}-", item.id.name).into(),
         );
         metadata.insert("namespace".to_owned(), item.id.namespace.as_str().into());
-        // The service account may be new too, and a pod with an account that does not exist is refused.
+        // The service account may not exist yet, and the API server would then reject the pod.
         spec.remove("serviceAccountName");
         spec.remove("serviceAccount");
     }

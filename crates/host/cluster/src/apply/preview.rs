@@ -1,4 +1,4 @@
-//! Previews an apply by server dry runs; nothing is written.
+//! Previews an apply with server dry runs. Writes nothing.
 
 use std::collections::BTreeSet;
 
@@ -20,19 +20,18 @@ use chain_model::state::ObjectId;
 /// The preview of one object.
 #[derive(Debug)]
 pub struct Preview {
-    /// The object.
+    /// The object's ID.
     pub id: ObjectId,
-    /// The live object; `None` if there is none. Of a Secret only the metadata.
+    /// The live object, if it exists. For a Secret, only the metadata.
     pub live: Option<Value>,
-    /// As the server would store it, or why it would refuse.
+    /// The object as the API server would store it, or the reason for its rejection.
     pub result: Result<Value, ClusterError>,
 }
 
-/// Asks the server what applying would do, writing nothing; for `--dry-run=server`, `diff` and the plan's checks.
-/// Objects that would not change are asked for only with `all`.
+/// Applies the plan in a server dry run, for `--dry-run=server`, `diff` and the plan's checks. Unchanged objects are included only if
+/// `all` is set.
 ///
-/// # Errors
-/// The server does not answer. Errors of one object are in its [`Preview`].
+/// An error that concerns a single object is returned in its [`Preview`].
 pub async fn preview(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -54,8 +53,8 @@ pub async fn preview(
 }
 
 impl Preview {
-    /// What the server would do. Whenever an apply changes something, also in a dry run, the server updates the time of
-    /// our entry in `managedFields`. So a change shows even for a Secret, whose values are not read.
+    /// Returns the outcome that a real apply would have. Whenever an apply changes something, even in a dry run, the API server updates
+    /// the time of our `managedFields` entry. This reveals changes to a Secret without reading its values.
     pub fn outcome(&self, result: &Value) -> Outcome {
         let Some(live) = self.live.as_ref().filter(|live| !is_terminating(live)) else {
             return Outcome::Created;
@@ -76,10 +75,7 @@ impl Preview {
     }
 }
 
-/// The outcome for each object that applying would change, by server dry runs; nothing is written.
-///
-/// # Errors
-/// The server refuses an object, or does not answer.
+/// Returns the outcome of each object that an apply would change, using server dry runs. Fails if the API server rejects an object.
 pub async fn planned_outcomes(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -88,7 +84,7 @@ pub async fn planned_outcomes(
     for mut preview in preview(connection, plan, false).await? {
         let outcome = match std::mem::replace(&mut preview.result, Ok(Value::Null)) {
             Ok(result) => preview.outcome(&result),
-            // A node port that moves within the chain is free once its old Service has been changed.
+            // A node port that moves within the chain becomes free once its old Service is updated.
             Err(error) if error.is_about_node_ports() => match preview.live {
                 Some(_) => Outcome::Configured,
                 None => Outcome::Created,
@@ -104,10 +100,8 @@ pub async fn planned_outcomes(
     Ok(outcomes)
 }
 
-/// As [`planned_outcomes`], by comparing with the live objects alone: no object is sent. When in doubt it counts as changed.
-///
-/// # Errors
-/// An object belongs to somebody else, or the server does not answer.
+/// Like [`planned_outcomes`], but only compares with the live objects and sends no dry runs. In case of doubt, an object counts as
+/// changed. Fails if an object has another owner.
 pub async fn compared_outcomes(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -138,11 +132,11 @@ pub async fn compared_outcomes(
     Ok(outcomes)
 }
 
-/// The server's answers for a sample of the plan that stands for all of it.
+/// The dry-run results for a representative sample of the plan.
 #[derive(Debug)]
 pub struct Samples {
-    /// Existing objects that would change, and one new object of each shape: a server that accepts the objects of one node
-    /// accepts those of the others, which differ in numbers only. The same holds for files that change in place.
+    /// The existing objects that would change, and one new object of each shape. The objects of different nodes differ only in numbers,
+    /// so one sample covers all nodes. Files that change in place are sampled in the same way.
     pub objects: Vec<Preview>,
     /// One pod of each shape that the plan would start.
     pub pods: Vec<PodSample>,
@@ -152,11 +146,8 @@ pub struct Samples {
     pub new_workloads: BTreeSet<ObjectId>,
 }
 
-/// As [`preview`], for the plan's checks. The server accepts a workload even if it will refuse its pods, which then
-/// shows in events only: so pods are tried, too.
-///
-/// # Errors
-/// As [`preview`].
+/// Like [`preview`], but sends only a sample, for the plan's checks. The sample includes pods, because the API server accepts a
+/// workload even if it will reject the pods, and reports that only in events.
 pub async fn preview_samples(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -204,9 +195,6 @@ pub async fn preview_samples(
 }
 
 /// Sends one pod of each shape as a dry run, so that the server repeats its warnings about workloads that do not change.
-///
-/// # Errors
-/// As [`preview`].
 pub async fn request_warnings(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -223,8 +211,8 @@ pub async fn request_warnings(
     Ok(())
 }
 
-/// Whether a live object is a mutable `ConfigMap` that nobody but this chain has written. Nothing in it can be in the way of a
-/// change, and a node that is added may change one of every other node.
+/// Returns whether a live object is a mutable `ConfigMap` that only this chain has written. Updating such an object cannot conflict, so
+/// it needs no dry run. This matters because adding a node may change a `ConfigMap` of every other node.
 fn is_own_config_map(live: &Value, uid: &str) -> bool {
     live.get("kind").is_some_and(|kind| kind == "ConfigMap")
         && live.get("immutable").is_none()
@@ -232,7 +220,8 @@ fn is_own_config_map(live: &Value, uid: &str) -> bool {
         && is_ours_alone(live)
 }
 
-/// An object as text without what differs from node to node: digits (also hexadecimal ones), and the contents of files.
+/// Returns an object's shape: its text without the parts that differ between nodes, namely decimal and hexadecimal digits and file
+/// contents.
 fn shape(object: &Value) -> String {
     fn plain(value: &Value) -> Value {
         match value {
@@ -258,7 +247,7 @@ impl<H: Hooks> Applier<'_, H> {
         let mut live = item.live.cloned();
         let result = loop {
             match &live {
-                // It will be gone by then, and is created again.
+                // The apply waits for the deletion and then creates the object again.
                 Some(there) if is_terminating(there) => break Ok(item.object.clone()),
                 Some(there) => match self.check_owner(item, there).await {
                     Ok(())

@@ -1,4 +1,4 @@
-//! The order of objects: waves, each in parallel.
+//! Orders objects into waves. The objects of a wave are applied in parallel.
 
 use crate::object_api::ApiKind;
 
@@ -6,7 +6,7 @@ pub(super) const WAVE_COUNT: usize = 4;
 
 pub(super) const WORKLOAD_WAVE: usize = 2;
 
-/// The wave of a kind: what others need comes first.
+/// Returns the wave of a kind. Dependencies come before the objects that need them.
 pub(super) fn wave_of(kind: &ApiKind) -> usize {
     match (kind.group.as_str(), kind.kind.as_str()) {
         ("" | "rbac.authorization.k8s.io", "Role" | "ClusterRole") => 0,

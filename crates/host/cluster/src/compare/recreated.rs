@@ -59,7 +59,8 @@ pub fn is_copy_of(sent: &Value, live: &Value) -> bool {
     is_recreated(live) && covers(live, sent)
 }
 
-/// Returns the `managedFields` after we take over from Git or from the tool, or `None` if neither owns the object.
+/// Returns the `managedFields` after we take over from a GitOps tool or from the tool that recreated the object. Returns `None` if
+/// neither tool owns the object.
 pub(crate) fn taken_over(live: &Value, force: bool) -> Option<Vec<Value>> {
     if let Some(entries) = git_managers::taken_over(live) {
         return Some(entries);

@@ -1,4 +1,4 @@
-//! Fields that other managers own: how a conflict reads, and the ways out of it.
+//! Messages and hints for conflicts with other field managers.
 
 use std::fmt;
 

@@ -1,23 +1,23 @@
-//! What a user may not do, and the right that would allow it.
+//! Requests that RBAC denied, and the permission that each request needs.
 
-/// What the user may not do, and the Role that would allow it.
+/// A request that RBAC denied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Denial {
-    /// Kubernetes verb, e.g. `patch`.
+    /// The Kubernetes verb, such as `patch`.
     pub verb: String,
-    /// Resource in the plural, with its subresource if any, e.g. `pods/log`.
+    /// The plural resource name and any subresource, such as `pods/log`.
     pub resource: String,
-    /// API group, "" for core.
+    /// The API group, or "" for the core group.
     pub group: String,
-    /// Namespace, "" for cluster-scoped resources.
+    /// The namespace, or "" for a cluster-scoped resource.
     pub namespace: String,
-    /// What the server said.
+    /// The API server's message.
     pub message: String,
 }
 
 impl Denial {
-    /// Reads what the authorizer says, for requests of which nothing else is known: `User "u" cannot watch resource "pods" in
-    /// API group "" in the namespace "team"`.
+    /// Parses the authorizer's message, for cases where the request itself is unknown. Example:
+    /// `User "u" cannot watch resource "pods" in API group "" in the namespace "team"`.
     pub(crate) fn from_message(message: &str) -> Option<Self> {
         let (_, denied) = message.split_once(" cannot ")?;
         let (verb, _) = denied.split_once(" resource ")?;
@@ -34,7 +34,7 @@ impl Denial {
         })
     }
 
-    /// `statefulsets.apps`, or `secrets` in the core group.
+    /// Returns the resource qualified by its group, such as `statefulsets.apps`. Core resources have no suffix.
     pub(super) fn qualified(&self) -> String {
         if self.group.is_empty() {
             self.resource.clone()
@@ -43,7 +43,7 @@ impl Denial {
         }
     }
 
-    /// The right that is missing.
+    /// Returns the missing permission.
     pub(super) fn right(&self) -> crate::rights::Right {
         crate::rights::Right {
             verb: self.verb.clone(),
@@ -69,7 +69,7 @@ mod tests {
             &*denial.namespace,
         );
         assert_eq!(parts, ("watch", "pods", "", "team"));
-        // A policy of admission refuses with the same code, and no Role would help.
+        // Admission control uses the same status code, but a Role would not help.
         assert_eq!(Denial::from_message("exceeded quota: q"), None);
     }
 

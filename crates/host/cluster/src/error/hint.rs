@@ -1,11 +1,11 @@
-//! What to do next about an error.
+//! Hints that suggest the next step after an error.
 
 use super::ClusterError;
 use super::conflict::conflict_hint;
 use chain_process::suggestion::{Suggestion, suggest};
 
 impl ClusterError {
-    /// What to do next, if there is something that always helps. One or more lines without a full stop.
+    /// Returns the next step, if there is one that always applies. The hint has one or more lines and no final period.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::NoKubeconfig { .. } => {

@@ -1,4 +1,4 @@
-//! One HTTP exchange over one stream: HTTP/1.1, or HTTP/2 with prior knowledge (gRPC: a body and trailers).
+//! Sends one HTTP request over a stream, using HTTP/1.1 or HTTP/2 with prior knowledge. Supports trailers, for gRPC.
 
 use std::time::Duration;
 
@@ -15,45 +15,42 @@ use super::http2::Http2Sender;
 use super::tls::{self, TlsSettings};
 use super::{ForwardError, ForwardStream, PodPort};
 
-/// Body of an answer that is read at most, in bytes.
+/// The maximum size of a response body, in bytes.
 pub const LARGEST_ANSWER: usize = 16 * 1024 * 1024;
 
-/// A request, as the contract's record `http`.
+/// An HTTP request. Corresponds to the `http` record of the plugin contract.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpRequest {
-    /// HTTP/2 from the first byte, as gRPC servers want it; else HTTP/1.1.
+    /// Whether to use HTTP/2 with prior knowledge, as gRPC servers require, instead of HTTP/1.1.
     pub h2: bool,
-    /// With TLS.
+    /// The TLS settings, or `None` for plain HTTP.
     pub tls: Option<TlsSettings>,
-    /// `GET`, `POST`, ...
+    /// The method, such as `GET` or `POST`.
     pub method: String,
-    /// Path and query, beginning with `/`.
+    /// The path and query, starting with `/`.
     pub path: String,
-    /// Headers as they go out. `host` is added when it is missing.
+    /// The request headers. `host` is added if it is missing.
     pub headers: Vec<(String, String)>,
-    /// The body.
+    /// The request body.
     pub body: Vec<u8>,
-    /// The answer must be whole within this time.
+    /// The time limit for receiving the complete response.
     pub timeout: Duration,
 }
 
-/// An answer. Whatever its code is, it is no error here.
+/// An HTTP response. No status code is treated as an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpResponse {
-    /// HTTP status.
+    /// The status code.
     pub code: u16,
-    /// The body.
+    /// The response body.
     pub body: Vec<u8>,
-    /// Names in lower case, in the order of arrival; a name can stand there twice.
+    /// The headers in order of arrival, with lowercase names. A name can occur more than once.
     pub headers: Vec<(String, String)>,
-    /// What followed the body, e.g. `grpc-status`.
+    /// The trailers, such as `grpc-status`.
     pub trailers: Vec<(String, String)>,
 }
 
-/// Sends a request to a port of a pod, over a connection of its own. For HTTP/2 see [`super::ConnectionPool`].
-///
-/// # Errors
-/// See [`ForwardError`].
+/// Sends a request to a pod port over a new connection. To reuse HTTP/2 connections, use [`super::ConnectionPool`].
 pub async fn request(
     client: &kube::Client,
     to: &PodPort,
@@ -70,8 +67,8 @@ pub async fn request(
     with_timeout(request.timeout, Box::pin(exchange)).await
 }
 
-/// Replaces the error of a stream by the kubelet's message if there is one. A port without a listener just closes the
-/// stream; the reason comes on another channel, perhaps a little later.
+/// Replaces a stream error with the kubelet's message, if one arrives. A port without a listener only closes the stream. The reason
+/// arrives on a separate channel, sometimes slightly later.
 pub(super) async fn explain_error(
     error: ForwardError,
     to: &PodPort,
@@ -92,10 +89,7 @@ pub(super) async fn explain_error(
     }
 }
 
-/// Sends a request over any stream.
-///
-/// # Errors
-/// See [`ForwardError`].
+/// Sends a request over an existing stream.
 pub async fn request_over<S>(stream: S, request: &HttpRequest) -> Result<HttpResponse, ForwardError>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -143,7 +137,7 @@ where
     }
 }
 
-/// The task that moves the bytes of a connection; ends with the exchange, however that ends.
+/// The task that drives a connection. It is aborted on drop, so it never outlives the exchange.
 struct Driver(tokio::task::JoinHandle<()>);
 
 impl Drop for Driver {
@@ -163,7 +157,7 @@ pub(super) fn build_request(request: &HttpRequest) -> Result<Request<Full<Bytes>
         .any(|(name, _)| name.eq_ignore_ascii_case("host"));
     let mut builder = Request::builder().method(request.method.as_str());
     if request.h2 {
-        // HTTP/2 takes scheme and authority from the URI.
+        // HTTP/2 takes the scheme and authority from the URI.
         let scheme = if request.tls.is_some() {
             "https"
         } else {
@@ -241,7 +235,7 @@ mod tests {
         }
     }
 
-    /// A server that answers with these bytes and closes; returns what it was asked.
+    /// Sends `request` to a server that writes `answer` and closes. Returns the result and the request that the server received.
     async fn ask(
         request: HttpRequest,
         answer: &[u8],
@@ -320,7 +314,7 @@ mod tests {
         );
     }
 
-    /// gRPC over HTTP/2: a body, then trailers.
+    /// A gRPC response has a body followed by trailers.
     #[tokio::test]
     async fn http2_brings_trailers() {
         let (ours, theirs) = tokio::io::duplex(64 * 1024);

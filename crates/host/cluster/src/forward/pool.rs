@@ -1,5 +1,5 @@
-//! A pool of HTTP/2 connections to pods. An operation asks the same services many times, and each new connection costs
-//! a handshake with the API server, one with the kubelet and one with the service.
+//! A pool of HTTP/2 connections to pods. An operation calls the same services many times, and each new connection needs three
+//! handshakes: with the API server, the kubelet and the service.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,27 +20,23 @@ type PoolKey = (PodPort, Option<TlsSettings>);
 #[derive(Clone)]
 struct PooledConnection {
     sender: Http2Sender,
-    /// The kubelet's message about the port, see [`ForwardStream::take_kubelet_error`].
+    /// The kubelet's error message. See [`ForwardStream::take_kubelet_error`].
     kubelet_error: Option<Shared<BoxFuture<'static, Option<String>>>>,
 }
 
-/// One connection. The first request that needs it opens it while the others wait.
+/// Holds one connection. The first request opens the connection while other requests wait.
 type Slot = Arc<tokio::sync::Mutex<Option<PooledConnection>>>;
 
-/// Connections into the pods of one cluster. A clone shares them; they end with the last clone.
+/// A pool of connections to the pods of one cluster. Clones share the connections, which close when the last clone is dropped.
 #[derive(Clone, Default)]
 pub struct ConnectionPool {
     slots: Arc<Mutex<HashMap<PoolKey, Slot>>>,
 }
 
 impl ConnectionPool {
-    /// Sends a request to a port of a pod: over HTTP/2 on the connection of an earlier request, if that is still open.
+    /// Sends a request to a pod port. An HTTP/2 request reuses an open connection if possible.
     ///
-    /// No request is sent twice: one is repeated on a new connection only if the old one had ended before it took the
-    /// request.
-    ///
-    /// # Errors
-    /// See [`ForwardError`].
+    /// A request is never sent twice. It is retried on a new connection only if the old connection closed before accepting it.
     pub async fn request(
         &self,
         client: &kube::Client,
@@ -64,7 +60,7 @@ impl ConnectionPool {
         self.request_with(to, wanted, dial).await
     }
 
-    /// [`ConnectionPool::request`] with a function that opens a connection.
+    /// Like [`ConnectionPool::request`], but opens connections with `dial`.
     async fn request_with<D, F>(
         &self,
         to: &PodPort,
@@ -88,7 +84,7 @@ impl ConnectionPool {
                     Ok(response) => read_response(response).await,
                     Err(mut refused) => {
                         if was_open && refused.take_message().is_some() {
-                            // The kept connection had ended in the meantime.
+                            // The pooled connection has closed since its last use.
                             discard(&slot);
                             continue;
                         }
@@ -109,7 +105,7 @@ impl ConnectionPool {
     }
 }
 
-/// The connection of a slot, and whether it was open before.
+/// Returns the slot's connection, opening it if necessary, and whether it was reused.
 async fn open_or_reuse<D, F>(
     slot: &Slot,
     dial: &D,
@@ -129,15 +125,15 @@ where
     Ok((connection, false))
 }
 
-/// Makes the next request open a new connection; requests under way keep theirs. If the lock is held, somebody is
-/// opening a new one already.
+/// Makes the next request open a new connection. Requests in flight keep the old connection. If the lock is held, another task is
+/// already reconnecting.
 fn discard(slot: &Slot) {
     if let Ok(mut kept) = slot.try_lock() {
         kept.take();
     }
 }
 
-/// Begins HTTP/2 over a stream; the connection ends with the last sender.
+/// Performs the HTTP/2 handshake on a stream. The connection closes when the last sender is dropped.
 async fn handshake<S>(
     stream: S,
     settings: Option<&TlsSettings>,
@@ -161,17 +157,17 @@ mod tests {
 
     use super::*;
 
-    /// What a server does with the requests of one connection.
+    /// How the test server handles the requests of one connection.
     #[derive(Clone, Copy)]
     enum Server {
         Answers,
-        /// Ends the connection after this many answers.
+        /// Closes the connection after this many responses.
         EndsAfter(usize),
-        /// Takes a request, and ends without an answer.
+        /// Accepts a request and closes the connection without responding.
         Breaks,
     }
 
-    /// A port behind which connection after connection is served; counts connections and requests.
+    /// A fake port that serves each connection with the next entry of `servers`, and counts connections and requests.
     struct Port {
         kept: ConnectionPool,
         servers: Vec<Server>,
@@ -232,7 +228,7 @@ mod tests {
                 let (ours, theirs) = tokio::io::duplex(64 * 1024);
                 let server = *self.servers.get(number).unwrap();
                 tokio::spawn(serve(theirs, server, Arc::clone(&self.asked)));
-                // The kept key is what is tried here, so the stream is plain whoever asks.
+                // These tests cover the pool key, so the stream is unencrypted regardless of the TLS settings.
                 let sender = handshake(ours, None).await?;
                 let said: BoxFuture<'static, Option<String>> = Box::pin(async { None });
                 let kubelet_error = Some(said.shared());
@@ -260,7 +256,10 @@ mod tests {
     async fn requests_share_a_connection_also_at_once() {
         let port = Port::new(&[Server::Answers]);
         let all = futures::future::join_all((0..5).map(|_| port.ask())).await;
-        assert!(all.iter().all(|it| it.as_ref().unwrap().body == b"ok"));
+        assert!(
+            all.iter()
+                .all(|response| response.as_ref().unwrap().body == b"ok")
+        );
         port.ask().await.unwrap();
         assert_eq!(port.counted(), (1, 6));
     }
@@ -282,7 +281,7 @@ mod tests {
             assert_eq!(port.counted(), (asked, asked));
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        // What was taken and not answered may have been done: the caller decides.
+        // An accepted request may have taken effect without a response, so the caller decides whether to retry.
         let port = Port::new(&[Server::Breaks, Server::Answers]);
         assert_eq!(port.ask().await.unwrap_err().kind(), "broken");
         assert_eq!(port.counted(), (1, 1));

@@ -1,4 +1,5 @@
-//! TLS to a service in a pod: roots, name and client identity as the plugin names them, never those of this machine.
+//! TLS connections to services in pods. The plugin supplies the root certificates, server name and client identity. The system's trust
+//! store is never used.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use super::ForwardError;
 pub use chain_model::tls::{Identity, TlsSettings};
 
-/// Shakes hands over `stream`.
+/// Performs the TLS handshake on `stream`.
 pub(super) async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     settings: &TlsSettings,
@@ -47,7 +48,7 @@ fn config(settings: &TlsSettings) -> Result<ClientConfig, ForwardError> {
         return Ok(builder.with_no_client_auth());
     };
     let chain = certificates(&identity.certificates, "identity")?;
-    // The reader's error could quote what it read, so it is not passed on.
+    // Discard the parser's error, because it could quote the key.
     let key = PrivateKeyDer::from_pem_slice(&identity.key)
         .map_err(|_| unusable("identity", "invalid private key: expected PEM"))?;
     builder
@@ -96,7 +97,7 @@ mod tests {
         );
     }
 
-    /// A server that demands a client certificate, and answers one request over HTTP/1.1.
+    /// Serves one HTTP/1.1 request over TLS. The tests configure it to require a client certificate.
     async fn serve(
         stream: tokio::io::DuplexStream,
         config: tokio_rustls::rustls::ServerConfig,

@@ -10,9 +10,6 @@ use serde_saphyr::DuplicateKeyPolicy;
 use chain_model::spec::text::decode_unicode;
 
 /// Reads the file at `path`. Relative paths in it are resolved against its directory.
-///
-/// # Errors
-/// The file cannot be read, or is not a kubeconfig.
 pub fn read_kubeconfig_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let unreadable = |source| KubeconfigError::ReadConfig(source, path.to_owned());
     let Ok(Ok(text)) = decode_unicode(std::fs::read(path).map_err(unreadable)?) else {

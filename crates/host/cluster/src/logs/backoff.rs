@@ -1,24 +1,24 @@
-//! How long to wait before the next attempt, and when to give up.
+//! Retry delays and limits for reading logs.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The timeouts and pauses of reading a log. Tests shorten them.
+/// The timeouts and delays for reading a log. Tests shorten them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogTiming {
-    /// Wait after a first failure; doubles with each further one.
+    /// The delay after the first failure. It doubles with each consecutive failure.
     pub first: Duration,
-    /// The longest wait between two attempts.
+    /// The maximum delay between two attempts.
     pub longest: Duration,
-    /// Failures in a row for this long end the log with an error.
+    /// If failures continue for this long, the log ends with an error.
     pub give_up: Duration,
-    /// Pause between two polls of a pod that has no running container.
+    /// The interval for polling a pod that has no running container.
     pub poll_interval: Duration,
-    /// A followed log without a line for this long is connected again: a laptop that was asleep does not notice that
-    /// its connection is dead.
+    /// A followed log reconnects after this long without a line. After a laptop has slept, for example, a dead connection would
+    /// otherwise go unnoticed.
     pub silence: Duration,
-    /// The server must begin to answer within this time.
+    /// The time limit for the server to start its response.
     pub answer: Duration,
 }
 
@@ -35,7 +35,7 @@ impl Default for LogTiming {
     }
 }
 
-/// Failures in a row.
+/// Tracks consecutive failures.
 #[derive(Debug)]
 pub(super) struct Backoff {
     timing: LogTiming,
@@ -52,19 +52,19 @@ impl Backoff {
         }
     }
 
-    /// Something was read: starts to count failures from zero.
+    /// Resets the failure count after a successful read.
     pub fn clear(&mut self) {
         self.failures = 0;
         self.since = None;
     }
 
-    /// How many failures there were in a row.
+    /// Returns the number of consecutive failures.
     pub fn failures(&self) -> u32 {
         self.failures
     }
 
-    /// Counts a failure. Returns the time to wait, or as an error how long the failures have lasted when it is time to
-    /// give up.
+    /// Records a failure and returns the delay before the next attempt. When it is time to give up, returns `Err` with how long the
+    /// failures have lasted.
     pub fn next(&mut self) -> Result<Duration, Duration> {
         let since = *self.since.get_or_insert_with(Instant::now);
         if since.elapsed() >= self.timing.give_up {

@@ -6,20 +6,19 @@ use super::{
     LogError, LogEvent, LogOptions, LogTarget, Since, StartReport, stream_from, timing_for,
 };
 
-/// Bytes of a log.
+/// The collected part of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Collected {
     /// Whole lines, each with its newline. Timestamps are included only on request.
     pub bytes: Vec<u8>,
-    /// Older lines than these were left out to keep to the limit.
+    /// Whether older lines were dropped to stay within the limit.
     pub truncated: bool,
 }
 
-/// Reads the log of a container from `since_ms` (milliseconds since 1970; 0 is its beginning) to now. At most `limit`
-/// bytes: the newest lines that fit, since a plugin that looks for an event looks for the last one.
+/// Reads a container's log from `since_ms` (milliseconds since the Unix epoch; 0 reads all of it). Keeps the newest lines that fit in
+/// `limit` bytes, because plugins look for the latest occurrence of an event.
 ///
-/// # Errors
-/// There is no such pod or container, it has not started, or the server refuses.
+/// Fails if the pod or container does not exist, or the container has not started.
 pub async fn collect(
     client: &kube::Client,
     target: LogTarget,
@@ -36,9 +35,6 @@ pub async fn collect(
 }
 
 /// Reads a log with the given options, and keeps the newest lines that fit in `limit` bytes.
-///
-/// # Errors
-/// As [`collect`].
 pub async fn collect_newest(
     client: &kube::Client,
     target: LogTarget,
@@ -58,7 +54,7 @@ pub async fn collect_newest(
     let mut kept = NewestLines::new(limit);
     while let Some((_, event)) = events.next().await {
         match event {
-            // The server cuts to whole seconds.
+            // The server truncates `sinceTime` to whole seconds, so drop the earlier lines here.
             LogEvent::Line(line) if line.stamp < since && line.stamp.is_some() => {}
             LogEvent::Line(line) => match line.stamp.filter(|_| options.timestamps) {
                 Some(time) => kept.push(&[format!("{time:.3} ").as_bytes(), line.text()].concat()),
@@ -72,7 +68,7 @@ pub async fn collect_newest(
     Ok(kept.finish())
 }
 
-/// The newest lines within a number of bytes.
+/// A buffer that keeps the newest lines within a byte limit.
 struct NewestLines {
     lines: std::collections::VecDeque<Vec<u8>>,
     size: usize,

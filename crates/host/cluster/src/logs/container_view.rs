@@ -1,19 +1,18 @@
-//! The state of one container in the status of its pod: which run of it the server would show the log of, and whether
-//! that run has ended.
+//! Reads a container's state from its pod's status: which run the log endpoint serves, and whether that run has ended.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 
-/// One container, as its pod's status showed it at one time.
+/// A snapshot of one container's status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ContainerView {
-    /// The container's run whose log the server shows; none before it started.
+    /// The run whose log the server returns. `None` if the container has not started.
     pub run: Option<Run>,
-    /// The pod, as long as there is no run.
+    /// The pod object. Set only while the container has not started.
     pub unstarted_pod: serde_json::Value,
     /// The `StatefulSet` that will replace the pod.
     pub owner: Option<String>,
-    /// The pod has ended and will not start a container again.
+    /// Whether the pod has terminated and will not restart its containers.
     pub finished: bool,
     /// The pod's Kubernetes node, if its kubelet has stopped reporting.
     pub silent_host: Option<String>,
@@ -21,35 +20,35 @@ pub(super) struct ContainerView {
     pub containers: Vec<String>,
 }
 
-/// One run of a container: from its start to its end.
+/// One run of a container, from start to exit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Run {
     pod_uid: String,
     restarts: i32,
     id: String,
     previous_id: String,
-    /// When it started.
+    /// The start time.
     pub started: Option<Timestamp>,
-    /// How it ended, when it has.
+    /// How the run ended. `None` while it is running.
     pub ended: Option<String>,
-    /// How the run before it ended.
+    /// How the previous run ended.
     pub previous_ended: Option<String>,
 }
 
 impl Run {
-    /// Whether both are the same run.
+    /// Returns whether both values describe the same run.
     pub fn is_same(&self, other: &Self) -> bool {
         self.is_same_pod(other)
             && self.restarts == other.restarts
             && (self.id == other.id || self.id.is_empty() || other.id.is_empty())
     }
 
-    /// Whether both are in the same pod, so that their timestamps can be compared.
+    /// Returns whether both runs belong to the same pod, so that their timestamps are comparable.
     pub fn is_same_pod(&self, other: &Self) -> bool {
         self.pod_uid == other.pod_uid
     }
 
-    /// True when `previous` of this run shows the log of `before`.
+    /// Returns whether this run directly follows `before`, so that the `previous` log is the log of `before`.
     pub fn is_next_after(&self, before: &Self) -> bool {
         self.is_same_pod(before)
             && self.restarts == before.restarts + 1
@@ -58,19 +57,19 @@ impl Run {
                 || before.id.is_empty())
     }
 
-    /// True when the container ran before in this pod, so that `previous` may show something.
+    /// Returns whether the container has run before in this pod, so that a `previous` log may exist.
     pub fn has_previous(&self) -> bool {
         self.restarts > 0
     }
 
-    /// Restarts between `before` and this run, at least 1.
+    /// Returns the number of restarts between `before` and this run, which is at least 1.
     pub fn restarts_since(&self, before: &Self) -> i32 {
         (self.restarts - before.restarts).max(1)
     }
 }
 
 impl ContainerView {
-    /// Reads a pod; none when it has no container of that name.
+    /// Reads the state of `container` from a pod. `run` is `None` if the pod has no such container.
     pub fn of(pod: &Pod, container: &str) -> Self {
         let status = pod.status.as_ref();
         let statuses = [
@@ -159,7 +158,7 @@ fn run_of(uid: &str, status: &ContainerStatus) -> Option<Run> {
             ..run
         });
     }
-    // Between two runs (CrashLoopBackOff) the server shows the one that ended.
+    // Between runs (`CrashLoopBackOff`), the server returns the log of the run that has ended.
     last.map(|last| Run {
         id: previous_id(Some(last)),
         previous_id: String::new(),

@@ -1,15 +1,15 @@
-//! Errors of reading logs.
+//! Errors from reading logs.
 
 use std::time::Duration;
 
 use crate::error::ClientError;
 use chain_process::suggestion::suggest;
 
-/// An error of one log, or of finding it.
+/// An error while finding or reading a log.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum LogError {
-    /// The pod is not there.
+    /// The pod does not exist.
     #[error("pod {namespace}/{pod} not found; to check the nodes, run `{}`", suggest!("status"))]
     NoPod { namespace: String, pod: String },
     /// The pod has no such container.
@@ -19,45 +19,45 @@ pub enum LogError {
         container: String,
         known: Vec<String>,
     },
-    /// The server refused.
+    /// The API server refused the request.
     #[error("cannot read the log of {target}: {reason}")]
     Refused {
-        /// `node0/consensus`.
+        /// The target's name, such as `node0/consensus`.
         target: String,
         /// The server's message, or why the request failed.
         reason: ClientError,
     },
-    /// The server could not be asked, or the connection broke, again and again.
+    /// The connection failed repeatedly, and the retries timed out.
     #[error("lost the log stream of {target} and could not reconnect within {} s", after.as_secs())]
     Lost {
-        /// `node0/consensus`.
+        /// The target's name, such as `node0/consensus`.
         target: String,
-        /// How long it was tried.
+        /// How long the retries lasted.
         after: Duration,
         #[source]
         source: ClientError,
     },
-    /// The pod went away, or its container restarted, in the middle of a log that is not followed.
+    /// The pod was deleted or its container restarted while its log was being read without `follow`.
     #[error(
         "the container of {target} was restarted or replaced while its log was being read; run the same command again"
     )]
     Replaced {
-        /// `node0/consensus`.
+        /// The target's name, such as `node0/consensus`.
         target: String,
     },
-    /// More logs at once than the user allows.
+    /// The number of concurrent logs exceeds `--max-log-requests`.
     #[error(
         "cannot read {wanted} logs at once (the limit is {allowed}); select fewer nodes, or pass --max-log-requests={wanted}"
     )]
     TooMany {
-        /// How many there would be.
+        /// The number of logs requested.
         wanted: usize,
-        /// How many may be.
+        /// The maximum number of concurrent logs.
         allowed: usize,
     },
 }
 
-/// Whether a retry may help: there was no connection, or the server was busy or failing.
+/// Returns whether a retry may help, because the connection failed or the server was overloaded or failing.
 pub(super) fn is_transient(error: &kube::Error) -> bool {
     match error {
         kube::Error::Api(status) => matches!(status.code, 408 | 429 | 500..=599),

@@ -1,7 +1,7 @@
-//! An API server on loopback that knows one pod and its logs, and breaks connections where it is told to.
+//! A fake API server on loopback that serves one pod and its logs, and breaks connections on request.
 //!
-//! It keeps what the real one does: `sinceTime` is cut to whole seconds, the log of a replaced pod is gone, `previous`
-//! shows the run before, a follow ends when its container does.
+//! Like a real server, it truncates `sinceTime` to whole seconds, loses the log of a replaced pod, serves the prior run for `previous`,
+//! and ends a followed log when the container exits.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -20,28 +20,28 @@ pub struct FakeRun {
     pub ended: bool,
 }
 
-/// What the server knows.
+/// The fake server's state.
 #[derive(Debug, Default)]
 pub struct ServerState {
-    /// UID of the pod, while there is one.
+    /// The pod's UID, or `None` if the pod does not exist.
     pub pod: Option<String>,
     pub runs: Vec<FakeRun>,
-    /// Runs whose log `previous` still shows.
+    /// Whether the `previous` log is still available.
     pub keeps_previous: bool,
     pub has_set: bool,
-    /// The main container has not started, and the log is that of a failed init container.
+    /// Whether an init container has failed. The main container has then not started, and the init container's log is served.
     pub init_fails: bool,
-    /// For each coming log connection: after how many bytes it breaks.
+    /// For each upcoming log connection, the number of bytes after which it breaks.
     pub cuts: VecDeque<Option<usize>>,
-    /// Status codes with which coming log requests are refused; none lets one pass.
+    /// For each upcoming log request, the status code to reject it with. `None` accepts the request.
     pub refusals: VecDeque<Option<u16>>,
-    /// The API server does not know of the last restart yet.
+    /// Whether the pod's status omits the latest restart.
     pub status_lags: bool,
-    /// Queries of the log requests.
+    /// The query strings of the log requests received.
     pub asked: Vec<String>,
 }
 
-/// The server; ends with the test's runtime.
+/// The fake server. It stops with the test's runtime.
 #[derive(Clone)]
 pub struct FakeServer {
     pub server_state: Arc<Mutex<ServerState>>,
@@ -49,7 +49,7 @@ pub struct FakeServer {
 }
 
 impl FakeServer {
-    /// With one pod whose container runs for the first time.
+    /// Starts a server with one pod whose container is in its first run.
     pub async fn start() -> Self {
         let server_state = ServerState {
             pod: Some("uid-1".into()),
@@ -104,12 +104,12 @@ impl FakeServer {
         });
     }
 
-    /// The container ends.
+    /// Terminates the container.
     pub fn end_run(&self) {
         self.with(|server_state| server_state.runs.last_mut().unwrap().ended = true);
     }
 
-    /// The container starts again in the same pod.
+    /// Restarts the container in the same pod.
     pub fn restart(&self) {
         self.with(|server_state| {
             let last = server_state.runs.last_mut().unwrap();
@@ -123,7 +123,7 @@ impl FakeServer {
         });
     }
 
-    /// The pod goes, with its logs.
+    /// Deletes the pod and its logs.
     pub fn delete_pod(&self) {
         self.with(|server_state| {
             server_state.pod = None;
@@ -131,7 +131,7 @@ impl FakeServer {
         });
     }
 
-    /// A new pod comes.
+    /// Creates a new pod with an empty log.
     pub fn new_pod(&self, uid: &str) {
         self.with(|server_state| {
             server_state.pod = Some(uid.into());
@@ -143,12 +143,12 @@ impl FakeServer {
         });
     }
 
-    /// The coming log connections break after so many bytes each.
+    /// Makes each upcoming log connection break after the given number of bytes.
     pub fn cut(&self, after: impl IntoIterator<Item = usize>) {
         self.with(|server_state| server_state.cuts.extend(after.into_iter().map(Some)));
     }
 
-    /// Lets `pass` more log requests through and refuses all others, until [`FakeServer::release`].
+    /// Accepts `pass` more log requests, then rejects all requests until [`FakeServer::release`] is called.
     pub fn hold_after(&self, pass: usize) {
         self.with(|server_state| {
             server_state.refusals = std::iter::repeat_n(None, pass)
@@ -308,7 +308,7 @@ impl FakeServer {
             let out = shown.concat();
             let out = &out[..out.len().min(left)];
             left -= out.len();
-            // In small pieces, so that lines are torn at the reader.
+            // Write small chunks, so that the reader receives partial lines.
             for piece in out.chunks(11) {
                 stream
                     .write_all(format!("{:x}\r\n", piece.len()).as_bytes())
@@ -327,7 +327,7 @@ impl FakeServer {
     }
 }
 
-/// The lines from a time on.
+/// Returns the lines at or after `since`.
 fn select(bytes: &[u8], since: Option<Timestamp>) -> Vec<Vec<u8>> {
     let lines = bytes.split_inclusive(|byte| *byte == b'\n');
     let new = |line: &&[u8]| {

@@ -1,17 +1,17 @@
-//! Follows a log over broken connections, restarts of the container and replacement of the pod. Lines are never
-//! repeated; where lines may be missing, a gap is reported.
+//! Follows a log across broken connections, container restarts and pod replacements. Never repeats a line, and reports a gap where
+//! lines may be missing.
 
 use super::container_view::{ContainerView, Run};
 use super::line::{Lines, Read};
 use super::tail::{ConnectionEnd, StopReason, Tail, TailResult};
 
-/// Attempts to read the rest of the log of a container that was restarted.
+/// The number of attempts to read the rest of a restarted container's previous log.
 const ATTEMPTS_AT_PREVIOUS: u32 = 3;
 
 impl Tail {
-    /// Follows until the workload is gone, the limit is reached, or nobody listens.
+    /// Follows the log until the workload is deleted, the byte limit is reached or the receiver is dropped.
     pub(super) async fn follow(&mut self) -> TailResult {
-        // True when the run that was followed has ended and its log was read to the end.
+        // Whether the followed run has ended and its log has been read completely.
         let mut drained = false;
         let mut owner = self.target.pod.strip_suffix("-0").map(str::to_owned);
         loop {
@@ -58,8 +58,8 @@ impl Tail {
             let parameters = self.parameters(since, true, false);
             let log = match self.open(&parameters).await {
                 Ok(log) => log,
-                // 400: the container has not started yet, or has ended again; 404: the same for the pod. Reading the
-                // pod again shows which.
+                // 400 means that the container has not started or has exited again, and 404 that the pod is missing. The next iteration
+                // reads the pod to find out more.
                 Err(kube::Error::Api(status)) if matches!(status.code, 400 | 404) => {
                     self.pause(self.timing.poll_interval).await?;
                     continue;
@@ -81,7 +81,7 @@ impl Tail {
                                 .await?;
                         }
                     } else {
-                        // Not a fault yet: the pod's status may not have caught up with the end of the container.
+                        // Not an error yet: the pod's status may not show the container's exit so far.
                         let wait = self.backoff.next().unwrap_or(self.timing.longest);
                         self.pause(wait).await?;
                     }
@@ -95,7 +95,7 @@ impl Tail {
         }
     }
 
-    /// For `--tail=0`: all lines that exist now count as read.
+    /// Marks all existing lines as read, for `--tail=0`.
     async fn skip_existing_lines(&mut self) -> Result<(), kube::Error> {
         let mut parameters = self.parameters(None, false, false);
         parameters.tail_lines = Some(1);
@@ -114,7 +114,7 @@ impl Tail {
                 break;
             }
         }
-        // All new lines are wanted: a log that is still empty is shown from its start.
+        // Show all new lines. If the log is still empty, it is shown from its start.
         self.clear_start_options();
         Ok(())
     }
@@ -157,14 +157,14 @@ impl Tail {
         self.note_once(format!("container restarted ({how})")).await
     }
 
-    /// After the first run all lines are wanted: the user's `--tail` and `--since` apply to the beginning only.
+    /// Clears `--tail` and `--since`. They apply only to the first run, and later runs are shown in full.
     fn clear_start_options(&mut self) {
         self.options.tail = None;
         self.options.since = None;
     }
 
-    /// Reads the log of the run before the current one: the rest of it (`known`), or all of it. True when nothing of
-    /// it is missing.
+    /// Reads the previous run's log: only the unread part if `known` is set, and otherwise all of it. Returns whether no lines are
+    /// missing.
     async fn read_previous_run(&mut self, known: bool) -> TailResult<bool> {
         for _ in 0..ATTEMPTS_AT_PREVIOUS {
             let since = if known {
@@ -216,7 +216,7 @@ impl Tail {
         self.pause(self.timing.poll_interval).await
     }
 
-    /// The pod does not exist: waits until its `StatefulSet` creates a new one. Ends the log if that was deleted too.
+    /// Waits for the `StatefulSet` to replace a missing pod. Ends the log if the `StatefulSet` was deleted too.
     async fn wait_for_new_pod(&mut self, owner: Option<&str>) -> TailResult {
         let known = self.run.is_some();
         let Some(owner) = owner else {
@@ -238,7 +238,7 @@ impl Tail {
                 self.note_once(format!("statefulset {owner} is scaled to zero; waiting"))
                     .await?;
             }
-            // A user who may not read StatefulSets waits as well.
+            // Also keep waiting if the user may not read the `StatefulSet`.
             _ => self.note_once("waiting for a new pod".into()).await?,
         }
         self.pause(self.timing.poll_interval).await

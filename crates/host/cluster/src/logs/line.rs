@@ -1,4 +1,4 @@
-//! Lines of a log: the timestamp that the kubelet puts before each, and the bytes that the container wrote.
+//! Parses log lines into the kubelet's timestamp prefix and the container's output.
 
 use std::io;
 
@@ -6,18 +6,18 @@ use futures::AsyncBufReadExt as _;
 use futures::io::AsyncBufRead;
 use jiff::Timestamp;
 
-/// The longest line, in bytes. A longer one is cut with [`CUT_MARK`]: the rest is read and dropped.
+/// The maximum line length in bytes. A longer line is truncated and ends with [`CUT_MARK`].
 const MAX_LINE: usize = 4 * 1024 * 1024;
 
-/// The end of a line that was cut.
+/// The suffix of a truncated line.
 const CUT_MARK: &[u8] = b" [truncated at 4 MiB by kubectl chain]";
 
 /// One line of a container, without its newline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogLine {
-    /// When the container runtime received the line; `None` for text that the kubelet put between the lines.
+    /// When the container runtime received the line. `None` for text that the kubelet inserted.
     pub stamp: Option<Timestamp>,
-    /// False for a last line that the container did not end.
+    /// Whether the line ended with a newline. Only the last line of a log can lack it.
     pub newline: bool,
     bytes: Vec<u8>,
     text_start: usize,
@@ -27,7 +27,7 @@ impl LogLine {
     /// Parses `2026-11-20T19:24:22.123456789Z text`.
     pub(super) fn parse(bytes: Vec<u8>, newline: bool) -> Self {
         let split = bytes.iter().take(40).position(|byte| *byte == b' ');
-        // A stamp with nothing behind it is an empty line that was cut off before its blank.
+        // A timestamp on its own is an empty line that was cut off before the space.
         let (head, text_start) = match split {
             Some(at) => (bytes.get(..at), at + 1),
             None => (Some(bytes.as_slice()), bytes.len()),
@@ -45,18 +45,17 @@ impl LogLine {
         }
     }
 
-    /// What the container wrote; any bytes.
+    /// Returns the container's output, which need not be UTF-8.
     pub fn text(&self) -> &[u8] {
         self.bytes.get(self.text_start..).unwrap_or_default()
     }
 
-    /// The same after its timestamp, as `--timestamps` prints it.
+    /// Returns the line with its timestamp, as `--timestamps` prints it.
     pub fn stamped(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// Cuts the line so that it takes `left` bytes at most with its newline, counting its stamp if that is shown.
-    /// Returns what it takes.
+    /// Truncates the line to `left` bytes, counting the newline and, if `stamped` is set, the timestamp. Returns the resulting size.
     pub(super) fn limit(&mut self, left: u64, stamped: bool) -> u64 {
         let left = usize::try_from(left).unwrap_or(usize::MAX);
         let hidden = if stamped { 0 } else { self.text_start };
@@ -70,8 +69,8 @@ impl LogLine {
         (shown + usize::from(self.newline)) as u64
     }
 
-    /// Whether it is a message of the kubelet itself in the middle of a log, such as that the container was removed. A
-    /// line of a container always has a timestamp.
+    /// Returns whether the kubelet inserted this line, for example to report that the container was removed. Container output always
+    /// has a timestamp.
     pub(super) fn is_kubelet_message(&self) -> bool {
         const KUBELET_MESSAGES: [&[u8]; 4] = [
             b"unable to retrieve container logs for ",
@@ -88,13 +87,13 @@ impl LogLine {
 
 /// The result of reading a line.
 pub(super) enum Read {
-    /// A whole line.
+    /// A complete line.
     Line(LogLine),
-    /// The log ended in proper form, perhaps in the middle of a line.
+    /// The log ended cleanly. Holds the last line if it has no newline.
     End(Option<LogLine>),
 }
 
-/// Splits a log into lines. `next` may be dropped and called again: what was read of a line is kept.
+/// Splits a log into lines. `next` is cancel-safe: a partially read line is kept for the next call.
 pub(super) struct Lines<R> {
     reader: R,
     line: Vec<u8>,
@@ -110,8 +109,8 @@ impl<R: AsyncBufRead + Unpin> Lines<R> {
         }
     }
 
-    /// The next line. An error means that the connection broke; the part of a line read before is dropped, since the
-    /// server shows the line again.
+    /// Reads the next line. Fails if the connection breaks. A partial line is then discarded, because the server sends it again after
+    /// reconnecting.
     pub(super) async fn next(&mut self) -> io::Result<Read> {
         loop {
             let chunk = self.reader.fill_buf().await?;

@@ -1,6 +1,6 @@
-//! Pods and `StatefulSet`s, as far as is needed to find a node's containers.
+//! Minimal pod and `StatefulSet` types, with only the fields needed to find a node's containers.
 //!
-//! All else in the server's answer is passed over: as the types of Kubernetes, those of a hundred nodes take 20 MB more.
+//! For 100 nodes, the full Kubernetes types would use 20 MB more memory.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use kube::api::ListParams;
 use kube::core::Request;
 use serde::Deserialize;
 
-/// A pod, a `StatefulSet`, or the template of its pods.
+/// A pod, a `StatefulSet` or a pod template.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Listed {
@@ -29,7 +29,7 @@ pub(super) struct Metadata {
 pub(super) struct Spec {
     pub containers: Vec<Container>,
     pub init_containers: Vec<Container>,
-    /// Of a `StatefulSet`.
+    /// Set only for a `StatefulSet`.
     pub template: Option<Box<Listed>>,
 }
 
@@ -43,7 +43,7 @@ struct List {
     items: Option<Vec<Listed>>,
 }
 
-/// The objects at a path of the API that have these labels.
+/// Lists the objects at an API path that match a label selector.
 pub(super) async fn list(
     client: &kube::Client,
     path: String,

@@ -1,5 +1,4 @@
-//! Several logs as one stream of events: by time of the lines when they are read to their ends, as they come when they
-//! are followed.
+//! Merges several logs into one event stream. Followed logs are merged in order of arrival, and other logs by timestamp.
 
 use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinSet;
@@ -7,12 +6,12 @@ use tokio::task::JoinSet;
 use super::line::LogLine;
 use super::{LogError, LogEvent};
 
-/// The events of several logs. Dropping it ends all connections.
+/// The merged events of several logs. Dropping the stream closes all connections.
 pub struct LogStream {
     inputs: Vec<Input>,
     by_time: bool,
     next: usize,
-    /// Ends the tasks when the stream is dropped.
+    /// Aborts the tasks when the stream is dropped.
     _tasks: JoinSet<()>,
 }
 
@@ -35,7 +34,7 @@ impl LogStream {
         }
     }
 
-    /// The next event and the number of its target; none when all logs have ended.
+    /// Returns the next event and the index of its target, or `None` once all logs have ended.
     pub async fn next(&mut self) -> Option<(usize, LogEvent)> {
         if self.by_time {
             self.next_by_time().await
@@ -44,7 +43,7 @@ impl LogStream {
         }
     }
 
-    /// The next event if there is one without waiting, so that a printer flushes only when there is none.
+    /// Returns the next event if it is available without waiting. This lets a printer flush only when the stream is idle.
     pub fn try_next(&mut self) -> Option<(usize, LogEvent)> {
         if self.by_time {
             return None;
@@ -71,7 +70,7 @@ impl LogStream {
         loop {
             let start = self.next;
             let count = self.inputs.len();
-            // Starting each time behind the last one, a log that floods does not starve the others.
+            // Poll round-robin, so that a busy log cannot starve the others.
             let ready = std::future::poll_fn(|context| {
                 let mut open = false;
                 for step in 0..count {
@@ -133,7 +132,7 @@ impl LogStream {
 }
 
 impl LogEvent {
-    /// The error, for an end that is one.
+    /// Returns the error if this event ends a log with an error.
     pub fn into_error(self) -> Option<LogError> {
         match self {
             Self::End(error) => error,

@@ -1,7 +1,7 @@
-//! Finds the pods and containers of a chain's nodes by the names that a user types.
+//! Resolves the node names that a user types to pods and containers.
 //!
-//! Pods and `StatefulSet`s of a chain carry the labels `chain.dev/chain`, `chain.dev/node` (the name of the subject) and
-//! `chain.dev/workload`. A node whose pod is being replaced is found by its `StatefulSet`.
+//! A chain's pods and `StatefulSet`s have the labels `chain.dev/chain`, `chain.dev/node` (the subject's name) and `chain.dev/workload`.
+//! A node whose pod is being replaced is found through its `StatefulSet`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -15,33 +15,33 @@ use crate::heads::OtherNamespaces;
 use chain_model::state::labels;
 use chain_process::suggestion::suggest;
 
-/// kubectl's annotation with the default container of a pod.
+/// The kubectl annotation that names a pod's default container.
 pub const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
 /// A node of a chain, and the pod that runs it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodePod {
-    /// Name of the chain.
+    /// The chain's name.
     pub chain: String,
-    /// Name of the node.
+    /// The node's name.
     pub node: String,
-    /// Name of the workload, which is also that of its `StatefulSet`.
+    /// The name of the workload and of its `StatefulSet`.
     pub workload: String,
-    /// Cluster by its name in the chain's spec, "" for the home.
+    /// The cluster's name in the chain's spec, or "" for the primary cluster.
     pub cluster: String,
-    /// Namespace of the pod.
+    /// The pod's namespace.
     pub namespace: String,
-    /// Name of the pod. It may not be there at the moment.
+    /// The pod's name. The pod may not currently exist.
     pub pod: String,
-    /// Names of its containers, in their order.
+    /// The container names, in spec order.
     pub containers: Vec<String>,
-    /// Names of its init containers, in their order.
+    /// The init container names, in spec order.
     pub init_containers: Vec<String>,
-    /// The container to use when none is named, by the pod's annotation.
+    /// The default container, according to the pod's annotation.
     pub default_container: Option<String>,
 }
 
-/// Why nodes or containers were not found.
+/// An error while looking up nodes or containers.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum FindError {
@@ -51,7 +51,7 @@ pub enum FindError {
         suggest!("create")
     )]
     NoChain { namespace: String },
-    /// The namespace has no such chain, or it has no pods.
+    /// The chain does not exist in the namespace, or has no pods.
     #[error(
         "no pods of chain {chain:?} in namespace {namespace:?}{}",
         others(known)
@@ -62,7 +62,7 @@ pub enum FindError {
         /// The chains in the namespace.
         known: Vec<String>,
     },
-    /// No chain was named, and there are several.
+    /// The namespace has several chains, and the user did not specify one.
     #[error("namespace {namespace:?} has several chains ({}); pass --chain {}", chains.join(", "), first(chains))]
     WhichChain {
         namespace: String,
@@ -73,14 +73,14 @@ pub enum FindError {
     #[error("node {node:?} is in several chains ({}); pass --chain {}", chains.join(", "), first(chains))]
     Ambiguous {
         node: String,
-        /// The chains that have one.
+        /// The chains that have a node of this name.
         chains: Vec<String>,
     },
-    /// No node of that name.
+    /// No node has this name.
     #[error("no node {node:?} in {}{}", place(chain.as_ref(), namespace), suggestion(nearest.as_ref(), known))]
     UnknownNode {
         node: String,
-        /// The chain, when one was named.
+        /// The chain, if the user specified one.
         chain: Option<String>,
         namespace: String,
         /// The node with the most similar name.
@@ -94,13 +94,13 @@ pub enum FindError {
         container: String,
         known: Vec<String>,
     },
-    /// No container was named, and there are several.
+    /// The node has several containers, and the user did not specify one.
     #[error("a container name must be specified for node {node}, choose one of: [{}] with -c, or pass --all-containers", known.join(" "))]
     WhichContainer { node: String, known: Vec<String> },
-    /// The server did not answer, or refused.
+    /// A list request failed.
     #[error("cannot list {what} in namespace {namespace:?}: {reason}")]
     List {
-        /// `pods`.
+        /// The resource that was listed, such as `pods`.
         what: &'static str,
         namespace: String,
         /// The server's message, or why the request failed.
@@ -141,12 +141,10 @@ fn suggestion(nearest: Option<&String>, known: &[String]) -> String {
     text
 }
 
-/// Finds the nodes called `names`, all nodes of the chain if there are no names. Without `chain`, a name that only one
-/// chain of the namespace has is enough. The nodes that these chains have in `other_namespaces` are searched too,
-/// except in clusters that cannot be reached.
+/// Finds the nodes called `names`, or all nodes of the chain if `names` is empty. `chain` may be omitted if the names are unique in the
+/// namespace. Also searches `other_namespaces`, except in unreachable clusters.
 ///
-/// # Errors
-/// Unknown or ambiguous names, or the server does not let pods be listed.
+/// Fails if a name is unknown or ambiguous, or if pods cannot be listed.
 pub async fn find_nodes(
     client: &kube::Client,
     namespace: &str,
@@ -167,25 +165,22 @@ pub async fn find_nodes(
     for (other, found) in join_all(reached).await {
         let own = found?
             .into_iter()
-            .filter(|it| other.chains.contains(&it.chain));
-        nodes.extend(own.map(|it| NodePod {
+            .filter(|node| other.chains.contains(&node.chain));
+        nodes.extend(own.map(|node| NodePod {
             cluster: other.cluster.clone(),
-            ..it
+            ..node
         }));
     }
     select(nodes, namespace, chain, names)
 }
 
-/// All nodes of all chains in a namespace, sorted.
-///
-/// # Errors
-/// The server does not let pods be listed.
+/// Lists the nodes of all chains in a namespace, in sorted order.
 pub async fn list_nodes(client: &kube::Client, namespace: &str) -> Result<Vec<NodePod>, FindError> {
-    let labelled = format!("{},{},!{}", labels::CHAIN, labels::NODE, labels::RECORD);
+    let labeled = format!("{},{},!{}", labels::CHAIN, labels::NODE, labels::RECORD);
     let pods = format!("/api/v1/namespaces/{namespace}/pods");
     let sets = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets");
     let (pods, sets) = join(
-        list(client, pods, &labelled),
+        list(client, pods, &labeled),
         list(client, sets, labels::CHAIN),
     )
     .await;
@@ -194,7 +189,7 @@ pub async fn list_nodes(client: &kube::Client, namespace: &str) -> Result<Vec<No
         namespace: namespace.to_owned(),
         reason: source.into(),
     })?;
-    // A user who may not list StatefulSets still sees all nodes whose pods are there.
+    // A user who may not list `StatefulSet`s still sees all nodes that have a pod.
     let planned = sets.into_iter().flatten().filter_map(|set| {
         let mut pod = *set.spec.template?;
         pod.metadata.name = format!("{}-0", set.metadata.name);
@@ -220,7 +215,12 @@ fn node(namespace: &str, Listed { metadata, spec }: Listed) -> NodePod {
         annotations,
     } = metadata;
     let label = |name: &str| labels.get(name).cloned().unwrap_or_default();
-    let names = |containers: Vec<Container>| containers.into_iter().map(|it| it.name).collect();
+    let names = |containers: Vec<Container>| {
+        containers
+            .into_iter()
+            .map(|container| container.name)
+            .collect()
+    };
     let workload = match label(labels::WORKLOAD) {
         empty if empty.is_empty() => pod.strip_suffix("-0").unwrap_or(&pod).to_owned(),
         name => name,
@@ -238,8 +238,8 @@ fn node(namespace: &str, Listed { metadata, spec }: Listed) -> NodePod {
     }
 }
 
-/// Chooses among all nodes of a namespace. A name is that of a node, else of a workload, else of a pod, else the part
-/// before the first dot if only one node has it: `peer0` is `peer0.org1`.
+/// Selects nodes by name. A name is matched against nodes, then workloads, then pods. Finally, it may be the part of a node name before
+/// the first dot, if that part is unique: `peer0` matches `peer0.org1`.
 fn select(
     all: Vec<NodePod>,
     namespace: &str,
@@ -288,7 +288,7 @@ fn select(
             found = by(|node| &node.pod);
         }
         if found.is_empty() {
-            // The part before the first dot, if only one node has it.
+            // Match the part before the first dot, if it is unique.
             let short = |node: &&NodePod| {
                 let first = node.node.split_once('.').map(|(first, _)| first);
                 first == Some(name.as_str())
@@ -338,19 +338,17 @@ fn unknown_node(name: &str, chain: Option<&str>, namespace: &str, inside: &[Node
 /// Which containers of a node to use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Containers {
-    /// The one that the pod's annotation names, or its only one.
+    /// The container that the pod's annotation names, or the pod's only container.
     Default,
-    /// The one of this name, init containers included.
+    /// The container or init container with this name.
     Named(String),
-    /// All, init containers first.
+    /// All containers, starting with the init containers.
     All,
 }
 
 impl NodePod {
-    /// The chosen containers, as targets for logs.
-    ///
-    /// # Errors
-    /// There is no such container, or none is named and there are several.
+    /// Returns the selected containers as log targets. Fails if the container does not exist, or if the pod has several containers and
+    /// no default.
     pub fn targets(&self, which: &Containers) -> Result<Vec<LogTarget>, FindError> {
         let every = || self.init_containers.iter().chain(&self.containers);
         let names: Vec<&String> = match which {
@@ -442,7 +440,7 @@ mod tests {
         let of = |names: &[&str], asked: &str| {
             let nodes = names.iter().map(|name| node("a", name)).collect();
             let found = select(nodes, "default", None, &[asked.to_owned()]);
-            found.map(|it| it.into_iter().map(|node| node.node).collect::<Vec<_>>())
+            found.map(|nodes| nodes.into_iter().map(|node| node.node).collect::<Vec<_>>())
         };
         let two = ["peer0.org1", "peer0.org2", "orderer0.ord"];
         assert_eq!(of(&two, "orderer0").unwrap(), ["orderer0.ord"]);

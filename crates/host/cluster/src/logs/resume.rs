@@ -1,37 +1,41 @@
-//! Which lines of a log that is read again are new: a state machine without clock and network.
+//! Decides which lines are new when a log is read again. This state machine uses neither the clock nor the network.
 //!
-//! It relies on the behaviour of a real 1.36 cluster: `sinceTime` is cut to whole seconds, so a resumed log begins with
-//! lines that were already read; several lines can have the same timestamp, to the nanosecond; stdout and stderr of a
-//! container get their timestamps separately, so a line can come after one with a later timestamp; lines that were
-//! rotated away are missing at the beginning. So lines are identified by timestamp, content *and* count, in any order,
-//! over the last two seconds; and the line read last serves as an anchor: when a resumed log shows something new before
-//! it, lines in between were lost.
+//! It handles the following behavior, observed on Kubernetes 1.36:
+//!
+//! - `sinceTime` is truncated to whole seconds, so a resumed log starts with lines that were already read.
+//! - Several lines can have the same timestamp, to the nanosecond.
+//! - stdout and stderr are timestamped separately, so lines can be out of order.
+//! - Log rotation removes lines from the start.
+//!
+//! The lines of the last two seconds are therefore identified by timestamp, content *and* count, in any order. The last line read is
+//! the anchor. If a resumed log has a new line before the anchor, lines were lost.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use jiff::{SignedDuration, Timestamp};
 
-/// Lines are remembered this long before the latest stamp: one whole second for the cut of `sinceTime`, one for lines
-/// of the other stream that were stamped before the latest line and written after it.
+/// How far before the latest timestamp lines are remembered. This covers lines of the other stream that were timestamped earlier but
+/// written later. Rounding down to a whole second, like `sinceTime`, adds up to one more second.
 const WINDOW: SignedDuration = SignedDuration::from_secs(1);
 
-/// Stamps remembered at most. A container that writes more in two seconds is resumed from the oldest stamp kept.
+/// The maximum number of remembered lines. If a container writes more in two seconds, its log resumes from the oldest remembered
+/// timestamp.
 const MAX_REMEMBERED: usize = 200_000;
 
 /// What to do with a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
-    /// It is new.
+    /// The line is new.
     Emit,
-    /// It was read before.
+    /// The line was already read.
     Skip,
-    /// It is new, and lines before it were lost: the anchor should have come first.
+    /// The line is new, but the anchor did not precede it, so earlier lines were lost.
     EmitAfterGap,
 }
 
-/// Identifies a line: by its timestamp and a hash of its text. The text matters when reading began in the middle of
-/// lines with the same timestamp (`--tail`): how many came before is not known.
+/// Identifies a line by its timestamp and a hash of its text. The text is needed because `--tail` can start among lines with the same
+/// timestamp, and the number of skipped lines is then unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct LineKey {
     stamp: Timestamp,
@@ -49,40 +53,39 @@ impl LineKey {
     }
 }
 
-/// The lines of one pod's container that were read last. See the module.
+/// Remembers the most recently read lines of one container. See the module documentation.
 #[derive(Debug, Clone, Default)]
 pub struct Resume {
-    /// How many lines with each mark were read, for stamps from `floor` on.
+    /// The number of lines read per key, for timestamps at or after `floor`.
     seen: BTreeMap<LineKey, u32>,
-    /// What of `seen` the current connection has not shown again yet.
+    /// The part of `seen` that the current connection has not yet replayed.
     replay: BTreeMap<LineKey, u32>,
-    /// The time to ask from.
+    /// The `sinceTime` for the next connection.
     floor: Option<Timestamp>,
-    /// The latest stamp since the clock last went back.
+    /// The latest timestamp since the clock last jumped backward.
     latest: Option<Timestamp>,
-    /// The latest stamp of all.
+    /// The highest timestamp ever seen.
     highest: Option<Timestamp>,
-    /// The line read last.
+    /// The last line read.
     anchor: Option<LineKey>,
-    /// True from a reconnection until the anchor was shown again.
+    /// Whether the anchor has yet to be replayed after a reconnection.
     expects_anchor: bool,
 }
 
 impl Resume {
-    /// No lines yet.
+    /// Creates a state in which no lines have been read.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Begins a new connection that goes on in the log of the same container (or in what `previous` shows of it):
-    /// from now on lines that were read are skipped, and the anchor is expected first. Returns the time to ask from;
-    /// none when nothing was read yet.
+    /// Starts a new connection to the same run's log, which may now be the `previous` log. Lines that were already read are skipped,
+    /// and the anchor must precede any new line. Returns the `sinceTime` to request, or `None` if nothing has been read yet.
     pub fn reconnect(&mut self) -> Option<Timestamp> {
         self.begin(true)
     }
 
-    /// Begins a connection to the next container of the same pod, after its restart: what was read is skipped should
-    /// the server show it, but no anchor is expected.
+    /// Starts a connection to the container's next run in the same pod. Lines that were already read are skipped, but the anchor is not
+    /// expected.
     pub fn restarted(&mut self) -> Option<Timestamp> {
         self.begin(false)
     }
@@ -93,30 +96,29 @@ impl Resume {
         self.floor
     }
 
-    /// Forgets everything: another pod has another clock, and nothing in common with this one.
+    /// Forgets all lines. A new pod may have a different clock, and shares no lines with the old pod.
     pub fn reset(&mut self) {
         *self = Self::default();
     }
 
-    /// The stamp of the line read last.
+    /// Returns the timestamp of the last line read.
     pub fn last(&self) -> Option<Timestamp> {
         self.anchor.map(|anchor| anchor.stamp)
     }
 
-    /// True while the line read last was not shown again by the current connection.
+    /// Returns whether the current connection has yet to replay the anchor.
     pub fn misses_anchor(&self) -> bool {
         self.expects_anchor
     }
 
-    /// Takes a line as read that was not printed: where a log is joined at its end. How many lines before it look
-    /// like it is not known, so all of them count as read.
+    /// Marks an unprinted line as read, in order to start at the end of a log. The number of identical lines before it is unknown, so
+    /// all identical lines count as read.
     pub fn join_at(&mut self, stamp: Timestamp, text: &[u8]) {
         self.feed(stamp, text);
         self.seen.insert(LineKey::new(stamp, text), u32::MAX);
     }
 
-    /// What [`Resume::feed`] would decide, without changing anything: a caller that can look closer before it
-    /// believes in a gap asks this first.
+    /// Returns what [`Resume::feed`] would decide, without changing the state. This lets a caller verify a gap before reporting it.
     pub fn peek(&self, stamp: Timestamp, text: &[u8]) -> Decision {
         self.decide(LineKey::new(stamp, text))
     }
@@ -127,14 +129,14 @@ impl Resume {
         } else if !self.expects_anchor {
             Decision::Emit
         } else if self.highest.is_some_and(|highest| key.stamp <= highest) {
-            // A log shows its lines in the order in which they were read, so what comes before the anchor is old.
+            // A log is replayed in its original order, so a line before the anchor is old.
             Decision::Skip
         } else {
             Decision::EmitAfterGap
         }
     }
 
-    /// Decides about the next line of the current connection and remembers it.
+    /// Decides what to do with the next line of the current connection, and remembers the line.
     pub fn feed(&mut self, stamp: Timestamp, text: &[u8]) -> Decision {
         let key = LineKey::new(stamp, text);
         let decision = self.decide(key);
@@ -146,8 +148,8 @@ impl Resume {
         self.anchor = Some(key);
         self.highest = self.highest.max(Some(stamp));
         if self.floor.is_some_and(|floor| stamp < floor) {
-            // The node's clock went back: ask from the new time on. What is shown again of the old time is known by
-            // standing before the anchor.
+            // The Kubernetes node's clock jumped backward, so resume from the new time. Replayed lines from before the jump are
+            // recognized because they precede the anchor.
             self.seen.clear();
             self.floor = None;
             self.latest = None;
@@ -169,7 +171,7 @@ impl Resume {
     }
 
     fn skip(&mut self, key: LineKey) {
-        // A log loses lines at its front only, so any line like the anchor means that nothing is missing.
+        // A log loses lines only at its start, so any line equal to the anchor proves that nothing is missing.
         if self.anchor == Some(key) {
             self.expects_anchor = false;
         }
@@ -191,7 +193,8 @@ impl Resume {
         }
     }
 
-    /// Halves the memory. The floor is then inside a second: lines of that second below it stand before the anchor.
+    /// Forgets the older half of the remembered lines. The floor is then not a whole second. Earlier lines of that second are still
+    /// skipped, because they precede the anchor.
     fn forget_oldest(&mut self) {
         if let Some(middle) = self.seen.keys().nth(MAX_REMEMBERED / 2).copied() {
             self.raise_floor(middle.stamp);
@@ -199,7 +202,7 @@ impl Resume {
     }
 }
 
-/// Cut to whole seconds, as the server does with `sinceTime`.
+/// Truncates a timestamp to whole seconds, as the server does with `sinceTime`.
 fn whole_second(stamp: Timestamp) -> Timestamp {
     Timestamp::from_second(stamp.as_second()).unwrap_or(stamp)
 }
@@ -209,7 +212,7 @@ mod tests {
     use super::Decision::{Emit, EmitAfterGap, Skip};
     use super::*;
 
-    /// `"12.5"` is half a second past second 12.
+    /// Parses seconds after a fixed base time, such as `"12.5"`.
     fn at(text: &str) -> Timestamp {
         let (second, fraction) = text.split_once('.').unwrap_or((text, "0"));
         let nanos: i32 = format!("{fraction:0<9}").parse().unwrap();
@@ -280,7 +283,7 @@ mod tests {
     #[test]
     fn lines_of_one_stamp_that_were_not_wanted_stay_away() {
         let mut resume = Resume::new();
-        // --tail=1 began in the middle of three lines with one stamp.
+        // `--tail=1` started among three lines with the same timestamp.
         resume.feed(at("5.3"), b"three");
         resume.reconnect();
         let mut feed = |text: &[u8]| resume.feed(at("5.3"), text);
@@ -317,7 +320,7 @@ mod tests {
     fn a_line_stamped_earlier_and_written_later_is_not_lost() {
         let mut resume = Resume::new();
         feed(&mut resume, &["6.0", "6.01"]);
-        // stderr, stamped at 5.99, was written after stdout's 6.01 while nobody listened.
+        // While disconnected, a stderr line with timestamp 5.99 was written after the stdout line at 6.01.
         assert_eq!(resume.reconnect(), Some(at("5")));
         assert_eq!(
             feed(&mut resume, &["6.0", "6.01", "5.99", "6.02"]),
@@ -335,7 +338,7 @@ mod tests {
         let mut resume = Resume::new();
         feed(&mut resume, &["1", "2", "9.5"]);
         assert_eq!(resume.reconnect(), Some(at("8")));
-        // A server that ignores sinceTime shows everything again.
+        // A server that ignores `sinceTime` replays the whole log.
         assert_eq!(
             feed(&mut resume, &["1", "2", "9.5", "9.6"]),
             [Skip, Skip, Skip, Emit]
@@ -410,7 +413,7 @@ mod tests {
         assert_eq!(resume.feed(stamp(many), b""), Emit);
     }
 
-    /// A server with a log; connections break anywhere; whatever happens, the lines come once and in order.
+    /// Wherever connections break, each line is emitted exactly once and in order.
     #[test]
     fn no_schedule_of_breaks_repeats_or_loses_a_line() {
         let mut random = 1_u64;

@@ -17,14 +17,14 @@ use chain_model::object::text;
 /// The number of lines that are shown from the log of a failed init container.
 const INIT_LINES: i64 = 100;
 
-/// What a reader wants to know about a container that has not started.
+/// What to report about a container that has not started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StartReport {
     /// Only the server's response.
     Nothing,
     /// What the pod waits for.
     Reason,
-    /// Also the log of a failed init container, until it has been shown.
+    /// The reason, and the log of a failed init container if it has not been shown yet.
     ReasonAndLog,
 }
 
@@ -58,7 +58,7 @@ impl Tail {
         Ok(reason)
     }
 
-    /// The error for a log that is not followed.
+    /// Returns the error for a container that has not started. Used only without `follow`.
     pub(super) fn not_started(&self, reason: &str) -> StopReason {
         let cause = std::io::Error::other(format!(
             "the container has not started ({reason}); to wait for it, add -f"
@@ -69,7 +69,7 @@ impl Tail {
         })
     }
 
-    /// The error for a log that is not followed, and whose pod does not exist.
+    /// Returns the error for a missing pod. Used only without `follow`.
     pub(super) async fn no_pod(&self) -> StopReason {
         let name = self.target.pod.strip_suffix("-0");
         if let Some(name) = name.filter(|_| self.start_report != StartReport::Nothing)

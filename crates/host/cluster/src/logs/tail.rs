@@ -1,8 +1,7 @@
-//! Reads one log in a task: connects, splits lines, drops those that were read before, counts bytes, and sends the rest
-//! as events.
+//! Reads one log in a task: connects, splits lines, drops duplicates, counts bytes and sends the new lines as events.
 //!
-//! [`super::follow`] continues it over restarts and replaced pods. This module reads one connection, and a log that is
-//! not followed.
+//! This module handles single connections and logs that are not followed. [`super::follow`] continues across restarts and replaced
+//! pods.
 
 use std::time::Duration;
 
@@ -28,27 +27,27 @@ const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why a task ends.
 pub(super) enum StopReason {
-    /// The log has ended, or its limit is reached.
+    /// The log has ended, or the byte limit was reached.
     Finished,
     /// The receiver of the events was dropped.
     ReaderGone,
-    /// An error.
+    /// Reading the log failed.
     Failed(LogError),
 }
 
 /// How a connection ended.
 pub(super) enum ConnectionEnd {
-    /// Without an error; with a last line that has no newline yet.
+    /// The connection closed cleanly. Holds the last line if it has no newline yet.
     Clean(Option<LogLine>),
-    /// It broke.
+    /// The connection broke.
     Broken(std::io::Error),
-    /// Nothing came for [`LogTiming::silence`].
+    /// No data arrived for [`LogTiming::silence`].
     Silent,
-    /// The container was restarted before this connection was opened, so it shows the log of another run than expected.
+    /// The container restarted before the connection was opened, so the log belongs to a different run than expected.
     Stale,
 }
 
-/// An error ends the task.
+/// The result of a step. `Err` ends the task.
 pub(super) type TailResult<T = ()> = Result<T, StopReason>;
 
 /// The task that reads one log.
@@ -60,9 +59,9 @@ pub(super) struct Tail {
     pub sets: Api<StatefulSet>,
     pub resume: Resume,
     pub backoff: Backoff,
-    /// The run of the container that `resume` remembers lines of.
+    /// The container run whose lines `resume` remembers.
     pub run: Option<Run>,
-    /// A last line without a newline: printed once it is certain that the rest will not come.
+    /// A last line without a newline. It is emitted once no continuation can arrive.
     pub partial_line: Option<LogLine>,
     pub start_report: StartReport,
     events: mpsc::Sender<LogEvent>,
@@ -98,7 +97,7 @@ impl Tail {
         }
     }
 
-    /// Reads or follows the log; the last event is the end.
+    /// Reads or follows the log, and then sends [`LogEvent::End`].
     pub async fn run(mut self) {
         let ended = if self.options.follow && !self.options.previous {
             self.follow().await
@@ -113,7 +112,7 @@ impl Tail {
         let _ = self.events.send(LogEvent::End(error)).await;
     }
 
-    /// Reads a log that is not followed to its end, over broken connections.
+    /// Reads the log to its end without following it. Reconnects if the connection breaks.
     async fn read_once(&mut self) -> TailResult {
         let mut before: Option<Run> = None;
         loop {
@@ -172,8 +171,8 @@ impl Tail {
         }
     }
 
-    /// The parameters of the request. `since` is the time to resume from; without one the user's `--since` and `--tail`
-    /// apply.
+    /// Builds the request parameters. `since` is the time to resume from. On the first request, the user's `--since` and `--tail` apply
+    /// instead.
     pub fn parameters(&self, since: Option<Timestamp>, follow: bool, previous: bool) -> LogParams {
         let mut parameters = LogParams {
             container: Some(self.target.container.clone()),
@@ -189,7 +188,7 @@ impl Tail {
                 .tail
                 .map(|lines| i64::try_from(lines).unwrap_or(i64::MAX));
             match self.options.since {
-                // The window does not slide while connecting takes its time.
+                // Add the elapsed time, so that a slow connection does not shift the start.
                 Some(Since::Ago(ago)) => {
                     let seconds = ago
                         .saturating_add(self.started_at.elapsed())
@@ -207,7 +206,7 @@ impl Tail {
         parameters
     }
 
-    /// Connects to the log, within [`LogTiming::answer`].
+    /// Opens the log stream. Times out after [`LogTiming::answer`].
     pub async fn open(
         &self,
         parameters: &LogParams,
@@ -219,7 +218,7 @@ impl Tail {
             .map(Box::pin)
     }
 
-    /// Reads the pod; `None` if it does not exist.
+    /// Reads the container's status. Returns `None` if the pod does not exist.
     pub async fn read_pod(&self) -> Result<Option<ContainerView>, kube::Error> {
         let pod = timeout(self.timing.answer, self.pods.get_opt(&self.target.pod)).await;
         let pod = pod.map_err(timed_out)??;
@@ -244,8 +243,8 @@ impl Tail {
         })
     }
 
-    /// Reads one connection. With `expected`, the pod is read once more before the first new line is accepted: if the
-    /// container was restarted in the meantime, this is the log of another run.
+    /// Reads lines from one connection. If `expected` is set, checks the pod again before accepting the first new line, because a
+    /// container restart would mean that the log belongs to another run.
     pub async fn read_connection(
         &mut self,
         log: impl AsyncBufRead + Unpin,
@@ -293,12 +292,12 @@ impl Tail {
         match self.read_pod().await {
             Ok(Some(view)) => view.run.is_none_or(|run| !run.is_same(expected)),
             Ok(None) => true,
-            // It is not known; [`Resume`] still keeps lines from being repeated.
+            // The run is unknown, but `Resume` still prevents duplicate lines.
             Err(_) => false,
         }
     }
 
-    /// Sends a line, if it is new.
+    /// Emits a line if it is new.
     pub async fn accept_line(&mut self, line: LogLine) -> TailResult {
         let Some(stamp) = line.stamp else {
             if line.is_kubelet_message() {
@@ -326,7 +325,7 @@ impl Tail {
         self.emit(line).await
     }
 
-    /// Prints the part of a line whose rest will not come.
+    /// Emits the pending partial line, once no continuation can arrive.
     pub async fn emit_partial_line(&mut self) -> TailResult {
         match self.partial_line.take() {
             Some(line) => self.accept_line(line).await,
@@ -356,7 +355,7 @@ impl Tail {
         self.send(LogEvent::Gap(Gap { reason, from, to })).await
     }
 
-    /// Sends a note for stderr, unless it is the same as the last one and no line came since.
+    /// Sends a note for stderr, unless it repeats the last note and no line was emitted in between.
     pub async fn note_once(&mut self, text: String) -> TailResult {
         if self.last_note.as_ref() == Some(&text) {
             return Ok(());
@@ -372,7 +371,7 @@ impl Tail {
             .map_err(|_| StopReason::ReaderGone)
     }
 
-    /// Sleeps, unless the receiver of the events was dropped.
+    /// Sleeps for `time`. Stops early if the event receiver is dropped.
     pub async fn pause(&self, time: Duration) -> TailResult {
         tokio::select! {
             () = tokio::time::sleep(time) => Ok(()),
@@ -380,7 +379,7 @@ impl Tail {
         }
     }
 
-    /// Waits after an error for which a retry may help; fails on others, and after [`LogTiming::give_up`].
+    /// Waits before a retry if the error is transient. Fails if it is permanent, or once [`LogTiming::give_up`] has elapsed.
     pub async fn retry_or_fail(&mut self, error: kube::Error) -> TailResult {
         let target = self.target.name();
         let may_retry = is_transient(&error);

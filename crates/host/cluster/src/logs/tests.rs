@@ -1,4 +1,4 @@
-//! Logs of a server that breaks connections in nasty places: what is emitted, and which gaps are said.
+//! Tests which lines and gaps are emitted when the server breaks connections at awkward points.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ fn open(server: &FakeServer, options: &LogOptions) -> LogStream {
     stream_with_timing(&server.client(), vec![target()], options, timing())
 }
 
-/// Events as text: a line as it is, a gap as `!reason`, the end as `.` or `.error`; notes are left out.
+/// Returns the next event as text: a line verbatim, a gap as `!reason`, and the end as `.` or `.error`. Skips notes.
 async fn next(stream: &mut LogStream) -> Option<String> {
     loop {
         let event = tokio::time::timeout(Duration::from_secs(10), stream.next()).await;
@@ -64,7 +64,7 @@ async fn nothing_more(stream: &mut LogStream) {
     assert!(more.is_err(), "{more:?}");
 }
 
-/// Lines of one second, some of one nanosecond.
+/// Returns the timestamp of line `i`. Twenty lines share each second, and up to three share a nanosecond.
 fn stamp(i: usize) -> String {
     format!("2026-01-01T00:00:{:02}.{:09}Z", i / 20, (i % 20) / 3)
 }
@@ -73,7 +73,7 @@ fn stamp(i: usize) -> String {
 async fn breaks_anywhere_repeat_and_lose_nothing() {
     for step in [1_usize, 7, 40, 41, 97, 333] {
         let server = FakeServer::start().await;
-        // Each connection gets a little farther than the last, and breaks in the middle of something.
+        // Each connection gets slightly farther than the previous one, and breaks at an arbitrary byte.
         server.cut((0..60).map(|i| 30 + i * step));
         let writer = server.clone();
         tokio::spawn(async move {
@@ -94,7 +94,7 @@ async fn a_restart_is_filled_from_the_previous_log() {
     let server = FakeServer::start().await;
     server.write(&stamp(0), "one");
     server.write(&stamp(1), "two");
-    // Breaks within the second line; before the follow comes back, a third is written and the container restarts.
+    // The connection breaks within the second line. Before the client reconnects, a third line is written and the container restarts.
     server.cut([45]);
     server.hold_after(1);
     let mut log = open(&server, &following());
@@ -116,7 +116,7 @@ async fn a_restart_without_a_previous_log_is_a_gap() {
     server.write(&stamp(0), "one");
     let mut log = open(&server, &following());
     assert_eq!(take(&mut log, 1).await, ["one"]);
-    // Nobody is connected when the run ends, so that it is not known to be read to its end.
+    // The run ends while the client is disconnected, so the client cannot know whether it read the whole log.
     server.with(|server_state| {
         let mut run = server_state.runs.last().unwrap().clone();
         run.restarts += 1;
@@ -190,7 +190,7 @@ async fn a_replaced_pod_is_a_gap_and_is_shown_from_its_start() {
     server.delete_pod();
     tokio::time::sleep(Duration::from_millis(30)).await;
     server.new_pod("uid-2");
-    // The new pod's node has another clock.
+    // The new pod's Kubernetes node has a different clock.
     server.write(&stamp(1), "new");
     assert_eq!(take(&mut log, 2).await, ["!pod was replaced", "new"]);
     server.write(&stamp(2), "newer");
@@ -214,7 +214,7 @@ async fn a_log_that_was_rotated_while_nobody_listened_is_a_gap() {
     );
 }
 
-/// The kubelet already shows the second run when the API server still tells of the first.
+/// The kubelet already serves the second run while the API server still reports the first.
 #[tokio::test]
 async fn the_status_may_lag_behind_the_kubelet() {
     let server = FakeServer::start().await;

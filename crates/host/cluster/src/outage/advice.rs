@@ -43,7 +43,7 @@ impl Advice {
         Ok(())
     }
 
-    /// Adds the places that `other` knows.
+    /// Merges in the volume locations from `other`.
     pub(crate) fn merge(&mut self, other: &Self) {
         self.places.extend(other.places.clone());
     }
@@ -89,7 +89,7 @@ impl Advice {
             || (self.has_other_copy && (is_local || is_overdue || self.is_repair))
     }
 
-    /// All findings have the same hint, because one node may need the others to catch up.
+    /// Returns one hint for all outages, because a node may need the other nodes in order to catch up.
     fn hint(&self, outages: &[&Outage], chain: &str, home: &str) -> String {
         let has_claims = |outage: &&Outage| !outage.unreachable_claims.is_empty();
         let (repairable, waiting): (Vec<&Outage>, Vec<&Outage>) = outages

@@ -1,4 +1,4 @@
-//! Exclusive claims: values such as node ports that only one chain of a cluster may have.
+//! Checks exclusive claims: values, such as node ports, that only one chain per cluster may hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,19 +8,19 @@ use crate::error::ClusterError;
 use crate::heads::heads;
 use chain_model::state::{CurrentHolder, Head, Phase};
 
-/// The chain whose claims are checked against those of all others.
+/// The chain whose claims are checked against all other chains.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChainIdentity<'a> {
-    /// Its name.
+    /// The chain's name.
     pub chain: &'a str,
-    /// Its UID, "" before it has one.
+    /// The chain's UID, or "" if it has no UID yet.
     pub uid: &'a str,
-    /// Its namespaces in this cluster.
+    /// The chain's namespaces in this cluster.
     pub namespaces: &'a BTreeSet<String>,
 }
 
-/// The heads of all other chains, each with its namespace: those of the whole cluster if they may be listed, else those
-/// in the chain's own namespaces.
+/// Lists the state and namespace of every other chain. Searches the whole cluster if permitted, and otherwise the chain's own
+/// namespaces.
 pub(crate) async fn other_heads(
     connection: &Connection,
     own: ChainIdentity<'_>,
@@ -47,7 +47,7 @@ pub(crate) async fn other_heads(
     Ok(found)
 }
 
-/// Another chain, not a deleted one, that has one of these claims.
+/// Finds another chain that holds one of `claims`. Ignores deleted chains.
 pub(crate) async fn find_claim_holder(
     connection: &Connection,
     own: ChainIdentity<'_>,
@@ -56,7 +56,10 @@ pub(crate) async fn find_claim_holder(
     let other_heads = other_heads(connection, own).await?.into_iter();
     let mut living = other_heads.filter(|(_, head)| head.phase != Phase::Tombstone);
     Ok(living.find_map(|(namespace, head)| {
-        let claim = head.claims.into_iter().find(|it| claims.contains(it))?;
+        let claim = head
+            .claims
+            .into_iter()
+            .find(|claim| claims.contains(claim))?;
         Some(CurrentHolder {
             claim,
             chain: head.chain,
@@ -65,7 +68,7 @@ pub(crate) async fn find_claim_holder(
     }))
 }
 
-/// Findings for claims that other chains have already.
+/// Reports the claims that other chains already hold.
 pub(super) async fn check_claims(
     connection: &Connection,
     checks: &ClaimChecks<'_>,
@@ -82,7 +85,7 @@ pub(super) async fn check_claims(
     Ok(claim_findings(&other_heads, checks.claims))
 }
 
-/// Findings for `wanted` claims that others have: one for each chain and type of claim.
+/// Reports the `wanted` claims that other chains hold, with one finding per chain and claim type.
 fn claim_findings(other_heads: &[(String, Head)], wanted: &[String]) -> Vec<Finding> {
     let wanted: BTreeSet<&String> = wanted.iter().collect();
     let mut findings = Vec::new();
@@ -151,7 +154,13 @@ mod tests {
         );
         let told: Vec<_> = found
             .iter()
-            .map(|it| (it.severity, it.claim.as_deref(), it.message.as_str()))
+            .map(|finding| {
+                (
+                    finding.severity,
+                    finding.claim.as_deref(),
+                    finding.message.as_str(),
+                )
+            })
             .collect();
         assert_eq!(
             told,

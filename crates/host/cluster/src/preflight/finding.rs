@@ -1,4 +1,4 @@
-//! The findings of the checks.
+//! The findings that preflight checks report.
 
 pub use chain_model::finding::{Finding, Severity};
 

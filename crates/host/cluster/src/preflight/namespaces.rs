@@ -1,4 +1,4 @@
-//! The namespaces of a chain: reads their state, and creates those that are missing.
+//! Reads the state of a chain's namespaces, and creates missing namespaces.
 
 use std::collections::BTreeMap;
 
@@ -12,23 +12,20 @@ use crate::object_api::ApiKind;
 /// The state of a namespace.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NamespaceState {
-    /// It exists. Its UID identifies the cluster, too: a context is used only if the UID matches the recorded one.
+    /// The namespace exists. Its UID also identifies the cluster: a context is used only if this UID matches the recorded UID.
     Exists {
-        /// Its UID.
+        /// The namespace's UID.
         uid: String,
-        /// Its labels.
+        /// The namespace's labels.
         labels: BTreeMap<String, String>,
     },
-    /// It is not there.
+    /// The namespace does not exist.
     Missing,
-    /// The user may not read it; it is assumed to exist.
+    /// The user may not read the namespace, so it is assumed to exist.
     Unknown,
 }
 
 /// Reads the state of a namespace.
-///
-/// # Errors
-/// The server does not answer.
 pub async fn namespace_state(
     connection: &Connection,
     name: &str,
@@ -44,10 +41,7 @@ pub async fn namespace_state(
     }
 }
 
-/// What tells a cluster from others: the UID of a namespace that each has. "" where the user may not read it.
-///
-/// # Errors
-/// The server does not answer.
+/// Returns the UID of `kube-system`, which identifies the cluster. Returns "" if the user may not read that namespace.
 pub async fn cluster_uid(connection: &Connection) -> Result<String, ClusterError> {
     Ok(match namespace_state(connection, "kube-system").await? {
         NamespaceState::Exists { uid, .. } => uid,
@@ -69,11 +63,9 @@ fn exists(object: &Value) -> NamespaceState {
     }
 }
 
-/// Creates a namespace if it does not exist. It gets no label of ours and is never changed or deleted. Returns its
-/// state afterwards, and whether it was created.
+/// Creates a namespace if it is missing. Returns its resulting state and whether it was created.
 ///
-/// # Errors
-/// It does not exist and may not be created.
+/// The namespace gets no chain labels, and is never modified or deleted afterward.
 pub async fn ensure_namespace(
     connection: &Connection,
     name: &str,

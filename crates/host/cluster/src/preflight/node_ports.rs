@@ -1,7 +1,7 @@
-//! Checks the fixed node ports of a chain: whether they are in the cluster's range, unique, and free.
+//! Checks that a chain's fixed node ports are unique, free and within the cluster's range.
 //!
-//! The list of Services shows which ports are in use. If the user may not list those of all namespaces, the server is
-//! asked for all ports. It is always asked for the first and the last one, since only it knows its range.
+//! The list of Services shows which ports are in use. If the user may not list Services in all namespaces, every port is probed on the
+//! API server. The lowest and highest ports are always probed, because only the API server knows its range.
 
 mod fixed;
 mod free;
@@ -35,18 +35,18 @@ const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
 #[derive(Debug, Default)]
 struct ListedServices {
     services: Vec<Value>,
-    /// Whether they are those of all namespaces.
+    /// Whether the list covers all namespaces.
     all_namespaces: bool,
 }
 
 impl ListedServices {
-    /// All node ports in use.
+    /// Returns all node ports in use.
     fn ports(&self) -> impl Iterator<Item = u16> {
-        self.services.iter().flat_map(ports_of).map(|it| it.0)
+        self.services.iter().flat_map(ports_of).map(|entry| entry.0)
     }
 }
 
-/// Lists all Services of the cluster, or if that is not allowed, those of these namespaces.
+/// Lists the Services of the whole cluster if permitted, and otherwise the Services in `namespaces`.
 async fn list_services(
     connection: &Connection,
     namespaces: &BTreeSet<String>,
@@ -75,7 +75,7 @@ async fn list_services(
     Ok(seen)
 }
 
-/// The smallest and the largest port.
+/// Returns the lowest and the highest port.
 fn first_and_last(ports: impl Iterator<Item = u16>) -> BTreeSet<u16> {
     let all: BTreeSet<u16> = ports.collect();
     all.first().into_iter().chain(all.last()).copied().collect()
@@ -90,16 +90,19 @@ pub(super) async fn check_node_ports(
     if fixed.is_empty() {
         return Ok(Vec::new());
     }
-    // A namespace that exists, for the request.
+    // The probe needs an existing namespace.
     let there = |(name, state): (&String, &NamespaceState)| {
         (*state != NamespaceState::Missing).then(|| name.clone())
     };
     let place = states.iter().find_map(there);
     let place = place.as_deref().unwrap_or(&connection.namespace);
-    let namespaces = fixed.iter().map(|it| it.place.0.clone()).collect();
+    let namespaces = fixed
+        .iter()
+        .map(|node_port| node_port.place.0.clone())
+        .collect();
     let listed = list_services(connection, &namespaces);
-    let ports = || fixed.iter().map(|it| it.port);
-    // A new chain has no Services that use them already.
+    let ports = || fixed.iter().map(|node_port| node_port.port);
+    // A new chain has no Services that already use these ports, so probe without waiting for the list.
     let (seen, mut answer) = if plan.options.fresh {
         let asked = probe_node_ports(connection, place, first_and_last(ports()));
         let (seen, answer) = try_join(listed, asked).await?;
@@ -108,15 +111,19 @@ pub(super) async fn check_node_ports(
         (listed.await?, None)
     };
     let mut planned = BTreeSet::new();
-    for service in plan.objects.iter().filter(|it| is_service(it)) {
+    for service in plan.objects.iter().filter(|object| is_service(object)) {
         let id = identify(service, "", &connection.namespace)?;
         planned.insert((id.namespace, id.name));
     }
     let (own, others): (Vec<&Value>, Vec<&Value>) = seen
         .services
         .iter()
-        .partition(|it| planned.contains(&service_key(it)));
-    let held: BTreeSet<u16> = own.into_iter().flat_map(ports_of).map(|it| it.0).collect();
+        .partition(|service| planned.contains(&service_key(service)));
+    let held: BTreeSet<u16> = own
+        .into_iter()
+        .flat_map(ports_of)
+        .map(|entry| entry.0)
+        .collect();
     let mut findings = duplicates(&fixed);
     let taken = taken_by_others(&fixed, &others, plan.cluster);
     if taken.is_empty() {
@@ -133,8 +140,8 @@ pub(super) async fn check_node_ports(
     Ok(findings)
 }
 
-/// Ports that the plan gives to two of its Services. The server counts numbers, whatever the protocol; one Service may have
-/// a number for both.
+/// Reports ports that the plan assigns twice. Two Services conflict regardless of protocol, but one Service may use the same number for
+/// different protocols.
 fn duplicates(fixed: &[FixedNodePort]) -> Vec<Finding> {
     let mut seen: BTreeMap<u16, &FixedNodePort> = BTreeMap::new();
     let mut findings = Vec::new();
@@ -160,7 +167,7 @@ fn claim(cluster: &str, port: u16) -> String {
     format!("nodeport/{cluster}/{port}")
 }
 
-/// `, and so are N more ports`, for ports with the same fault.
+/// Returns the suffix ` (and N more ports)` for ports with the same problem.
 fn and_more(count: usize) -> String {
     match count {
         0 => String::new(),
@@ -169,10 +176,12 @@ fn and_more(count: usize) -> String {
     }
 }
 
-/// Ports that are used by Services outside the plan: one finding for each other chain, or for each Service that belongs
-/// to no chain.
+/// Reports ports that Services outside the plan use, with one finding per other chain or per Service without a chain.
 fn taken_by_others(fixed: &[FixedNodePort], others: &[&Value], cluster: &str) -> Vec<Finding> {
-    let wanted: BTreeMap<u16, &FixedNodePort> = fixed.iter().map(|it| (it.port, it)).collect();
+    let wanted: BTreeMap<u16, &FixedNodePort> = fixed
+        .iter()
+        .map(|node_port| (node_port.port, node_port))
+        .collect();
     let mut by_owner: BTreeMap<ServiceKey, Vec<(&FixedNodePort, ServiceKey)>> = BTreeMap::new();
     for service in others {
         let (namespace, name) = service_key(service);
@@ -212,18 +221,20 @@ fn taken_by_others(fixed: &[FixedNodePort], others: &[&Value], cluster: &str) ->
     findings.collect()
 }
 
-/// The finding for the server's answer. `held` are the ports that the chain's own Services use already.
+/// Converts the probe result to a finding. `held` lists the ports that the chain's own Services already use.
 fn server_finding(
     fixed: &[FixedNodePort],
     held: &BTreeSet<u16>,
     answer: Option<&PortAnswer>,
     cluster: &str,
 ) -> Option<Finding> {
-    let mut new = fixed.iter().filter(|it| !held.contains(&it.port));
+    let mut new = fixed
+        .iter()
+        .filter(|node_port| !held.contains(&node_port.port));
     let (one, message) = match answer? {
         PortAnswer::Free => return None,
         PortAnswer::Taken(port) => {
-            let one = new.find(|it| it.port == *port)?;
+            let one = new.find(|node_port| node_port.port == *port)?;
             let message = format!(
                 "{}: node port {port}/{} is taken by a service that you cannot list or that is being created",
                 one.what, one.protocol
@@ -231,7 +242,9 @@ fn server_finding(
             (one, message)
         }
         PortAnswer::Range(range) => {
-            let outside: Vec<&FixedNodePort> = new.filter(|it| !range.contains(&it.port)).collect();
+            let outside: Vec<&FixedNodePort> = new
+                .filter(|node_port| !range.contains(&node_port.port))
+                .collect();
             let (one, more) = outside.split_first()?;
             let message = format!(
                 "{}: {} is {}, outside the cluster's node port range {}-{}{}",
@@ -314,7 +327,7 @@ mod tests {
         .unwrap();
         let told = |held: &[u16], answer: PortAnswer| {
             let held = held.iter().copied().collect();
-            server_finding(&wanted, &held, Some(&answer), "").map(|it| it.message)
+            server_finding(&wanted, &held, Some(&answer), "").map(|finding| finding.message)
         };
         assert_eq!(told(&[], PortAnswer::Free), None);
         assert_eq!(told(&[30_004], PortAnswer::Taken(30_004)), None);

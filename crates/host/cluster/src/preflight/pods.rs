@@ -1,4 +1,4 @@
-//! Reports pods that the server would refuse, by the dry runs of one pod of each shape.
+//! Reports pods that the API server would reject, based on the dry run of one pod per shape.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,11 +13,11 @@ use crate::volume_pod::INIT as INIT_CONTAINER;
 use chain_model::finding::Code;
 use chain_model::state::ObjectId;
 
-/// The label with the pod security level that a namespace enforces.
+/// The namespace label that holds the enforced Pod Security level.
 const ENFORCED: &str = "pod-security.kubernetes.io/enforce";
 
-/// The findings about these pods. If the user may not create pods, pod security is checked here by the level of the
-/// namespace. `objects` are those of the plan. For the namespaces in `full`, an exceeded quota was reported already.
+/// Returns the findings for the sampled pods. If the user may not create pods, checks the namespace's Pod Security level locally.
+/// `objects` holds the plan's objects, and `full` the namespaces whose exceeded quota was already reported.
 pub(super) fn check_pods(
     samples: &Samples,
     objects: &BTreeMap<ObjectId, &Value>,
@@ -46,7 +46,7 @@ pub(super) fn check_pods(
     findings
 }
 
-/// The finding for a refused pod; `None` if it does not matter for the chain.
+/// Returns the finding for a rejected pod, or `None` if the rejection does not affect the chain.
 fn refusal_finding(
     sample: &PodSample,
     error: &ClusterError,
@@ -57,12 +57,12 @@ fn refusal_finding(
         ClusterError::Refused { message, .. } => message.clone(),
         other => other.to_string(),
     };
-    // `pods "x-" is forbidden: why`
+    // The message has the form `pods "x-" is forbidden: REASON`.
     let why = text
         .split_once(" is forbidden: ")
-        .map_or(text.as_str(), |it| it.1);
+        .map_or(text.as_str(), |parts| parts.1);
     let says = |words: &str| why.contains(words);
-    // The service account is created with the chain. Existing pods are in the quota already.
+    // The service account is created with the chain, and the quota already counts existing pods.
     let already_reported = !sample.has_new_workload || full.contains(first.namespace.as_str());
     if says("looking up service account") || (says("exceeded quota: ") && already_reported) {
         return None;
@@ -76,7 +76,7 @@ fn refusal_finding(
         show_object(first),
         first.namespace
     );
-    // An admission webhook may refuse only pods without an owner, like the one of the dry run.
+    // An admission webhook might reject only pods without an owner, like the dry-run pod, so this is only a warning.
     if says("denied the request") || says("denied request") || !is_refusal(error) {
         return Some(Code::Admission.warning(message, None));
     }
@@ -96,7 +96,7 @@ fn refusal_finding(
     Some(Code::Admission.error(message, hint.to_owned()))
 }
 
-/// Whether the server refused the pod; any other error means that it was not checked.
+/// Returns whether the API server rejected the pod. After any other error, the pod was not checked.
 fn is_refusal(error: &ClusterError) -> bool {
     matches!(error, ClusterError::Refused { .. })
 }

@@ -1,4 +1,4 @@
-//! The rights that applying a chain needs, and those that its user lacks.
+//! Determines which permissions an apply needs, and which of them the user lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::rights::{Right, Rights, role_yaml};
 use crate::routes;
 use chain_model::finding::Code;
 
-/// The rights that applying these kinds needs in a namespace.
+/// Returns the permissions needed to apply `checks.kinds` in a namespace.
 pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
     let mut needed: BTreeSet<Right> = BTreeSet::new();
     needed.extend(Right::each(
@@ -28,7 +28,7 @@ pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
         let Some(kind) = known.filter(|kind| kind.namespaced) else {
             continue;
         };
-        // Applying an object that is not there needs `create` too.
+        // Applying a new object also requires `create`.
         needed.extend(Right::each(
             &kind.group,
             &kind.plural,
@@ -83,7 +83,7 @@ pub(super) async fn check_rights(
     Ok(findings.collect())
 }
 
-/// The finding for rights that a user lacks.
+/// Returns a finding if the user lacks permissions.
 fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) -> Option<Finding> {
     let needed = needed_rights(checks);
     let missing = rights.missing(&needed);
@@ -91,7 +91,7 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
     if missing.is_empty() && out_of_reach.is_empty() {
         return None;
     }
-    // Pods are tried by a dry run, see `preflight::pods`, which needs this right. Without it that check is skipped.
+    // The pod dry run in `preflight::pods` needs this permission, and is skipped without it.
     let tries = Right::each("", "pods", &["create"]);
     let wanted = needed
         .iter()
@@ -123,7 +123,7 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
     })
 }
 
-/// `get/list configmaps, patch statefulsets.apps`.
+/// Formats permissions as `get/list configmaps, patch statefulsets.apps`.
 pub(crate) fn join_rights(rights: &BTreeSet<Right>) -> String {
     let mut by_resource: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for right in rights {
@@ -181,7 +181,7 @@ mod tests {
             role.contains("pods/portforward") && role.contains("configmaps"),
             "{role}"
         );
-        // What is needed in any case ends it.
+        // A missing permission that is always needed is an error.
         let found = rights_finding(&Rights::default(), &checks, "n").unwrap();
         assert_eq!(found.severity, Severity::Error);
     }

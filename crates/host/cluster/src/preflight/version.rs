@@ -1,11 +1,11 @@
-//! The version of the server.
+//! Checks the API server's version.
 
 use serde_json::Value;
 
 use super::Finding;
 use chain_model::finding::Code;
 
-/// The oldest Kubernetes that is supported: major, minor.
+/// The oldest supported Kubernetes version, as (major, minor).
 pub const MINIMUM_KUBERNETES: (u32, u32) = (1, 30);
 
 pub(super) fn check_version(version: &Value) -> Option<Finding> {

@@ -1,4 +1,4 @@
-//! Reports changes of volume claims that the server refuses: most fields of a `PersistentVolumeClaim` are immutable.
+//! Reports PVC changes that the API server rejects. Most fields of a `PersistentVolumeClaim` are immutable.
 
 use std::collections::BTreeMap;
 
@@ -11,11 +11,11 @@ use crate::labels::meta;
 use chain_model::finding::Code;
 use chain_model::spec::names::quantity;
 
-/// Most claims that one message names.
+/// The maximum number of PVCs that one message names.
 const MAX_NAMED: usize = 5;
 
-/// Removes the previews of claims with an immutable change from `previews`, and reports each change once for all claims
-/// that it is about.
+/// Removes the PVCs that change an immutable field from `previews`. Returns one finding per distinct change, covering all affected
+/// PVCs.
 pub(super) fn refused_changes(plan: &ApplyPlan<'_>, previews: &mut Vec<Preview>) -> Vec<Finding> {
     let mut found: BTreeMap<ImmutableChange, Vec<String>> = BTreeMap::new();
     previews.retain(|preview| {
@@ -48,7 +48,7 @@ pub(super) fn refused_changes(plan: &ApplyPlan<'_>, previews: &mut Vec<Preview>)
         .collect()
 }
 
-/// A change that a volume claim does not allow.
+/// A change that a PVC does not allow.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum ImmutableChange {
     Class { was: String, is: String },
@@ -58,17 +58,17 @@ enum ImmutableChange {
 
 impl ImmutableChange {
     fn between(live: &Value, wanted: &Value) -> Option<Self> {
-        let class = |it: &Value| {
-            let class = it.pointer("/spec/storageClassName")?.as_str()?;
+        let class = |claim: &Value| {
+            let class = claim.pointer("/spec/storageClassName")?.as_str()?;
             Some(class.to_owned())
         };
-        let modes = |it: &Value| {
-            let modes = it.pointer("/spec/accessModes")?.as_array()?.iter();
+        let modes = |claim: &Value| {
+            let modes = claim.pointer("/spec/accessModes")?.as_array()?.iter();
             let modes: Vec<&str> = modes.filter_map(Value::as_str).collect();
             Some(modes.join(", "))
         };
-        let size = |it: &Value| {
-            let size = it.pointer("/spec/resources/requests/storage")?;
+        let size = |claim: &Value| {
+            let size = claim.pointer("/spec/resources/requests/storage")?;
             Some(size.as_str()?.to_owned())
         };
         if let Some(is) = class(wanted)

@@ -1,4 +1,4 @@
-//! One request with its retries and crash points.
+//! Sends a single request, with retries and crash points.
 
 use std::time::Duration;
 
@@ -16,18 +16,18 @@ use chain_model::redact;
 use chain_process::crash;
 use chain_process::log_target::BODY;
 
-/// How often one request is tried.
+/// The maximum number of attempts per request.
 const ATTEMPTS: u32 = 6;
-/// The pause after the first attempt; it doubles each time.
+/// The delay after the first attempt. It doubles with each retry.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-/// The limit of that doubling.
+/// The maximum backoff delay.
 const LONGEST_BACKOFF: Duration = Duration::from_secs(2);
-/// The longest pause, also when the server asks for more.
+/// The maximum delay, even if `Retry-After` asks for more.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
 /// One request to the API server.
 pub(super) struct Call<'a> {
-    /// Kubernetes verb, for messages and roles.
+    /// The Kubernetes verb, for messages and suggested Roles.
     pub(super) verb: &'static str,
     pub(super) method: Method,
     pub(super) path: String,
@@ -37,7 +37,7 @@ pub(super) struct Call<'a> {
     pub(super) content_type: &'static str,
     pub(super) accept: &'static str,
     pub(super) body: Vec<u8>,
-    /// Whether it may change what is stored: then it passes crash points.
+    /// Whether the request may modify stored objects. Such requests have crash points.
     pub(super) writes: bool,
 }
 
@@ -64,7 +64,7 @@ impl<'a> Call<'a> {
         self
     }
 
-    /// The object for messages: `configmap/chain-x`, `statefulsets.apps`, or the path.
+    /// Describes the request's target for messages: `configmap/chain-x`, `statefulsets.apps` or the path.
     pub(super) fn what(&self) -> String {
         match (self.kind, self.name) {
             (Some(kind), "") if kind.group.is_empty() => kind.plural.clone(),
@@ -94,7 +94,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The error for an answer that is no JSON.
+    /// Returns the error for a response that is not valid JSON.
     pub(super) fn invalid_response(&self, source: serde_json::Error) -> ClusterError {
         ClusterError::InvalidResponse {
             what: self.what(),
@@ -104,13 +104,13 @@ impl<'a> Call<'a> {
 }
 
 impl Connection {
-    /// One request with its retries and crash points.
+    /// Sends a request, with retries and crash points, and parses the response.
     pub(super) async fn call(&self, call: &Call<'_>) -> Result<Value, ClusterError> {
         let answer = self.call_for_bytes(call).await?;
         serde_json::from_slice(&answer).map_err(|source| call.invalid_response(source))
     }
 
-    /// As [`Connection::call`], with the answer as it came.
+    /// Like [`Connection::call`], but returns the raw response body.
     pub(super) async fn call_for_bytes(&self, call: &Call<'_>) -> Result<Bytes, ClusterError> {
         call.check_guard().await?;
         if call.writes {
@@ -164,7 +164,7 @@ impl Connection {
             .body(Body::from(call.body.clone()))
             .map_err(|error| self.unreachable(call, attempt, kube::Error::HttpError(error).into()))
             .map_err(CallError::Permanent)?;
-        // The semaphore is never closed; were it, the request would just not be counted.
+        // The semaphore is never closed. If it were, the request would just bypass the limit.
         let _permit = self.in_flight.acquire().await.ok();
         call.log_body("request", &call.body);
         let exchange = async {

@@ -12,7 +12,7 @@ use crate::error::{ClusterError, Denial, FieldConflict};
 pub(super) enum CallError {
     /// A retry does not help.
     Permanent(ClusterError),
-    /// A retry may help, after the pause that the server asked for.
+    /// A retry may help. Holds the server's `Retry-After` delay, if any.
     Transient(ClusterError, Option<Duration>),
 }
 
@@ -44,7 +44,8 @@ impl Connection {
                 server: self.server.clone(),
                 context: self.context_name.clone(),
             },
-            // Admission (quota, pod security) says 403 too; only the authorizer speaks of "cannot VERB resource".
+            // Admission control (quotas, Pod Security) also returns 403, but only the authorizer's message contains "cannot VERB
+            // resource".
             403 if message.contains(" cannot ") => ClusterError::Forbidden(Box::new(Denial {
                 verb: call.verb.to_owned(),
                 resource: call
@@ -87,7 +88,7 @@ impl Connection {
     }
 }
 
-/// The conflicts that a 409 of server-side apply lists.
+/// Parses the field conflicts in a 409 response to a server-side apply.
 fn field_conflicts(status: &Value) -> Vec<FieldConflict> {
     let mut conflicts: Vec<FieldConflict> = status
         .pointer("/details/causes")

@@ -16,10 +16,8 @@ pub(crate) enum Skip {
 /// The largest part of an object's metadata.
 pub(crate) const MANAGED_FIELDS: Skip = Skip::Inside("metadata", &[Skip::Field("managedFields")]);
 
-/// Parses `bytes` without the `skipped` fields.
-///
-/// # Errors
-/// It is no JSON, or something on the way is neither a map, a list nor null.
+/// Parses `bytes` without the `skipped` fields. Fails if the JSON is invalid, or if a value on the path to a skipped field is not a
+/// map, a list or null.
 pub(super) fn parse(bytes: &[u8], skipped: &[Skip]) -> serde_json::Result<Value> {
     let mut json = serde_json::Deserializer::from_slice(bytes);
     let value = Without(skipped).deserialize(&mut json)?;

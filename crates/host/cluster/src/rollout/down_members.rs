@@ -27,7 +27,7 @@ const GRACE: Duration = Duration::from_secs(30);
 /// Watches the members of one group.
 #[derive(Default)]
 pub(super) struct DownMembers {
-    /// The unready members that may still work, and when each was first seen so.
+    /// The unready members that may still work, each with the time at which it was first seen unready.
     unready_since: BTreeMap<ObjectId, Instant>,
     /// The clusters whose workloads `wakeup` watches.
     watched: BTreeSet<String>,
@@ -89,8 +89,8 @@ impl DownMembers {
         Ok(down)
     }
 
-    /// Whether a member that is down has not been unready for long enough to rule out a slow probe. `timeout` is the limit of
-    /// the rollout, which must not end before the grace period does.
+    /// Returns whether an unready member is still in its grace period, during which the cause may be a slow probe. The grace period
+    /// ends before `timeout`, the rollout's time limit.
     pub fn is_in_grace(&self, id: &ObjectId, timeout: Duration) -> bool {
         let since = self.unready_since.get(id);
         since.is_some_and(|since| since.elapsed() < GRACE.min(timeout / 2))

@@ -1,6 +1,6 @@
-//! Why members of a group are down, as their pods and events show.
+//! Explains why the members of a group are down, based on their pods and events.
 //!
-//! A group is checked after each change, and most updates take seconds. So pods and events are read only now and then, and
+//! A group is checked after each change, and most updates take only seconds. Pods and events are therefore read only periodically, and
 //! once more before the update fails.
 
 use std::collections::BTreeMap;
@@ -13,17 +13,16 @@ use crate::clusters::Clusters;
 use crate::watch;
 use chain_model::state::ObjectId;
 
-/// Pause between two reads.
+/// The minimum interval between two reads.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// The reasons that were found last.
+/// The most recently found reasons.
 pub(super) struct DownReasons {
     asked: Instant,
     known: BTreeMap<ObjectId, String>,
 }
 
 impl DownReasons {
-    /// No reasons yet.
     pub fn new() -> Self {
         Self {
             asked: Instant::now(),
@@ -31,8 +30,8 @@ impl DownReasons {
         }
     }
 
-    /// Puts the known reasons into `down`. Reads them again first if [`PAUSE`] is over, or if `is_final_look`. Returns
-    /// whether they were read.
+    /// Writes the known reasons into `down`. Refreshes them first if [`PAUSE`] has elapsed or `is_final_look` is set. Returns whether
+    /// they were refreshed.
     pub async fn explain<H: Hooks>(
         &mut self,
         applier: &Applier<'_, H>,
@@ -68,7 +67,7 @@ async fn read_reasons<H: Hooks>(
         if ids.is_empty() {
             continue;
         }
-        // An error is ignored, since the reasons only explain: that the group is down is reported without them, too.
+        // Ignore errors. The reasons only add detail, and the outage is reported without them too.
         let seen = watch::current_progress(connection, plan.chain, &ids).await;
         for workload in seen.unwrap_or_default() {
             if let Some(why) = workload.why {

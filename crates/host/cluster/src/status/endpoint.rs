@@ -1,4 +1,4 @@
-//! How a node is reached: the ports of the Services that lead to it, and the Ingresses that lead to those.
+//! Finds a node's endpoints: the ports of the Services that select it, and the Ingresses that route to those Services.
 
 use std::collections::BTreeMap;
 
@@ -15,20 +15,20 @@ use crate::routes;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EndpointStatus {
-    /// Name of the Service.
+    /// The Service's name.
     pub service: String,
-    /// Name of the port, or its number where it has none.
+    /// The port's name, or its number if it is unnamed.
     pub port: String,
-    /// Inside the cluster: `10.96.0.7:8545`, or `name:8545` for a Service without an address.
+    /// The in-cluster address: `10.96.0.7:8545`, or `name:8545` for a headless Service.
     pub inside: String,
-    /// From outside: `<node>:30004` (any Kubernetes node's address stands for `<node>`), the load balancer's, or the URL
-    /// at which an Ingress leads to it.
+    /// The external address: a node port such as `<node>:30004`, a load balancer address or an Ingress URL. `<node>` stands for the
+    /// address of any Kubernetes node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outside: Option<String>,
 }
 
-/// The endpoints of nodes by their index in `nodes`, which has the labels of their pods; sorted by the names of the
-/// Services. A Service that selects the pods of several nodes is listed with each of them.
+/// Returns each node's endpoints, sorted by Service name. `nodes` holds the pod labels of each node, and the result is keyed by index
+/// in `nodes`. A Service that selects several nodes is listed for each of them.
 pub(super) fn endpoints(
     nodes: &[Option<&Value>],
     place: &NamespaceObjects,
@@ -61,7 +61,7 @@ pub(super) fn endpoints(
     found
 }
 
-/// The nodes whose pods a Service selects. If it has no selector, the node that its label names.
+/// Returns the indexes of the nodes that a Service selects. A Service without a selector belongs to the node in its workload label.
 fn selected(service: &Value, by_label: &BTreeMap<(&str, &str), Vec<usize>>) -> Vec<usize> {
     let selector: Vec<(&str, &str)> = match service.pointer("/spec/selector") {
         Some(selector) => pairs(Some(selector)).collect(),
@@ -73,7 +73,7 @@ fn selected(service: &Value, by_label: &BTreeMap<(&str, &str), Vec<usize>>) -> V
     let Some(first) = each.next() else {
         return Vec::new();
     };
-    // The lists are sorted.
+    // The lists are sorted, so binary search works.
     each.fold(first.to_vec(), |mut all, more| {
         all.retain(|at| more.binary_search(at).is_ok());
         all
@@ -131,7 +131,7 @@ fn of_service(service: &Value, ingresses: &[&Value]) -> Vec<EndpointStatus> {
         .collect()
 }
 
-/// An IPv6 address needs brackets before a port.
+/// Formats `host:port`, with brackets around an IPv6 address.
 fn with_port(host: &str, port: u64) -> String {
     if host.contains(':') {
         format!("[{host}]:{port}")
@@ -155,7 +155,7 @@ mod tests {
     }
 
     fn shown(nodes: &[&Value], place: &NamespaceObjects) -> Vec<Vec<String>> {
-        let nodes: Vec<_> = nodes.iter().map(|it| Some(*it)).collect();
+        let nodes: Vec<_> = nodes.iter().map(|labels| Some(*labels)).collect();
         let mut found = endpoints(&nodes, place);
         let each = (0..nodes.len()).map(|at| {
             let ports = found.remove(&at).unwrap_or_default().into_iter();

@@ -1,4 +1,4 @@
-//! The objects of chains in one namespace: one list request for each kind, all at once.
+//! Lists the objects of chains in one namespace, with one concurrent request per kind.
 //!
 //! Workloads and pods are read without [`UNUSED_FIELDS`]. For most other kinds, including Secrets, only the metadata is read.
 
@@ -19,18 +19,18 @@ use crate::request::without_field::Skip::{self, Field, Inside};
 use crate::watch::list_events;
 use chain_model::state::ObjectId;
 
-/// Group and kind.
+/// An API group and a kind.
 type GroupKind = (String, String);
 /// Objects of one kind by name; `None` if the user may not list this kind.
 type ObjectsByName = Option<BTreeMap<String, Value>>;
 
-/// The kinds that are listed first, before it is known which chains there are.
+/// The kinds that are listed first, before the chains are known.
 const OF_NODES: [(&str, &str); 3] = [("apps", "StatefulSet"), ("", "Pod"), ("", "Service")];
 
-/// Few chains have these: they are listed when a head names the kind, or when there is no head that could.
+/// Few chains have Deployments. They are listed only if a chain's state names the kind, or if a chain has no state.
 const DEPLOYMENTS: (&str, &str) = ("apps", "Deployment");
 
-/// The kinds without which there is no status of a node.
+/// The kinds that are required for a node's status.
 const NEEDED: [&str; 2] = ["StatefulSet", "Pod"];
 
 /// The largest fields of workloads and pods that the status does not need. A pod keeps its volumes, which explain an [`Outage`].
@@ -60,16 +60,16 @@ const UNUSED_FIELDS: &[Skip] = {
 /// The objects of chains in one namespace.
 #[derive(Debug, Clone, Default)]
 pub struct NamespaceObjects {
-    /// Cluster by its name in the chain's spec, "" for that of the home.
+    /// The cluster's name in the chain's spec, or "" for the primary cluster.
     pub cluster: String,
-    /// The namespace.
+    /// The namespace's name.
     pub namespace: String,
     objects: BTreeMap<GroupKind, ObjectsByName>,
-    /// Warning events; only read if a workload is not ready.
+    /// Warning events. Read only if a workload is not ready.
     pub(super) events: Vec<Value>,
-    /// Only read if a workload is not ready.
+    /// The pods affected by failed Kubernetes nodes. Read only if a workload is not ready.
     pub(super) outages: Vec<Outage>,
-    /// Where the volumes of the outages are.
+    /// The locations of the volumes in `outages`.
     pub(super) advice: outage::Advice,
 }
 
@@ -78,15 +78,13 @@ pub struct NamespaceObjects {
 pub(super) enum Presence<'a> {
     Present(&'a Value),
     Missing,
-    /// Its kind may not be listed, or was not listed.
+    /// The object's kind was not listed, or the user may not list it.
     Unknown,
 }
 
 impl NamespaceObjects {
-    /// Lists the `StatefulSets`, pods and Services of a chain, or of all chains, in a namespace.
-    ///
-    /// # Errors
-    /// `StatefulSets` or pods may not be listed, or the server does not answer.
+    /// Lists the `StatefulSet`s, pods and Services of one chain or all chains in a namespace. Fails if the user may not list
+    /// `StatefulSet`s or pods.
     pub async fn look(
         connection: &Connection,
         cluster: &str,
@@ -105,11 +103,8 @@ impl NamespaceObjects {
         })
     }
 
-    /// Lists these kinds too, named as in `ApplySet`, and the events if a workload is not ready. `known` has the
-    /// objects of [`look`](Self::look) if it was called already; the kinds are those of the chains that are `recorded`.
-    ///
-    /// # Errors
-    /// As [`look`](Self::look).
+    /// Extends [`look`](Self::look) with the objects of `group_kinds`, and with events if a workload is not ready. Pass an earlier
+    /// result of `look` in `known`. `group_kinds` holds the kinds of the `recorded` chains in `ApplySet` format.
     pub(super) async fn complete(
         known: Option<Self>,
         connection: &Connection,
@@ -149,8 +144,8 @@ impl NamespaceObjects {
             }
             Ok(place)
         };
-        let kinds = group_kinds.iter().map(|it| {
-            let (kind, group) = it.split_once('.').unwrap_or((it, ""));
+        let kinds = group_kinds.iter().map(|group_kind| {
+            let (kind, group) = group_kind.split_once('.').unwrap_or((group_kind, ""));
             (group.to_owned(), kind.to_owned())
         });
         let others = kinds.filter(|(group, kind)| !is_of_nodes(group, kind));
@@ -160,7 +155,7 @@ impl NamespaceObjects {
         Ok(place)
     }
 
-    /// A namespace with these objects, for tests.
+    /// Creates a namespace with the given objects.
     #[cfg(test)]
     pub(super) fn of(
         objects: impl IntoIterator<Item = (&'static str, &'static str, Value)>,
@@ -187,20 +182,20 @@ impl NamespaceObjects {
         objects.get_or_insert_default()
     }
 
-    /// The objects of one kind.
+    /// Iterates over the objects of one kind.
     pub(super) fn all(&self, group: &str, kind: &str) -> impl Iterator<Item = &Value> {
         let kind = (group.to_owned(), kind.to_owned());
         let found = self.objects.get(&kind).and_then(Option::as_ref);
         found.into_iter().flat_map(BTreeMap::values)
     }
 
-    /// `StatefulSets` and Deployments.
+    /// Iterates over the `StatefulSet`s and Deployments.
     pub(super) fn workloads(&self) -> impl Iterator<Item = &Value> {
         let deployments = self.all("apps", "Deployment");
         self.all("apps", "StatefulSet").chain(deployments)
     }
 
-    /// The Secrets by name, if they may be listed.
+    /// Returns the Secrets by name, or `None` if they could not be listed.
     pub(super) fn secrets(&self) -> Option<&BTreeMap<String, Value>> {
         let kind = (String::new(), "Secret".to_owned());
         self.objects.get(&kind)?.as_ref()
@@ -216,18 +211,18 @@ impl NamespaceObjects {
         }
     }
 
-    /// The names of all chains that have a workload or a pod here.
+    /// Returns the names of all chains that have a workload or pod in this namespace.
     pub(super) fn chains(&self) -> BTreeSet<&str> {
         let all = self.workloads().chain(self.all("", "Pod"));
         let names = all.map(|object| label(object, CHAIN));
         names.filter(|name| !name.is_empty()).collect()
     }
 
-    /// The kinds that may not be listed, as the API writes them: `secrets`.
+    /// Returns the kinds that the user may not list, as resource names such as `secrets`.
     pub(super) fn forbidden_kinds(&self) -> impl Iterator<Item = String> {
-        let forbidden_kinds = self.objects.iter().filter(|(_, it)| it.is_none());
+        let forbidden_kinds = self.objects.iter().filter(|(_, objects)| objects.is_none());
         forbidden_kinds.map(|((group, kind), _)| {
-            ApiKind::known(group, kind).map_or_else(|| kind.to_lowercase(), |it| it.plural)
+            ApiKind::known(group, kind).map_or_else(|| kind.to_lowercase(), |known| known.plural)
         })
     }
 
@@ -268,7 +263,7 @@ async fn list_kind(
         cluster: String::new(),
     };
     let api = match connection.kind_of_id(&id).await {
-        // There are no objects of a kind that does not exist.
+        // A kind that the cluster does not serve has no objects.
         Err(ClusterError::UnknownKind { .. }) => return Ok(Some(BTreeMap::new())),
         Err(error) if error.is_forbidden() => return Ok(None),
         found => found?,
@@ -290,7 +285,7 @@ async fn list_kind(
     {
         Err(error) if error.is_forbidden() && !NEEDED.contains(&kind.as_str()) => Ok(None),
         found => {
-            let named = |it: Value| (meta(&it, "name").to_owned(), it);
+            let named = |object: Value| (meta(&object, "name").to_owned(), object);
             Ok(Some(found?.into_iter().map(named).collect()))
         }
     }

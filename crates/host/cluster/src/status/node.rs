@@ -1,4 +1,4 @@
-//! One node: its workload and its pod.
+//! Computes a node's status from its workload and pod.
 
 use std::collections::BTreeMap;
 
@@ -13,41 +13,40 @@ use crate::readiness;
 use chain_model::finding::Remedy;
 use chain_model::object::is_sidecar;
 
-/// A node of a chain.
+/// The status of a chain's node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeStatus {
-    /// Name of the node.
+    /// The node's name.
     pub name: String,
-    /// What the stack calls such a node: `node`, `peer`.
+    /// The stack's term for this kind of node, such as `node` or `peer`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kind: String,
-    /// Cluster by its name in the chain's spec; not said of the home.
+    /// The cluster's name in the chain's spec. Empty for the primary cluster.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub cluster: String,
-    /// Name of its workload: the `StatefulSet` or Deployment; "" when there is none.
+    /// The name of the node's `StatefulSet` or Deployment, or "" if it is missing.
     pub workload: String,
-    /// Name of its pod, when there is one.
+    /// The name of the node's pod, if it exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
-    /// One word, as kubectl's STATUS: `Running`, `Pending`, `CrashLoopBackOff`, `FailedCreate`; `Stopped` when `kubectl
-    /// chain stop` made it so, `Scaled` when somebody else changed the number of its pods, `Missing` when its workload is
-    /// not there.
+    /// A one-word status like kubectl's STATUS column: `Running`, `Pending`, `CrashLoopBackOff` or `FailedCreate`. Also `Stopped` after
+    /// `kubectl chain stop`, `Scaled` if another tool changed the replica count, and `Missing` if the workload does not exist.
     pub status: String,
-    /// Why it is not ready, in one line.
+    /// A one-line reason why the node is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// What to do about it, when that is a command of kubectl chain.
+    /// How to fix the problem, if a `kubectl chain` command can fix it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
     /// The action that `hint` describes.
     #[serde(skip)]
     pub remedy: Remedy,
-    /// The latest template runs and is ready.
+    /// Whether a pod with the latest template is ready.
     pub is_ready: bool,
-    /// No pod is wanted.
+    /// Whether the node is meant to have no pod.
     pub is_stopped: bool,
-    /// Pods that its workload is set to have; nothing where there is no workload.
+    /// The workload's desired replica count. `None` if the workload is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<i64>,
     /// The replicas of an add-on that runs more than one pod.
@@ -56,22 +55,22 @@ pub struct NodeStatus {
     /// Whether the pod belongs to an add-on.
     #[serde(skip)]
     pub is_addon: bool,
-    /// Containers that are ready.
+    /// The number of ready containers.
     pub ready_containers: usize,
-    /// All containers.
+    /// The status of each container.
     pub containers: Vec<ContainerStatus>,
-    /// Restarts of all containers in this pod.
+    /// The total number of container restarts in the pod.
     pub restarts: i64,
-    /// When the pod was made (else the workload), RFC 3339.
+    /// The creation time of the pod, or else of the workload, in RFC 3339 format.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created: Option<String>,
-    /// The Kubernetes node that it runs on.
+    /// The Kubernetes node that runs the pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// Address of the pod.
+    /// The pod's IP address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ip: Option<String>,
-    /// How it is reached.
+    /// The addresses at which the node is reachable.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<EndpointStatus>,
 }
@@ -92,7 +91,8 @@ impl NodeStatus {
         !(self.is_ready || self.is_stopped || is_removed)
     }
 
-    /// Returns whether a container has exited again after a restart. A reboot alone also counts as a restart.
+    /// Returns whether a container has exited again after a restart. The restart count alone is not enough, because a reboot also
+    /// increases it.
     pub fn is_crashing(&self) -> bool {
         let mut containers = self.containers.iter();
         self.is_reachable()
@@ -124,21 +124,21 @@ impl NodeStatus {
     }
 }
 
-/// A container of a node.
+/// The status of a node's container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ContainerStatus {
-    /// Its name.
+    /// The container's name.
     pub name: String,
-    /// It is ready.
+    /// Whether the container is ready.
     pub is_ready: bool,
-    /// How often it was restarted in this pod.
+    /// The container's restart count in this pod.
     pub restarts: i64,
-    /// `running`, or why it waits or how it ended.
+    /// `running`, or the reason why the container is waiting or has terminated.
     pub state: String,
 }
 
-/// The nodes of one chain in one namespace: one per `StatefulSet` and Deployment, and one per pod without either.
+/// Returns a chain's nodes in one namespace: one per `StatefulSet` or Deployment, and one per pod that has no workload.
 pub(super) fn nodes(place: &NamespaceObjects, chain: &str) -> Vec<NodeStatus> {
     let own = |object: &&Value| label(object, CHAIN) == chain;
     let workloads: Vec<&Value> = place.workloads().filter(own).collect();
@@ -164,9 +164,9 @@ pub(super) fn nodes(place: &NamespaceObjects, chain: &str) -> Vec<NodeStatus> {
     let orphans = pods.into_values().flatten();
     found.extend(orphans.map(|pod| (None, vec![pod])));
     let labels = found.iter().map(|(workload, pods)| {
-        let template = workload.and_then(|it| it.pointer("/spec/template"));
+        let template = workload.and_then(|workload| workload.pointer("/spec/template"));
         let named = template.or_else(|| pods.first().copied());
-        named.and_then(|it| it.pointer("/metadata/labels"))
+        named.and_then(|object| object.pointer("/metadata/labels"))
     });
     let labels: Vec<Option<&Value>> = labels.collect();
     let mut endpoints = endpoint::endpoints(&labels, place);
@@ -179,7 +179,7 @@ pub(super) fn nodes(place: &NamespaceObjects, chain: &str) -> Vec<NodeStatus> {
     nodes.collect()
 }
 
-/// The newest pod that is not being deleted. There are several while a Deployment rolls, and the others have the old
+/// Returns the newest pod, preferring pods that are not terminating. During a Deployment's rollout, the older pods have the old
 /// template.
 fn newest_pod<'a>(pods: &[&'a Value]) -> Option<&'a Value> {
     let age = |pod: &&&Value| {
@@ -192,7 +192,7 @@ fn newest_pod<'a>(pods: &[&'a Value]) -> Option<&'a Value> {
 fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
     let pod = newest_pod(pods);
     let template = set.and_then(|set| set.pointer("/spec/template"));
-    let labelled = |name: &str| {
+    let labeled = |name: &str| {
         let sources = [pod, template, set];
         sources
             .into_iter()
@@ -207,7 +207,7 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
     let pod_name = pod
         .map(|pod| text(pod, "/metadata/name"))
         .unwrap_or_default();
-    let workload = first_non_empty(&[set_name, labelled(WORKLOAD), pod_name]);
+    let workload = first_non_empty(&[set_name, labeled(WORKLOAD), pod_name]);
     let containers = containers(pod, template);
     let state = set.map(readiness::readiness);
     let is_stopped = state.as_ref().is_some_and(|state| state.wanted == 0);
@@ -226,13 +226,13 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
     let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let at = |pointer: &str| pod.and_then(|pod| some(text(pod, pointer)));
     NodeStatus {
-        name: first_non_empty(&[labelled(NODE), workload]).to_owned(),
-        kind: labelled(KIND).to_owned(),
+        name: first_non_empty(&[labeled(NODE), workload]).to_owned(),
+        kind: labeled(KIND).to_owned(),
         cluster: String::new(),
         workload: workload.to_owned(),
         pod: some(pod_name),
         status: status(pod, is_stopped, why.as_deref()),
-        // A ready pod of an old template does not count as ready, so there can be a reason even then.
+        // A ready pod with an old template does not count as ready, so even a running node can have a reason.
         why,
         hint: None,
         remedy: Remedy::Manual,
@@ -242,7 +242,7 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
         running_replicas: set
             .map(chain_model::addon::running_replicas)
             .filter(|replicas| *replicas > 1),
-        is_addon: !labelled(chain_model::addon::LABEL).is_empty(),
+        is_addon: !labeled(chain_model::addon::LABEL).is_empty(),
         ready_containers: containers
             .iter()
             .filter(|container| container.is_ready)
@@ -264,7 +264,7 @@ fn first_non_empty<'a>(names: &[&'a str]) -> &'a str {
         .unwrap_or_default()
 }
 
-/// The STATUS of a pod, computed as kubectl does.
+/// Computes a pod's STATUS like kubectl does.
 fn status(pod: Option<&Value>, is_stopped: bool, why: Option<&str>) -> String {
     let Some(pod) = pod else {
         let event = why
@@ -318,7 +318,8 @@ fn containers(pod: Option<&Value>, template: Option<&Value>) -> Vec<ContainerSta
     pod.or(template)
         .into_iter()
         .flat_map(|source| {
-            let sidecars = entries(source, "/spec/initContainers").filter(|it| is_sidecar(it));
+            let sidecars =
+                entries(source, "/spec/initContainers").filter(|container| is_sidecar(container));
             entries(source, "/spec/containers").chain(sidecars)
         })
         .map(|container| {
@@ -407,7 +408,9 @@ mod tests {
             },
         });
         let found = containers(Some(&pod), None);
-        let found = found.iter().map(|it| (&*it.name, it.is_ready, it.restarts));
+        let found = found
+            .iter()
+            .map(|container| (&*container.name, container.is_ready, container.restarts));
         assert!(found.eq([("main", true, 0), ("proxy", false, 3)]));
     }
 }

@@ -1,5 +1,5 @@
-//! Compares the head and the current revision of a chain with its objects: which nodes should run and do not, or the
-//! other way round, and which objects and keys are missing.
+//! Compares a chain's state and current revision with its live objects. Finds nodes that are unexpectedly stopped or running, and
+//! missing objects and keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,16 +22,16 @@ use chain_model::state::{
     Activity, Head, Inventory, ObjectId, Phase, Revision, StoreError, SubjectRecord,
 };
 
-/// A chain as its head and its current revision describe it.
+/// A chain as described by its state and its current revision.
 pub(super) struct RecordedChain<'a> {
     pub(super) head: &'a Head,
-    /// The namespace of the head.
+    /// The chain's primary namespace.
     pub(super) home: &'a str,
-    /// The current revision, once there is one.
+    /// The current revision. `None` before the first revision is stored.
     pub(super) revision: Option<Result<Revision, StoreError>>,
     /// The objects of the last revision that was applied completely, if that is an earlier revision.
     pub(super) applied_objects: Option<Inventory>,
-    /// Now, in milliseconds since 1970.
+    /// The current time, in milliseconds since the Unix epoch.
     pub(super) now_ms: u64,
 }
 
@@ -39,15 +39,14 @@ pub(super) struct RecordedChain<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ChangeState {
     Idle,
-    /// Missing objects may be created soon.
+    /// A run is in progress, so missing objects may be created soon.
     UnderWay,
-    /// The last run did not finish. Its fault has the command that does.
+    /// The last run did not finish. Its finding includes the command that completes it.
     Interrupted,
 }
 
 impl RecordedChain<'_> {
-    /// Adds what is recorded to the status of a chain, and what is missing. `places` are all namespaces that could be
-    /// reached.
+    /// Adds the recorded information and any discrepancies to a chain's status. `places` holds all reachable namespaces.
     pub(super) fn compare(&self, chain: &mut ChainStatus, places: &[&NamespaceObjects]) {
         let head = self.head;
         chain.stack = Some(head.stack.clone());
@@ -84,8 +83,9 @@ impl RecordedChain<'_> {
             None => None,
         };
         let at = |cluster: &str, namespace: &str| {
-            let is_it =
-                |it: &&&NamespaceObjects| it.cluster == cluster && it.namespace == namespace;
+            let is_it = |place: &&&NamespaceObjects| {
+                place.cluster == cluster && place.namespace == namespace
+            };
             places.iter().find(is_it).copied()
         };
         if now != ChangeState::UnderWay {
@@ -108,7 +108,7 @@ impl RecordedChain<'_> {
         {
             self.undo_bad_image(chain, revision);
         }
-        // The fault of an interrupted run has a command already.
+        // The finding for an interrupted run already suggests a command.
         let apply = match (now, head.rollback_target()) {
             (ChangeState::Idle, revision @ Some(_)) if !is_scaled => Remedy::Rollback { revision },
             (ChangeState::Idle, _) => Remedy::Apply {
@@ -149,9 +149,9 @@ impl RecordedChain<'_> {
     /// Returns the node that owns a PVC. Workloads in different namespaces may have the same name.
     fn owner_of<'n>(&self, claim: &ObjectId, nodes: &'n [NodeStatus]) -> Option<&'n NodeStatus> {
         let is_beside_claim = |node: &NodeStatus| {
-            self.head.subjects.iter().any(|(id, it)| {
-                (it.kind.as_str(), name_of_id(id)) == (node.kind.as_str(), node.name.as_str())
-                    && (&it.cluster, &it.namespace) == (&claim.cluster, &claim.namespace)
+            self.head.subjects.iter().any(|(id, record)| {
+                (record.kind.as_str(), name_of_id(id)) == (node.kind.as_str(), node.name.as_str())
+                    && (&record.cluster, &record.namespace) == (&claim.cluster, &claim.namespace)
             })
         };
         claim.workloads_and_volumes().find_map(|(workload, _)| {
@@ -217,7 +217,7 @@ impl RecordedChain<'_> {
         ChangeState::Interrupted
     }
 
-    /// Compares the nodes that exist with those that should. Returns whether one was scaled by another tool.
+    /// Compares the existing nodes with the recorded nodes. Returns whether another tool has scaled any node.
     fn nodes<'a>(
         &self,
         chain: &mut ChainStatus,
@@ -230,13 +230,13 @@ impl RecordedChain<'_> {
         let paused: BTreeSet<&str> = journal.nodes().map(String::as_str).collect();
         let pods = || {
             let all = self.head.subjects.iter();
-            all.filter(|(_, it)| it.pod && !it.retired)
+            all.filter(|(_, record)| record.pod && !record.retired)
         };
         let ids: BTreeMap<(&str, &str), &str> = pods()
-            .map(|(id, it)| ((it.kind.as_str(), name_of_id(id)), id.as_str()))
+            .map(|(id, record)| ((record.kind.as_str(), name_of_id(id)), id.as_str()))
             .collect();
         let mut seen: BTreeSet<&str> = BTreeSet::new();
-        // The revision has the stopped nodes, and a run that is under way may not have changed them yet.
+        // The revision records which nodes are stopped, but a run in progress may not have scaled them yet.
         let is_known = revision.is_some() && now != ChangeState::UnderWay;
         let mut scaled = false;
         for node in &mut chain.nodes {
@@ -258,19 +258,20 @@ impl RecordedChain<'_> {
                 Some(_) => {}
             }
         }
-        // In a namespace that could not be read, no node counts as missing.
-        let is_missing = |(id, it): &(&String, &SubjectRecord)| {
-            !seen.contains(id.as_str()) && at(&it.cluster, &it.namespace).is_some()
+        // Nodes in an unreadable namespace do not count as missing.
+        let is_missing = |(id, record): &(&String, &SubjectRecord)| {
+            !seen.contains(id.as_str()) && at(&record.cluster, &record.namespace).is_some()
         };
         let missing = pods().filter(is_missing);
-        let missing = missing.map(|(id, it)| NodeStatus::missing(name_of_id(id), it));
+        let missing = missing.map(|(id, record)| NodeStatus::missing(name_of_id(id), record));
         chain.nodes.extend(missing);
         scaled
     }
 
-    /// Ids of the subjects that are recorded as stopped, including all below them.
+    /// Returns the IDs of the subjects that are recorded as stopped, and of their descendants.
     fn stopped(&self, revision: Option<&Revision>) -> BTreeSet<&str> {
-        let said = revision.and_then(|it| Stopped::deserialize(it.spec.get("stopped")?).ok());
+        let said =
+            revision.and_then(|revision| Stopped::deserialize(revision.spec.get("stopped")?).ok());
         let all = Stopped::All(self.head.phase == Phase::Stopped);
         let names = match said.unwrap_or(all) {
             Stopped::All(false) => return BTreeSet::new(),
@@ -290,7 +291,7 @@ impl RecordedChain<'_> {
 
     /// Replaces the advice to finish an interrupted change if one of its images cannot be pulled.
     fn undo_bad_image(&self, chain: &mut ChainStatus, revision: &Revision) {
-        // A change that corrects the image has not reached such a node yet, and must be finished.
+        // Check that the bad image is still in the spec. A change that corrects the image should be finished, not rolled back.
         let has_bad_image = chain.nodes.iter().any(|node| {
             self.rollback_advice(node, Some(revision)).is_some()
                 && node
@@ -425,9 +426,9 @@ fn objects<'a>(
     chain.missing = missing.into_iter().cloned().collect();
 }
 
-/// STATUS of a node whose workload was scaled by another tool.
+/// The STATUS of a node whose workload was scaled by another tool.
 const SCALED: &str = "Scaled";
-/// STATUS of a node without a workload.
+/// The STATUS of a node without a workload.
 const MISSING: &str = "Missing";
 
 impl NodeStatus {
@@ -447,7 +448,7 @@ impl NodeStatus {
         SCALED.clone_into(&mut self.status);
     }
 
-    /// The status of a node that should exist and does not.
+    /// Returns the status of a recorded node that does not exist.
     fn missing(name: &str, subject: &SubjectRecord) -> Self {
         let mut node = Self {
             name: name.to_owned(),
@@ -460,7 +461,7 @@ impl NodeStatus {
         node
     }
 
-    /// Marks a node without a workload. If it still has a pod, no controller replaces it.
+    /// Marks a node whose workload is missing. If its pod still exists, no controller will replace that pod.
     fn mark_without_workload(&mut self) {
         self.is_ready = false;
         self.why = Some("the node has no StatefulSet or Deployment".to_owned());

@@ -1,10 +1,10 @@
-//! Nodes as they are made of workloads, pods and events, and chains as they are held against their records.
+//! Tests how node status is derived from workloads, pods and events, and how chains are compared with their records.
 
 use super::*;
 use crate::object_api::test_id;
 use serde_json::json;
 
-/// What was listed in a namespace.
+/// The objects listed in a namespace.
 #[derive(Default)]
 struct Listed {
     workloads: Vec<Value>,
@@ -15,16 +15,16 @@ struct Listed {
 
 impl Listed {
     fn place(&self) -> NamespaceObjects {
-        let workloads = self.workloads.iter().map(|it| {
-            let is_deployment = it["kind"] == "Deployment";
+        let workloads = self.workloads.iter().map(|workload| {
+            let is_deployment = workload["kind"] == "Deployment";
             let kind = if is_deployment {
                 "Deployment"
             } else {
                 "StatefulSet"
             };
-            ("apps", kind, it.clone())
+            ("apps", kind, workload.clone())
         });
-        let pods = self.pods.iter().map(|it| ("", "Pod", it.clone()));
+        let pods = self.pods.iter().map(|pod| ("", "Pod", pod.clone()));
         let mut place =
             NamespaceObjects::of(workloads.chain(pods).chain(self.others.iter().cloned()));
         place.events.clone_from(&self.events);
@@ -242,7 +242,7 @@ fn chains_are_kept_apart_and_nodes_sorted_as_people_count() {
     assert_eq!(names, ["node1", "node2", "node10"]);
 }
 
-/// A chain of three nodes, as it is remembered.
+/// Returns the state of a three-node chain, with the fields in `more` overridden.
 fn head(more: Value) -> Head {
     let node = |ordinal: u8| json!({"kind": "node", "ordinal": ordinal, "bornMs": 1, "namespace": "default", "pod": true, "parent": "chain"});
     let mut head = json!({
@@ -262,13 +262,13 @@ fn id(group: &str, kind: &str, name: &str) -> ObjectId {
     test_id(group, kind, "default", name)
 }
 
-/// The chain as it is shown when its revision has three `StatefulSets` and a Service.
+/// Returns the status of a chain whose revision has three `StatefulSet`s and a Service.
 fn compared(head: &Head, stopped: Value, listed: &Listed) -> ChainStatus {
     let mut inventory: chain_model::state::Inventory = ["c-node0", "c-node1", "c-node2"]
         .map(|name| id("apps", "StatefulSet", name))
         .into();
     inventory.insert(id("", "Service", "c"));
-    // Nobody looked for these.
+    // These kinds were not listed.
     inventory.insert(id("", "ConfigMap", "c"));
     inventory.insert(id("", "PersistentVolumeClaim", "c-node0-data"));
     let applied_objects = (1..head.revision)
@@ -377,7 +377,7 @@ fn a_lost_volume_belongs_to_the_node_in_its_own_namespace() {
     }
 }
 
-/// A `StatefulSet` of a node of the chain, with its pods.
+/// Returns a node's `StatefulSet` and, unless it is scaled to zero, its pod.
 fn of_node(name: &str, replicas: i64) -> (Value, Option<Value>) {
     let mut set = set("c", name, replicas);
     set["spec"]["replicas"] = json!(replicas);
@@ -433,7 +433,7 @@ fn who_should_run_and_does_not_is_missed() {
     let hint = Some("kubectl chain apply c --force-conflicts -n default".to_owned());
     assert_eq!(chain.faults[0].hint, hint);
     assert_eq!(chain.nodes[1].hint, hint);
-    // A pod that is left of a workload has nobody who makes it again.
+    // A pod that outlives its workload has no controller to recreate it.
     let mut orphan = whole(&[("node0", 1), ("node1", 1), ("node2", 1)]);
     orphan.workloads.pop();
     let chain = compared(&head(json!({})), json!(null), &orphan);

@@ -6,7 +6,7 @@ use serde::Serialize;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultTolerance {
-    /// What already lacks running nodes, such as a quorum.
+    /// The requirements, such as a quorum, that already have too few running nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unavailable: Vec<String>,
     /// How many more voters may fail.

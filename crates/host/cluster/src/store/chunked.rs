@@ -1,4 +1,4 @@
-//! Records that may be too large for one object: stores them in several immutable `ConfigMaps`.
+//! Stores records that may be too large for one object in several immutable `ConfigMap`s.
 
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
@@ -14,37 +14,37 @@ use crate::request::{ListQuery, Preconditions};
 use chain_model::state::store::{digest_of, to_json};
 use chain_model::state::{PublicData, Revision, StoreError};
 
-/// The most parts that one record may have, to limit the memory for reading it.
+/// The maximum number of parts per record. Limits the memory needed to read a record.
 const MAX_PARTS: usize = 100;
-/// Parts read or written at once.
+/// The maximum number of parts that are read or written concurrently.
 const MAX_CONCURRENT: usize = 8;
 
-/// Annotation of the parts of public data: the digests of its folders, abbreviated as in the names of their parts.
+/// The annotation on public data parts that lists the abbreviated digests of the data's folders.
 pub(super) const FOLDERS: &str = "chain.dev/folders";
 
-/// The part of a digest that the names of objects contain.
+/// Returns the digest prefix that is used in object names.
 fn abbreviated(digest: &str) -> &str {
     digest.get(..16).unwrap_or(digest)
 }
 
 /// A record that is stored in several `ConfigMaps`.
 pub(super) struct ChunkedObject<'a> {
-    /// `chain.<name>.v3` and the like; a part's name is this, a dot and its number.
+    /// The name prefix, such as `chain.<name>.v3`. A part's name appends a dot and the part number.
     pub(super) prefix: String,
-    /// Value of [`RECORD`].
+    /// The value of the [`RECORD`] label.
     record: &'a str,
-    /// For messages.
+    /// The record's description for messages.
     pub(super) what: String,
 }
 
-/// The chain that records belong to, and the namespace of its head.
+/// The chain that owns a set of records.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RecordOwner<'a> {
     /// The chain's name.
     pub chain: &'a str,
-    /// Its UID.
+    /// The chain's UID.
     pub uid: &'a str,
-    /// The namespace.
+    /// The chain's primary namespace.
     pub namespace: &'a str,
 }
 
@@ -78,7 +78,7 @@ impl RecordOwner<'_> {
         self.part_objects(&self.folder_parts(&digest_of(archive)), archive, &[])
     }
 
-    /// The `ConfigMaps` of a revision.
+    /// Builds the `ConfigMap`s of a revision.
     pub(crate) fn revision_objects(&self, revision: &Revision) -> Result<Vec<Value>, StoreError> {
         let chunked = self.revision_parts(revision.number);
         let json = to_json(&chunked.what, revision)?;
@@ -92,7 +92,7 @@ impl RecordOwner<'_> {
         self.part_objects(&chunked, &json, &extra)
     }
 
-    /// The `ConfigMaps` of a public part, and its digest.
+    /// Returns the digest and the `ConfigMap`s of a chain's public data.
     pub(crate) fn public_objects(
         &self,
         public: &PublicData,
@@ -174,7 +174,7 @@ impl ClusterStore {
         self.owner().public_parts(digest)
     }
 
-    /// Reads all parts and checks the digest of the whole.
+    /// Reads and joins all parts, and verifies the digest of the result.
     pub(super) async fn read_parts(
         &self,
         chunked: &ChunkedObject<'_>,
@@ -228,7 +228,7 @@ impl ClusterStore {
             .map_err(|error| backend(format!("read {}", chunked.what), error))
     }
 
-    /// Creates a part. Returns `None` if it exists now, else the different object that has its name.
+    /// Creates a part. Returns `None` if the part now exists, or the conflicting object if its name is taken by different content.
     pub(super) async fn create_part(
         &self,
         what: &str,
@@ -259,7 +259,7 @@ impl ClusterStore {
         }
     }
 
-    /// Creates parts concurrently. Returns for each what [`ClusterStore::create_part`] returns.
+    /// Creates parts concurrently, and returns the result of [`ClusterStore::create_part`] for each part.
     pub(super) async fn create_parts(
         &self,
         what: &str,
@@ -323,7 +323,7 @@ impl ClusterStore {
             .delete(&self.config_map, &self.namespace, name, &conditions)
             .await
         {
-            // It was replaced in the meantime, and the new one is to be kept.
+            // A conflict means that the object was replaced meanwhile. Keep the new object.
             Ok(_) | Err(ClusterError::Conflict { .. }) => Ok(()),
             Err(error) => Err(backend(format!("delete configmap {name:?}"), error)),
         }

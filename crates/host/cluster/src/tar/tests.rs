@@ -2,7 +2,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
 
 use super::*;
 
-/// The files below a folder, with their contents.
+/// Returns the path and content of every file under a folder.
 fn files(folder: &Path) -> Vec<(String, String)> {
     let mut open = vec![folder.to_owned()];
     let mut all = Vec::new();

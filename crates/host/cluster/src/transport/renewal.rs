@@ -46,7 +46,7 @@ impl Identity {
     ) -> Result<Self, kube::Error> {
         let (auth, mut certified) = (config.auth_layer()?, config.clone());
         if auth.is_some() {
-            // A plugin that gave a token has no certificate to give.
+            // A credential plugin that returned a token provides no certificate, so do not run it again.
             certified.auth_info.exec = None;
             certified.auth_info.auth_provider = None;
         }

@@ -1,4 +1,4 @@
-//! An API server on loopback that ends connections where it is told to, and what becomes of requests then.
+//! Tests requests against a loopback API server that closes connections in different ways.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,18 +20,18 @@ use super::super::object_api::ApiKind;
 use super::super::{ConnectFlags, Connection};
 use super::*;
 
-/// The name in the server's certificate; it is reached at 127.0.0.1.
+/// The name in the server's certificate. The server listens on 127.0.0.1.
 const NAME: &str = "kube.example";
 
-/// How the first connection over HTTP/2 ends, while sixty requests are under way.
+/// How the first HTTP/2 connection ends while 60 requests are in flight.
 #[derive(Clone, Copy, PartialEq)]
 enum End {
     Never,
-    /// GOAWAY; what came before it is answered.
+    /// Sends GOAWAY, and answers all earlier requests.
     Graceful,
-    /// GOAWAY; what it does not name was not looked at.
+    /// Sends GOAWAY, and drops the requests that it marks as unprocessed.
     Abrupt,
-    /// Without a word.
+    /// Closes the connection without GOAWAY.
     Broken,
     /// It stays open, but every request after the first gets a 401.
     Unauthorized,
@@ -67,7 +67,7 @@ impl Server {
                 PrivateKeyDer::from_pem_slice(key.serialize_pem().as_bytes()).unwrap(),
             )
             .unwrap();
-        config.alpn_protocols = offers.iter().map(|it| it.to_vec()).collect();
+        config.alpn_protocols = offers.iter().map(|protocol| protocol.to_vec()).collect();
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = Self {
@@ -97,7 +97,7 @@ impl Server {
         server
     }
 
-    /// A connection by a kubeconfig with this beside the server's URL, and this user.
+    /// Connects with a kubeconfig that has the given `cluster` and `user` fields.
     async fn connect(&self, cluster: &str, user: &str) -> Connection {
         let ca = base64::engine::general_purpose::STANDARD.encode(&self.ca);
         let path = self.folder.path().join("config");
@@ -215,7 +215,7 @@ async fn over_http1(
             line.clear();
         }
         let length = headers.get("content-length");
-        let length = length.map_or(0, |it| it.to_str().unwrap().parse().unwrap());
+        let length = length.map_or(0, |value| value.to_str().unwrap().parse().unwrap());
         let mut body = vec![0; length];
         stream.read_exact(&mut body).await?;
         let path = request.split(' ').nth(1).unwrap().to_owned();
@@ -281,7 +281,7 @@ async fn a_connection_that_ends_is_made_again_and_no_request_is_lost() {
         let (connections, over_h2, _) = server.count();
         assert!(connections > 1, "the first connection did not end");
         assert_eq!(connections, over_h2);
-        // From now on there is one again; what was begun for others has ended by then.
+        // Once the surplus connection attempts have ended, all requests share one connection again.
         tokio::time::sleep(Duration::from_millis(300)).await;
         let connections = server.count().0;
         ask_many(&connection).await;
@@ -320,7 +320,7 @@ async fn whoever_is_impersonated_goes_along() {
     assert_eq!(groups, ["one", "two"]);
 }
 
-/// A plugin is asked once for a token, not once for each client and once more for a certificate.
+/// A credential plugin runs once for a token, not once per client and again for a certificate.
 #[cfg(unix)]
 #[tokio::test]
 async fn a_credential_plugin_is_asked_once() {
@@ -391,7 +391,7 @@ async fn a_failed_renewal_is_reported_and_tried_again() {
     ask(&connection, "second").await;
 }
 
-/// A proxy that reads what it is asked first, and passes all else on.
+/// Starts a proxy that answers the client's handshake with `answers`, and then relays all data.
 async fn proxy(answers: impl Fn(&[u8]) -> Vec<u8> + Copy + Send + 'static) -> (u16, Arc<Seen>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -448,7 +448,7 @@ async fn an_http_proxy_passes_http2_on() {
     assert_eq!(server.count(), (1, 1, 61));
     assert_eq!(seen.connections.load(Ordering::SeqCst), 1);
     let asked = &seen.requests.lock().unwrap()[0].0;
-    // "ann:p@ss"
+    // The base64 encoding of `ann:p@ss`.
     assert!(asked.contains("Basic YW5uOnBAc3M=\r\n"), "{asked}");
 }
 

@@ -8,11 +8,11 @@ use serde_json::{Map, Value, json};
 
 use super::{CONTAINER, INIT, VOLUMES, VolumePod};
 
-/// If the command is killed, the pod ends by itself after this time.
+/// The pod exits after this time, in case the command is killed.
 const LONGEST: Duration = Duration::from_hours(48);
 /// Idles, and exits at once on SIGTERM, which the first process of a container ignores by default.
 const IDLE: &str = "trap 'kill $!; exit' TERM; while :; do sleep 60 & wait $!; done";
-/// What the pod takes over from that of the node: who it is, and where it may run.
+/// The identity and scheduling fields that are copied from the node's pod spec.
 const SHARED: [&str; 10] = [
     "affinity",
     "hostUsers",
@@ -50,13 +50,13 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
     } = volumes;
     let node = workload.pointer("/spec/template/spec");
     let containers = |key: &str| {
-        let all = node.and_then(|it| it.get(key)?.as_array());
+        let all = node.and_then(|spec| spec.get(key)?.as_array());
         all.into_iter().flatten()
     };
-    let is_init = |it: &&Value| it.get("name").and_then(Value::as_str) == Some(INIT);
+    let is_init = |container: &&Value| container.get("name").and_then(Value::as_str) == Some(INIT);
     let like = containers("initContainers").find(is_init);
     let like = like.or_else(|| containers("containers").next());
-    let of_node = |key: &str| like.and_then(|it| it.get(key)).cloned();
+    let of_node = |key: &str| like.and_then(|container| container.get(key)).cloned();
     let mounts = claims.iter().enumerate().map(|(number, (folder, _))| {
         json!({"name": format!("volume{number}"), "mountPath": format!("/volumes/{folder}")})
     });
@@ -89,11 +89,16 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
     for key in ["imagePullPolicy", "securityContext"] {
         add(&mut container, key, of_node(key));
     }
-    // A quota on limits accepts these as it accepts the node's. Without them it refuses this pod, and the node's next pod too.
-    let resources = of_node("resources").filter(|it| it.get("limits").is_some());
+    // Copy the node's limits, which the quota already accepts. Without limits, a quota on limits would reject this pod and the node's
+    // next pod.
+    let resources = of_node("resources").filter(|resources| resources.get("limits").is_some());
     add(&mut container, "resources", resources);
     for key in SHARED {
-        add(&mut spec, key, node.and_then(|it| it.get(key)).cloned());
+        add(
+            &mut spec,
+            key,
+            node.and_then(|pod_spec| pod_spec.get(key)).cloned(),
+        );
     }
     add(&mut spec, "containers", Some(json!([container])));
     // The copy of a snapshot runs beside its node.

@@ -15,7 +15,7 @@ use crate::wait::WaitError;
 use crate::wakeup::Wakeup;
 use crate::{ClusterError, Connection, spread};
 
-/// Returns whether a volume of a workload already has its place. A missing PVC counts, because no pod can bind it.
+/// Returns whether a volume of a workload is already placed. A missing PVC counts as placed, because no pod can bind it.
 pub async fn is_placed(connection: &Connection, workload: &Value) -> Result<bool, ClusterError> {
     for name in claims(workload) {
         let claim = scheduling::read(
@@ -109,8 +109,8 @@ pub async fn place_with(
     }
 }
 
-/// Turns the pod's preference for a topology key into a requirement. Requiring both zones and Kubernetes nodes would leave no
-/// place in a cluster whose zones differ in size.
+/// Turns the pod's preference for one topology key into a requirement. Requiring a spread across both zones and Kubernetes nodes could
+/// make the pod unschedulable if the zones differ in size.
 fn require_spread(pod: &mut Value, key: &str) {
     const ANTI_AFFINITY: [&str; 3] = ["spec", "affinity", "podAntiAffinity"];
     let constraints = pod
@@ -120,7 +120,7 @@ fn require_spread(pod: &mut Value, key: &str) {
         .into_iter()
         .flatten()
         .filter(|constraint| text(constraint, &["topologyKey"]) == key);
-    // A second constraint is the requirement of a patch.
+    // A second constraint for this key comes from a patch, which then defines the requirement.
     let (Some(constraint), None) = (of_key.next(), of_key.next()) else {
         return;
     };

@@ -45,7 +45,7 @@ impl Download {
         }
     }
 
-    /// Keeps the session only after a success.
+    /// Attempts one read. The session is discarded if the attempt fails.
     async fn read_once(&mut self, buffer: &mut [u8]) -> Result<usize, CopyError> {
         let segment = self.received / SEGMENT as u64;
         let mut session = if let Some(session) = self.session.take() {

@@ -14,7 +14,7 @@ use crate::tar_process::TarProcess;
 
 /// The size of the largest segment.
 pub(super) const SEGMENT: usize = 4 << 20;
-/// How many segments can be on their way.
+/// The maximum number of segments in flight.
 pub(super) const WINDOW: usize = 3;
 /// The exit code of a killed process, which a session also uses for a job that no longer exists.
 const KILLED: i32 = 137;
@@ -132,7 +132,7 @@ impl Job {
                     said: "the pod has ended".to_owned(),
                 });
             }
-            // The container may be terminating. A later attempt tells.
+            // The container may be terminating, so try again.
             CopyError::Exec(ExecError::NotStarted { .. }) => self.has_answered,
             CopyError::Exec(error) => error.is_transient(),
             _ => false,

@@ -53,7 +53,7 @@ impl Upload {
         }
     }
 
-    /// Returns false if the script has exited.
+    /// Sends bytes to the script. Returns `false` if the script has exited.
     pub(super) async fn write(&mut self, mut bytes: &[u8]) -> Result<bool, CopyError> {
         while !bytes.is_empty() && self.end.is_none() {
             let carried = self.session.as_ref().map_or(0, |session| session.bytes);
@@ -99,7 +99,7 @@ impl Upload {
         Ok(())
     }
 
-    /// Keeps the session only after a success.
+    /// Makes one attempt to send. The session is discarded if the attempt fails.
     async fn send_once(&mut self, most: usize) -> Result<(), CopyError> {
         let mut session = if let Some(session) = self.session.take() {
             session
@@ -140,7 +140,10 @@ impl Upload {
         }
         self.job.mark_answered();
         let line = String::from_utf8_lossy(&std::mem::take(&mut session.output)).into_owned();
-        if let Some((code, said)) = line.strip_prefix("end ").and_then(|it| it.split_once(' ')) {
+        if let Some((code, said)) = line
+            .strip_prefix("end ")
+            .and_then(|rest| rest.split_once(' '))
+        {
             self.end = Some((code.parse().unwrap_or(1), said.trim().to_owned()));
         }
         let stored = line.trim().parse().unwrap_or(0);

@@ -1,4 +1,4 @@
-//! Node ports that Services name themselves. The server assigns all others.
+//! Finds the node ports that Services set explicitly. The API server assigns all other node ports.
 
 use chain_model::node_ports::{is_service, ports_of};
 use serde_json::Value;
@@ -7,17 +7,17 @@ use crate::error::ClusterError;
 use crate::labels::meta;
 use crate::object_api::{identify, show_object};
 
-/// Namespace and name of a Service.
+/// The namespace and name of a Service.
 pub(super) type ServiceKey = (String, String);
 
-/// A node port that an object of the plan names.
+/// A node port that a Service in the plan sets explicitly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct FixedNodePort {
     pub port: u16,
     pub protocol: String,
-    /// Its path in the Service: `.spec.ports[0].nodePort`.
+    /// The field path in the Service, such as `.spec.ports[0].nodePort`.
     pub path: String,
-    /// The Service for messages: `service/x`.
+    /// The Service's name for messages, such as `service/x`.
     pub what: String,
     pub place: ServiceKey,
 }
@@ -29,13 +29,13 @@ pub(super) fn service_key(service: &Value) -> ServiceKey {
     )
 }
 
-/// All node ports that the objects of a plan name.
+/// Returns all node ports that the objects set explicitly.
 pub(super) fn fixed<'a>(
     objects: impl IntoIterator<Item = &'a Value>,
     default_namespace: &str,
 ) -> Result<Vec<FixedNodePort>, ClusterError> {
     let mut all = Vec::new();
-    for service in objects.into_iter().filter(|it| is_service(it)) {
+    for service in objects.into_iter().filter(|object| is_service(object)) {
         let id = identify(service, "", default_namespace)?;
         let what = show_object(&id);
         let ports = ports_of(service).into_iter();

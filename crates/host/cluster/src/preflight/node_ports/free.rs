@@ -1,8 +1,8 @@
-//! Finds a free block of node ports: for a chain whose default ones are in use, and for the hint when those that the
-//! user chose are.
+//! Finds a free block of node ports. The block replaces a chain's default ports if they are in use, or is suggested in a hint if the
+//! user's ports are in use.
 //!
-//! Blocks start at regular distances, so that each chain has room for more nodes. When the range is full, smaller
-//! distances are tried, down to the first ports that fit.
+//! Blocks start at regular intervals, so that each chain has room for more nodes. If no block is free, smaller intervals are tried,
+//! down to 1.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -15,29 +15,27 @@ use crate::connect::Connection;
 use crate::error::ClusterError;
 use crate::preflight::claims::{ChainIdentity, other_heads};
 
-/// Distances between two blocks, the best first.
+/// The intervals between blocks, in order of preference.
 const STEPS: [u16; 6] = [100, 50, 20, 10, 5, 1];
 
-/// How many blocks the server is asked about at most.
+/// The maximum number of blocks that are probed on the API server.
 const TRIES: usize = 64;
 
 /// The fixed node ports of a chain in one cluster.
 #[derive(Debug, Clone)]
 pub struct NodePortBlock<'a> {
-    /// The cluster, and the chain's own namespace there.
+    /// A connection to the chain's namespace in this cluster.
     pub connection: &'a Connection,
-    /// Its namespaces there.
+    /// All of the chain's namespaces in this cluster.
     pub namespaces: &'a BTreeSet<String>,
-    /// The ports.
+    /// The node ports that the chain currently requests.
     pub ports: BTreeSet<u16>,
 }
 
-/// The first port of a block that is free in every cluster of a chain. `blocks` has the cluster of the home first.
-/// `first` is the first port of the current block; all ports keep their distances from it. `skip` free blocks are left
-/// for chains that are created at the same time, if there are enough. `None` when nothing fits.
+/// Returns the first port of a block that is free in all of a chain's clusters, or `None` if no block fits.
 ///
-/// # Errors
-/// A server does not answer.
+/// `blocks` starts with the primary cluster. `first` is the first port of the current block, and all ports keep their offsets from it.
+/// If there is room, `skip` free blocks are left for chains that are being created concurrently.
 pub async fn find_free_node_ports(
     chain: &str,
     uid: &str,
@@ -66,10 +64,11 @@ pub async fn find_free_node_ports(
         })
         .collect();
     if let Some(home) = clusters.first_mut() {
-        // Also the ports of deleted chains that can be revived.
+        // Also avoid the ports of deleted chains, which may be recreated.
         let claims = heads.iter().flat_map(|(_, head)| &head.claims);
-        home.taken
-            .extend(claims.filter_map(|it| it.strip_prefix("nodeport//")?.parse::<u16>().ok()));
+        home.taken.extend(
+            claims.filter_map(|claim| claim.strip_prefix("nodeport//")?.parse::<u16>().ok()),
+        );
     }
     let mut range = NODE_PORTS;
     for _ in 0..skip {
@@ -123,32 +122,32 @@ pub async fn find_free_node_ports(
     Ok(None)
 }
 
-/// The port at the same distance from `to` as `port` is from `from`.
+/// Shifts `port` by `to - from`.
 fn shifted(port: u16, from: u16, to: u16) -> Option<u16> {
     u16::try_from(i32::from(port) - i32::from(from) + i32::from(to)).ok()
 }
 
-/// The ports of the chain and of others in one cluster.
+/// The chain's ports and the occupied ports in one cluster.
 struct ClusterPorts {
-    /// The first and the last port of the chain there.
+    /// The chain's lowest and highest port in this cluster.
     ports: BTreeSet<u16>,
     taken: BTreeSet<u16>,
 }
 
-/// The first port of the first block that is free, as far as known.
+/// Returns the first port of the first block that is not known to be in use.
 fn first_free_block(
     first: u16,
     range: &RangeInclusive<u16>,
     clusters: &[ClusterPorts],
 ) -> Option<u16> {
     let (least, most) = (*range.start(), *range.end());
-    // Keep the distance of the default block from the beginning of the default range.
+    // In a custom range, keep the block's offset from the start of the default range.
     let usual = first.saturating_sub(*NODE_PORTS.start());
     let start = if range.contains(&first) {
         first
     } else {
         Some(least.saturating_add(usual))
-            .filter(|it| first >= *NODE_PORTS.start() && range.contains(it))
+            .filter(|port| first >= *NODE_PORTS.start() && range.contains(port))
             .unwrap_or(least)
     };
     let free = |begin: u16, step: u16| {
@@ -187,7 +186,7 @@ mod tests {
         assert_eq!(find(vec![]), Some(30_004));
         assert_eq!(find(vec![30_004, 30_019]), Some(30_104));
         assert_eq!(find(vec![30_004, 30_150]), Some(30_204));
-        // One port in every hundred: then fifty are enough.
+        // If one port in every hundred is taken, an interval of 50 finds a block.
         assert_eq!(find((30_004..=32_767).step_by(100).collect()), Some(30_054));
         assert_eq!(find((30_000..=32_767).step_by(16).collect()), None);
         assert_eq!(find((30_000..=32_767).step_by(17).collect()), Some(30_154));

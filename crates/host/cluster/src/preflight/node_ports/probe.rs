@@ -1,10 +1,10 @@
-//! Asks the server whether node ports are free, before anything is written.
+//! Probes whether node ports are free, without storing anything.
 //!
-//! The node port range is a setting of the API server that clients cannot read, and a dry run does not check it; nor
-//! does a dry run see ports that another API server of the same cluster allocated a moment ago. So a real request is
-//! sent, for a Service that is invalid and cannot be stored: the server allocates the ports, or refuses them with the
-//! reason; then it finds that the Service has no name and an invalid session affinity, and releases the ports. The
-//! Service is headless (`clusterIP: None`), since the server would allocate an address before the ports.
+//! Clients cannot read the API server's node port range, and a dry run does not check it. A dry run also misses ports that another API
+//! server of the cluster has just allocated. The probe therefore sends a real request for a deliberately invalid Service. The API
+//! server first allocates the ports, or rejects them with a reason. It then finds the missing name and the invalid session affinity,
+//! and releases the ports. The Service is headless (`clusterIP: None`), because an IP address would otherwise be allocated before the
+//! ports.
 
 use std::ops::RangeInclusive;
 
@@ -13,22 +13,22 @@ use serde_json::{Value, json};
 use crate::connect::Connection;
 use crate::error::ClusterError;
 
-/// The server's answer.
+/// The result of a probe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum PortAnswer {
     /// The server reported no problem with the ports.
     Free,
     /// This port is in use.
     Taken(u16),
-    /// A port is outside of this range, the server's own.
+    /// A port is outside the API server's range, which this variant holds.
     Range(RangeInclusive<u16>),
 }
 
-/// The namespace for the request when the given one does not exist yet.
+/// The namespace for the probe if the requested namespace does not exist yet.
 const FALLBACK_NAMESPACE: &str = "default";
 
-/// Asks for ports in a namespace. For a user who may not create Services they count as free: missing rights are
-/// reported by another check.
+/// Probes ports in a namespace. If the user may not create Services, the ports count as free, and another check reports the missing
+/// permission.
 pub(super) async fn probe_node_ports(
     connection: &Connection,
     namespace: &str,
