@@ -1,7 +1,8 @@
-//! What one plugin gave to a chain, as one document for people: `plugin test` compares it with the one of an earlier build.
+//! Summarizes one plugin's output for a chain as a readable document. `plugin test` compares it with the document from an earlier
+//! build.
 //!
-//! What other plugins rendered is left out, so that a new release of theirs changes nothing here. A secret is shown by its digest:
-//! it belongs to no chain, and must not look like a key that leaked.
+//! The output of other plugins is omitted, so their new releases do not affect the document. Secrets appear as digests. They belong to
+//! no real chain, but must not look like leaked keys.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use chain_runtime::contract::{
     Binding, Change, Content, Delivery, File, Place, Ref, Rendered, Source, Subject, Target,
 };
 
-/// The results by subject; a subject about which the plugin said nothing is not there.
+/// Returns a plugin's output by subject. Omits subjects without output.
 pub fn of_plugin(outcome: &Outcome, plugin: &str) -> Value {
     let mut all: BTreeMap<String, Map<String, Value>> = BTreeMap::new();
     for (index, service) in outcome.services.iter().enumerate() {
@@ -40,8 +41,7 @@ pub fn of_plugin(outcome: &Outcome, plugin: &str) -> Value {
     json!(all)
 }
 
-/// Adds a value about a subject. Nothing is added for an empty one, and the instances of a plugin that fills a role several times
-/// stand in a list.
+/// Adds a value for a subject, unless the value is empty. The values from several instances of a plugin are collected in a list.
 fn put(all: &mut BTreeMap<String, Map<String, Value>>, subject: &str, name: &str, value: Value) {
     let is_empty = match &value {
         Value::Null => true,
@@ -62,7 +62,7 @@ fn put(all: &mut BTreeMap<String, Map<String, Value>>, subject: &str, name: &str
     }
 }
 
-/// Facts, configured files and kept items of a service.
+/// Adds the facts, configured files and kept items of a service.
 fn add_data(all: &mut BTreeMap<String, Map<String, Value>>, outcome: &Outcome, key: &str) {
     for (subject, services) in &outcome.public.facts {
         if let Some(facts) = services.get(key) {
@@ -95,7 +95,7 @@ fn add_data(all: &mut BTreeMap<String, Map<String, Value>>, outcome: &Outcome, k
     }
 }
 
-/// A subject as a stack describes it, without what its id says.
+/// Returns a subject as JSON, without its ID and its empty fields.
 fn about(subject: &Subject) -> Value {
     let mut value = json!(subject);
     if let Some(map) = value.as_object_mut() {
@@ -108,7 +108,7 @@ fn about(subject: &Subject) -> Value {
     value
 }
 
-/// What was rendered about a subject, by the names under which it stands in the document.
+/// Returns a subject's rendered output as pairs of document key and value.
 fn rendered(rendered: &Rendered) -> [(&'static str, Value); 6] {
     let fragment = |body: &str| serde_json::from_str(body).unwrap_or_else(|_| json!(body));
     let (mut pod, mut objects) = (Vec::new(), Vec::new());
@@ -123,7 +123,7 @@ fn rendered(rendered: &Rendered) -> [(&'static str, Value); 6] {
     }
     let files: Map<String, Value> = rendered.files.iter().map(file).collect();
     let mounts: Vec<String> = rendered.bindings.iter().map(binding).collect();
-    let notes = rendered.notes.iter().map(|it| it.message.as_str());
+    let notes = rendered.notes.iter().map(|note| note.message.as_str());
     [
         ("pod", json!(pod)),
         ("objects", json!(objects)),
@@ -134,7 +134,7 @@ fn rendered(rendered: &Rendered) -> [(&'static str, Value); 6] {
     ]
 }
 
-/// A file by its name, with its mode where that is not the usual one.
+/// Returns a file's name and content. The name includes the file mode unless it is 0644.
 fn file(file: &File) -> (String, Value) {
     let content = match &file.content {
         Content::Bytes(bytes) if file.secret => json!(format!("secret {}", digest_of(bytes))),
@@ -149,7 +149,7 @@ fn file(file: &File) -> (String, Value) {
     (name, content)
 }
 
-/// `storage:/data = volume data (mounted)`.
+/// Formats a binding, such as `storage:/data = volume data (mounted)`.
 fn binding(binding: &Binding) -> String {
     let target = match &binding.target {
         Target::Path(path) => path.clone(),
@@ -181,7 +181,7 @@ fn reference(from: &Ref) -> String {
     format!("{} of {service} about {}", from.name, from.subject)
 }
 
-/// Bytes as text; by their digest where they are none.
+/// Returns bytes as text, or as their length and digest if they are not valid UTF-8.
 fn text(bytes: &[u8]) -> Value {
     match std::str::from_utf8(bytes) {
         Ok(text) => json!(text),

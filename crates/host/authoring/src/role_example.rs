@@ -1,8 +1,8 @@
-//! What a new plugin of a role says and gives at first, so that a chain works with it at once: the facts that the stack asks for,
-//! and the items and files that other plugins use.
+//! Computes the initial outputs of a new role plugin, so that it works in a chain immediately. These are the facts that the stack
+//! requires, and the items and files that other plugins use.
 //!
-//! The values are taken from a plugin that fills the role already, in a small chain. Where there is none, or its chain cannot be
-//! made, they come from the schemas of the stack.
+//! The values come from the reference plugin, which already fills the role, running in a sample chain. If there is no such plugin or
+//! the chain cannot be rendered, they come from the stack's schemas.
 
 mod schema;
 mod used_by_others;
@@ -24,27 +24,27 @@ use chain_runtime::{Catalog, Runtime, SharedPlugin, fits_release, is_made_for};
 pub use schema::example;
 pub(crate) use used_by_others::used;
 
-/// The only item of a subject that keeps nothing but secrets: public, so that a later run sees that they were made.
+/// A public marker item for subjects that otherwise keep only secrets. It shows a later run that the secrets were already generated.
 pub const MADE: &str = "made";
 
-/// A role, in the release of its stack for which a new plugin is begun.
+/// A role in the stack release that a new plugin targets.
 #[derive(Debug, Clone, Copy)]
 pub struct RoleOfStack<'a> {
-    /// The descriptor of the stack.
+    /// The stack's descriptor.
     pub stack: &'a Descriptor,
-    /// The release: the default one, or else the last that has the role.
+    /// The default release if it has the role, and otherwise the last release that has it.
     pub release: &'a str,
-    /// The role.
+    /// The role's declaration in that release.
     pub role: &'a Role,
 }
 
 impl<'a> RoleOfStack<'a> {
-    /// Finds a role by its name.
+    /// Finds a role by name.
     pub fn find(stack: &'a Descriptor, name: &str) -> Option<Self> {
         let default = stack.releases.get_key_value(&stack.default_release);
         let mut releases = default.into_iter().chain(stack.releases.iter().rev());
         releases.find_map(|(release, content): (&'a String, &'a Release)| {
-            let role = content.roles.iter().find(|it| it.name == name)?;
+            let role = content.roles.iter().find(|role| role.name == name)?;
             Some(Self {
                 stack,
                 release,
@@ -53,7 +53,7 @@ impl<'a> RoleOfStack<'a> {
         })
     }
 
-    /// The plugins for the role. The best model for a new plugin comes first.
+    /// Returns the plugins for the role, starting with the best model for a new plugin.
     pub(crate) fn plugins(&self, catalog: &Catalog) -> Vec<SharedPlugin> {
         let mut plugins: Vec<SharedPlugin> = catalog
             .of_role(&self.stack.stack, &self.role.name)
@@ -70,12 +70,12 @@ impl<'a> RoleOfStack<'a> {
         plugins
     }
 
-    /// The plugin that usually fills the role.
+    /// Returns the reference plugin, which usually fills the role.
     pub(crate) fn usual_plugin(&self, catalog: &Catalog) -> Option<SharedPlugin> {
         self.plugins(catalog).into_iter().next()
     }
 
-    /// Makes a small chain with `plugin` in the role.
+    /// Renders a sample chain with `plugin` in the role.
     pub(crate) fn sample(
         &self,
         plugin: &SharedPlugin,
@@ -83,7 +83,7 @@ impl<'a> RoleOfStack<'a> {
         seed: u8,
         runtime: &Runtime,
     ) -> Result<SampleChain, SampleChainError> {
-        // A plugin of an extended stack is shown in that one, whose releases have other names.
+        // A plugin of a base stack is sampled in that stack, whose releases have different names.
         let release = (plugin.descriptor.stack == self.stack.stack).then_some(self.release);
         SampleChain::make(
             SampleChain::file(plugin, catalog, release),
@@ -94,41 +94,41 @@ impl<'a> RoleOfStack<'a> {
     }
 }
 
-/// What a plugin gives about one subject.
+/// A plugin's example output for one subject.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct SubjectExample {
-    /// Its facts.
+    /// The subject's facts.
     pub facts: Map<String, Value>,
-    /// Items that others use: the text of a public one, nothing for a secret, which each chain must have for itself.
+    /// The items that other plugins use. A public item has its text. A secret has `None`, because each chain must generate its own.
     pub keep: BTreeMap<String, Option<String>>,
-    /// Rendered files that others use.
+    /// The rendered files that other plugins use.
     pub files: BTreeMap<String, String>,
 }
 
-/// A new plugin of a role.
+/// The example values for a new role plugin.
 #[derive(Debug, Clone, Default)]
 pub struct RoleExample {
-    /// The descriptor, still without the plugin's own name.
+    /// The descriptor, without the plugin's name.
     descriptor: Descriptor,
     /// Facts that are the same for all subjects of a kind, by phase and kind.
     pub facts: BTreeMap<Phase, BTreeMap<String, Value>>,
-    /// What differs between subjects, or is used by others, for each subject of the small chain. If there is any, all facts of
-    /// `provision` are here.
+    /// The values that differ between subjects or that other plugins use, for each subject of the sample chain. If this map is not
+    /// empty, it holds all facts of `provision`.
     pub subjects: BTreeMap<String, SubjectExample>,
-    /// The kinds in whose pods the plugin has its container.
+    /// The subject kinds whose pods run the plugin's container.
     pub pods: BTreeSet<String>,
-    /// An id of a subject of each kind.
+    /// An example subject ID for each kind.
     pub ids: BTreeMap<String, String>,
-    /// The plugin that the values are from.
+    /// The reference plugin from which the values were taken.
     pub usual_plugin: Option<String>,
-    /// Whether that plugin has a container.
+    /// Whether the reference plugin has a container.
     pub has_container: bool,
     /// The persistent volumes that the container mounts, each with its path.
     pub(crate) mounts: Vec<(String, String)>,
 }
 
 impl RoleExample {
-    /// Begins a plugin. When the small chain cannot be made, the second value says why.
+    /// Computes the example for a role. Also returns the error if the sample chain cannot be rendered.
     pub fn begin(
         of: RoleOfStack<'_>,
         catalog: &Catalog,
@@ -143,10 +143,10 @@ impl RoleExample {
             Some(Err(fault)) => (None, Some(fault)),
             None => (None, None),
         };
-        let usual = usual.as_ref().map(|it| &it.descriptor);
+        let usual = usual.as_ref().map(|plugin| &plugin.descriptor);
         let mut example = Self {
-            usual_plugin: usual.map(|it| it.name.clone()),
-            has_container: usual.is_some_and(|it| !it.container.is_empty()),
+            usual_plugin: usual.map(|descriptor| descriptor.name.clone()),
+            has_container: usual.is_some_and(|descriptor| !descriptor.container.is_empty()),
             ..Self::default()
         };
         for (kind, schema) in &of.role.facts {
@@ -171,7 +171,7 @@ impl RoleExample {
         (example, fault)
     }
 
-    /// The descriptor of a plugin with this name.
+    /// Returns the descriptor for a plugin called `name`.
     pub fn descriptor(&self, name: &str) -> Descriptor {
         let own = &self.descriptor;
         Descriptor {
@@ -187,7 +187,7 @@ impl RoleExample {
         }
     }
 
-    /// Adds the facts that the stack asks for about a kind: once, or for each subject where they differ.
+    /// Adds the facts that the stack requires for a kind: once if all subjects have the same facts, and otherwise per subject.
     fn add_facts(
         &mut self,
         role: &Role,
@@ -212,7 +212,7 @@ impl RoleExample {
         of_phase.insert(kind.to_owned(), facts);
     }
 
-    /// Puts all facts of `provision` beside what differs between subjects, if anything does.
+    /// Moves all facts of `provision` into `subjects`, unless `subjects` is empty.
     fn gather_by_subject(&mut self, sample: &SampleChain) {
         if self.subjects.is_empty() {
             return;
@@ -231,22 +231,23 @@ impl RoleExample {
         }
     }
 
-    /// The kinds of the subjects whose example is `wanted`.
+    /// Returns the kinds of the subjects whose example matches `wanted`.
     fn kinds(
         &self,
         sample: Option<&SampleChain>,
         wanted: impl Fn(&SubjectExample) -> bool,
     ) -> BTreeSet<String> {
-        let subjects = sample.into_iter().flat_map(|it| &it.outcome.subjects);
+        let subjects = sample.into_iter().flat_map(|chain| &chain.outcome.subjects);
         subjects
-            .filter(|it| self.subjects.get(&it.id).is_some_and(&wanted))
-            .map(|it| it.kind.clone())
+            .filter(|subject| self.subjects.get(&subject.id).is_some_and(&wanted))
+            .map(|subject| subject.kind.clone())
             .collect()
     }
 
-    /// The kinds about which it says or keeps something in `provision`.
+    /// Returns the kinds for which `provision` produces facts or kept items.
     fn provisioned_kinds(&self, sample: Option<&SampleChain>) -> BTreeSet<String> {
-        let gives = |it: &SubjectExample| !it.facts.is_empty() || !it.keep.is_empty();
+        let gives =
+            |example: &SubjectExample| !example.facts.is_empty() || !example.keep.is_empty();
         let mut kinds = self.kinds(sample, gives);
         let of_kinds = self.facts.get(&Phase::Provision).into_iter().flatten();
         kinds.extend(of_kinds.map(|(kind, _)| kind.clone()));
@@ -263,15 +264,17 @@ impl RoleExample {
         let provision = self.provisioned_kinds(sample);
         let configure = self.facts.get(&Phase::Configure).into_iter().flatten();
         let mut render = self.pods.clone();
-        render.extend(self.kinds(sample, |it| !it.files.is_empty()));
+        render.extend(self.kinds(sample, |example| !example.files.is_empty()));
         let mut on: BTreeMap<Phase, Vec<String>> = BTreeMap::new();
         on.insert(Phase::Provision, provision.into_iter().collect());
         let configure = configure.map(|(kind, _)| kind.clone());
         on.insert(Phase::Configure, configure.collect());
         on.insert(Phase::Render, render.into_iter().collect());
         on.retain(|_, kinds| !kinds.is_empty());
-        let container = usual.map_or("", |it| it.container.as_str());
-        let ports = usual.map(|it| it.ports.clone()).unwrap_or_default();
+        let container = usual.map_or("", |descriptor| descriptor.container.as_str());
+        let ports = usual
+            .map(|descriptor| descriptor.ports.clone())
+            .unwrap_or_default();
         Descriptor {
             stack: of.stack.stack.clone(),
             role: of.role.name.clone(),
@@ -298,21 +301,23 @@ impl RoleExample {
         }
     }
 
-    /// The items of all subjects, each shared with the roles with which the usual plugin shares it.
+    /// Declares the kept items of all subjects. Each secret is shared with the same roles as in the reference plugin.
     fn kept(&self, usual: Option<&Descriptor>, sample: Option<&SampleChain>) -> Vec<KeptSpec> {
-        let items = self.subjects.values().flat_map(|it| &it.keep);
+        let items = self.subjects.values().flat_map(|example| &example.keep);
         let secrets: BTreeMap<&String, bool> =
             items.map(|(name, text)| (name, text.is_none())).collect();
         let spec = |(name, secret): (&String, bool)| {
-            let mut specs = usual.into_iter().flat_map(|it| &it.kept);
-            // What is no secret is everybody's.
-            let shared = specs.find(|it| secret && covers(&it.name, name));
-            let kinds = self.kinds(sample, |it| it.keep.contains_key(name));
+            let mut specs = usual.into_iter().flat_map(|descriptor| &descriptor.kept);
+            // Public items need no sharing, because every plugin can read them.
+            let shared = specs.find(|declared| secret && covers(&declared.name, name));
+            let kinds = self.kinds(sample, |example| example.keep.contains_key(name));
             KeptSpec {
                 name: name.clone(),
                 kinds: kinds.into_iter().collect(),
                 secret,
-                share: shared.map(|it| it.share.clone()).unwrap_or_default(),
+                share: shared
+                    .map(|declared| declared.share.clone())
+                    .unwrap_or_default(),
                 ..KeptSpec::default()
             }
         };
@@ -320,7 +325,7 @@ impl RoleExample {
     }
 
     fn add_ids(&mut self, sample: Option<&SampleChain>) {
-        let subjects = sample.into_iter().flat_map(|it| &it.outcome.subjects);
+        let subjects = sample.into_iter().flat_map(|chain| &chain.outcome.subjects);
         for subject in subjects {
             let id = self.ids.entry(subject.kind.clone());
             id.or_insert_with(|| subject.id.clone());
@@ -335,8 +340,8 @@ impl RoleExample {
     }
 }
 
-/// The phase in which a role gives facts about a kind: that of the usual plugin, or the one from which others need them. None when
-/// the usual plugin says nothing about the kind.
+/// Returns the phase in which a role produces facts about a kind. Follows the reference plugin, and returns `None` if that plugin
+/// produces no such facts. Without a reference plugin, uses the phase from which other plugins need the facts.
 fn phase_of(
     of: RoleOfStack<'_>,
     kind: &str,
@@ -346,19 +351,19 @@ fn phase_of(
     if let Some(usual) = usual {
         let gives = |phase: &Phase| {
             let kinds = usual.on.get(phase);
-            kinds.is_some_and(|kinds| kinds.iter().any(|it| it == kind))
+            kinds.is_some_and(|kinds| kinds.iter().any(|name| name == kind))
         };
         return [Phase::Provision, Phase::Configure].into_iter().find(gives);
     }
     let others = catalog.all().map(|plugin| &plugin.descriptor);
     let mut needs = others
-        .filter(|it| is_made_for(it, of.stack))
-        .flat_map(|it| &it.needs);
-    let need = needs.find(|it| it.role == of.role.name && it.kind.as_deref() == Some(kind));
-    Some(need.map_or(Phase::Provision, |it| it.from))
+        .filter(|plugin| is_made_for(plugin, of.stack))
+        .flat_map(|plugin| &plugin.needs);
+    let need = needs.find(|need| need.role == of.role.name && need.kind.as_deref() == Some(kind));
+    Some(need.map_or(Phase::Provision, |need| need.from))
 }
 
-/// What a role says about each subject of a kind, as far as the schema requires it.
+/// Returns a role's facts about each subject of a kind, limited to the properties that the schema requires.
 fn facts_in(
     sample: &SampleChain,
     role: &str,
@@ -366,7 +371,8 @@ fn facts_in(
     schema: &Value,
 ) -> Vec<(String, Map<String, Value>)> {
     let required = schema.get("required").and_then(Value::as_array);
-    let is_wanted = |name: &str| required.is_none_or(|all| all.iter().any(|it| it == name));
+    let is_wanted =
+        |name: &str| required.is_none_or(|all| all.iter().any(|property| property == name));
     let subjects = sample.outcome.subjects.iter();
     subjects
         .filter(|subject| subject.kind == kind)
@@ -384,7 +390,8 @@ fn facts_in(
         .collect()
 }
 
-/// The kinds in whose pods the plugin has its container: those of the usual plugin, or else those about which it says something.
+/// Returns the kinds whose pods run the plugin's container: the kinds of the reference plugin, or else the kinds that the new plugin
+/// provisions.
 fn kinds_with_pod(
     usual: Option<&Descriptor>,
     sample: Option<&SampleChain>,
@@ -395,10 +402,13 @@ fn kinds_with_pod(
     };
     let subjects = &sample.outcome.subjects;
     let has_pod = |kind: &&String| {
-        let mut of_kind = subjects.iter().filter(|it| it.kind == **kind).peekable();
-        of_kind.peek().is_none() || of_kind.any(|it| it.workload.is_some())
+        let mut of_kind = subjects
+            .iter()
+            .filter(|subject| subject.kind == **kind)
+            .peekable();
+        of_kind.peek().is_none() || of_kind.any(|subject| subject.workload.is_some())
     };
-    let rendered = usual.and_then(|it| it.on.get(&Phase::Render));
+    let rendered = usual.and_then(|descriptor| descriptor.on.get(&Phase::Render));
     let rendered: BTreeSet<String> = rendered
         .into_iter()
         .flatten()
@@ -412,16 +422,19 @@ fn kinds_with_pod(
     if !provisioned.is_empty() {
         return provisioned;
     }
-    let with_pod = subjects.iter().filter(|it| it.workload.is_some());
-    with_pod.map(|it| it.kind.clone()).take(1).collect()
+    let with_pod = subjects.iter().filter(|subject| subject.workload.is_some());
+    with_pod
+        .map(|subject| subject.kind.clone())
+        .take(1)
+        .collect()
 }
 
-/// A port that no other plugin of the stack has.
+/// Returns a port whose name and number no other plugin of the stack uses.
 fn free_port(of: RoleOfStack<'_>, catalog: &Catalog) -> Port {
     let plugins = catalog.all().map(|plugin| &plugin.descriptor);
     let taken: Vec<&Port> = plugins
-        .filter(|it| is_made_for(it, of.stack))
-        .flat_map(|it| &it.ports)
+        .filter(|plugin| is_made_for(plugin, of.stack))
+        .flat_map(|plugin| &plugin.ports)
         .collect();
     let name: String = of.role.name.replace('_', "-").chars().take(13).collect();
     let name = name.trim_end_matches('-');
@@ -429,11 +442,11 @@ fn free_port(of: RoleOfStack<'_>, catalog: &Catalog) -> Port {
         1 => name.to_owned(),
         number => format!("{name}{number}"),
     });
-    let is_free = |name: &String| taken.iter().all(|it| it.name != *name);
+    let is_free = |name: &String| taken.iter().all(|port| port.name != *name);
     Port {
         name: names.find(is_free).unwrap_or_default(),
         number: (7000..u16::MAX)
-            .find(|number| taken.iter().all(|it| it.number != *number))
+            .find(|number| taken.iter().all(|port| port.number != *number))
             .unwrap_or(7000),
         reach: "pod".to_owned(),
         ..Port::default()

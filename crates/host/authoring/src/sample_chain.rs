@@ -1,5 +1,5 @@
-//! A small chain in memory, for authors of plugins: always with the same time and the same entropy, so that a plugin gives the same
-//! each time. Nothing is stored.
+//! A small in-memory chain for plugin authors. It uses a fixed time and fixed entropy, so the plugin's output is reproducible. Nothing
+//! is stored.
 
 use crate::check::CheckedPlugin;
 use crate::check::rehearsal::{
@@ -13,50 +13,47 @@ use chain_render::run::{CallOrder, Known, Outcome, PipelineError, run};
 use chain_render::{Inputs, ResolveError, Resolved, resolve};
 use chain_runtime::{Catalog, PluginError, Runtime, SharedPlugin};
 
-/// The entropy of a sample chain, unless the author wants another.
+/// The default entropy seed of a sample chain.
 pub const SEED: u8 = 7;
 
-/// A chain, and what its plugins gave.
+/// A sample chain and the output of its plugins.
 #[derive(Debug)]
 pub struct SampleChain {
-    /// The chain's spec.
+    /// The chain's resolved spec.
     pub resolved: Resolved,
-    /// What was made and rendered.
+    /// The generated items and the rendered output.
     pub outcome: Outcome,
 }
 
-/// Why a sample chain cannot be made.
+/// An error while rendering a sample chain.
 #[derive(Debug, thiserror::Error)]
 pub enum SampleChainError {
-    /// Its spec.
+    /// The spec is invalid.
     #[error(transparent)]
     Resolve(#[from] ResolveError),
-    /// The plugin of its stack.
+    /// The stack plugin failed.
     #[error(transparent)]
     Plugin(#[from] PluginError),
-    /// A plugin of a role.
+    /// A role plugin failed.
     #[error(transparent)]
     Pipeline(#[from] PipelineError),
-    /// What was rendered makes no objects that a host accepts.
+    /// The rendered parts do not merge into objects that a host accepts.
     #[error(transparent)]
     Objects(#[from] ChainUpdateError),
 }
 
 impl SampleChain {
-    /// The file of a chain of a release with everything at its default, and with a plugin in its role.
+    /// Returns the chain file for a release with all defaults, and with `plugin` in its role.
     pub fn file(plugin: &SharedPlugin, catalog: &Catalog, release: Option<&str>) -> LoadedSpec {
         small_chain(&in_sight(plugin, catalog), release)
     }
 
-    /// Puts a plugin into its role where the file names none.
+    /// Assigns `plugin` to its role, unless the file already names a plugin for that role.
     pub fn fill_in(plugin: &SharedPlugin, catalog: &Catalog, loaded: &mut LoadedSpec) {
         fill_in_plugin(&in_sight(plugin, catalog), &mut loaded.file.spec);
     }
 
-    /// Calls all plugins of the chain that a file describes.
-    ///
-    /// # Errors
-    /// The file is not accepted, or a plugin fails.
+    /// Runs all plugins of the chain that a file describes. Fails if the file is invalid or a plugin fails.
     pub fn make(
         mut loaded: LoadedSpec,
         catalog: &Catalog,
@@ -76,10 +73,7 @@ impl SampleChain {
         Ok(Self { resolved, outcome })
     }
 
-    /// Merges what the plugins rendered into objects, and holds them against the allow-list, as `create` does.
-    ///
-    /// # Errors
-    /// `create` would refuse the chain.
+    /// Merges the rendered parts into objects and checks them against the allow-list. Fails if `create` would refuse the chain.
     pub async fn check_objects(&self, runtime: &Runtime) -> Result<(), SampleChainError> {
         let resolved = &self.resolved;
         let run_inputs = run_inputs(resolved, SEED, CREATED_MS, 1, CallOrder::BySubject);
@@ -100,7 +94,7 @@ impl SampleChain {
     }
 }
 
-/// A plugin among those of a catalog, for what `plugin check` has to do with it, too.
+/// Wraps a plugin and its catalog, in order to reuse the code of `plugin check`.
 fn in_sight<'a>(plugin: &'a SharedPlugin, catalog: &'a Catalog) -> CheckedPlugin<'a> {
     CheckedPlugin {
         plugin,

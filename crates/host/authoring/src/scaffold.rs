@@ -124,8 +124,8 @@ pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> 
     })
 }
 
-/// Returns the extended stack of the role's usual plugin, if that plugin conflicts with the defaults of the role's stack.
-/// A plugin for the extended stack works in both.
+/// Returns the base stack that a new plugin should target instead of `role.stack`. This applies if the role's reference plugin comes
+/// from the base stack and fails with the defaults of `role.stack`. A plugin for the base stack works in both stacks.
 fn required_stack(
     role: RoleOfStack<'_>,
     catalog: &Catalog,
@@ -154,7 +154,7 @@ fn unknown_role(stack: &Descriptor, role: &str) -> Error {
     Error::UnknownRole { stack, role, hint }
 }
 
-/// Writes all files, or none if one of them exists. Returns their paths.
+/// Writes the files and returns their paths. Writes nothing if any of them already exists.
 pub fn write(folder: &Path, files: &Files) -> Result<Vec<PathBuf>> {
     let paths: Vec<PathBuf> = files.keys().map(|path| folder.join(path)).collect();
     if let Some(taken) = paths.iter().find(|path| path.symlink_metadata().is_ok()) {

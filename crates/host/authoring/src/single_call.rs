@@ -1,7 +1,7 @@
-//! One call of a plugin by itself, with an input that its author wrote: `plugin run`.
+//! Implements `plugin run`, which calls one plugin function with a hand-written input.
 //!
-//! The input is JSON with what the function of the contract takes, and with what the host answers meanwhile. [`example`] makes one
-//! that works.
+//! The input is JSON. It holds the function's arguments and the host's answers to the plugin's queries. [`example`] generates a working
+//! input.
 
 mod answers;
 mod example;
@@ -19,39 +19,39 @@ use chain_runtime::{Entropy, PluginError, Runtime, Sandbox, SharedPlugin};
 
 pub use example::{ExampleError, example};
 
-/// A function of the contract, by its name there.
+/// A function of the plugin contract.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Function {
-    /// The descriptor
+    /// Return the descriptor
     Describe,
     /// Open a session on a topology
     Open,
-    /// Items and facts of one subject
+    /// Generate the items and facts of one subject
     Provision,
-    /// What never changes, of one subject
+    /// Generate the immutable configuration of one subject
     Configure,
-    /// Parts of pods and objects, and files, of one subject
+    /// Render the pod parts, objects and files of one subject
     Render,
-    /// For a stack: from the spec to subjects
+    /// Expand the spec into subjects (stacks only)
     Expand,
-    /// From another tool's files to a chain
+    /// Convert another tool's files to a chain
     Read,
-    /// From a chain to another tool's files
+    /// Convert a chain to another tool's files
     Write,
-    /// Begin an operation
+    /// Start an operation
     Start,
-    /// Begin an operation, and go on with each list of outcomes
+    /// Start an operation, and continue it with each list of outcomes
     Next,
 }
 
 impl Function {
-    /// Its name in the contract.
+    /// Returns the function's name in the contract.
     pub fn name(self) -> String {
         format!("{self:?}").to_lowercase()
     }
 }
 
-/// What a function takes; each takes a part of it.
+/// The arguments of all functions. Each function uses a subset.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Arguments {
@@ -79,34 +79,34 @@ struct Arguments {
 #[derive(Debug, Clone, Default)]
 pub struct CallInput {
     arguments: Arguments,
-    /// For `expand`.
+    /// The chain spec, for `expand`.
     spec: Value,
     host: Answers,
 }
 
-/// What a call gave.
+/// The output of a call.
 #[derive(Debug, Clone)]
 pub struct CallOutput {
-    /// The result as JSON, with text in the place of bytes where they are text.
+    /// The result as JSON. Bytes are shown as text where possible.
     pub value: Value,
-    /// What the plugin logged: `warning: …`.
+    /// The plugin's log lines, such as `warning: …`.
     pub lines: Vec<String>,
-    /// Bytes of memory that its sandbox had in the end.
+    /// The sandbox's memory size after the call, in bytes.
     pub memory: usize,
 }
 
-/// Why there is no result.
+/// An error from a single call.
 #[derive(Debug, thiserror::Error)]
 pub enum SingleCallError {
-    /// The input does not have the form of the contract.
+    /// The input does not match the contract's types.
     #[error("invalid input: {0}")]
     Input(#[from] serde_json::Error),
-    /// The input lacks what the function takes.
+    /// The input lacks an argument that the function requires.
     #[error("`{function}` requires `{key}` in its input")]
     Missing {
-        /// The function.
+        /// The function's name.
         function: String,
-        /// The key.
+        /// The missing key.
         key: &'static str,
     },
     /// The plugin failed, or refused the input.
@@ -115,13 +115,10 @@ pub enum SingleCallError {
 }
 
 impl CallInput {
-    /// Reads an input.
-    ///
-    /// # Errors
-    /// It is not JSON, or something in it has another form than in the contract.
+    /// Parses an input. Fails if it is not valid JSON or does not match the contract's types.
     pub fn parse(text: &str) -> Result<Self, SingleCallError> {
         let mut all: Value = serde_json::from_str(text)?;
-        // These two are JSON of their own, and not records of the contract.
+        // These two are plain JSON and not contract records, so exclude them from the conversion.
         let mut take = |key: &str| match all.as_object_mut() {
             Some(map) => map.remove(key).unwrap_or_default(),
             None => Value::Null,
@@ -134,7 +131,7 @@ impl CallInput {
         })
     }
 
-    /// The input as JSON that [`CallInput::parse`] reads.
+    /// Returns the input as JSON that [`CallInput::parse`] accepts.
     pub fn to_json(&self) -> Value {
         let mut all = to_people(json!(self.arguments));
         if let Some(map) = all.as_object_mut() {
@@ -148,10 +145,7 @@ impl CallInput {
     }
 }
 
-/// Calls a function of a plugin in a sandbox of its own. `seed` decides all random bytes.
-///
-/// # Errors
-/// The input lacks something, or the plugin fails.
+/// Calls a plugin function in a new sandbox. `seed` determines all random bytes. Fails if an argument is missing or the plugin fails.
 pub fn call(
     plugin: &SharedPlugin,
     function: Function,
@@ -255,7 +249,7 @@ impl Invocation<'_> {
     }
 }
 
-/// How a level of the contract is written.
+/// Returns the name of a log level.
 fn level_name(level: host::Level) -> &'static str {
     match level {
         host::Level::Debug => "debug",

@@ -12,7 +12,8 @@ pub(super) fn is_for_any_stack(plugin: &Descriptor) -> bool {
     is_addon(plugin) && plugin.stack == ANY_STACK
 }
 
-/// Returns the stack for an add-on that works with any: a stack that the author passed as a file, or the default stack.
+/// Picks the stack for rehearsing an add-on that supports every stack. Prefers a stack that the author passed as a file to the default
+/// stack.
 pub(super) fn sample_stack(subject: &CheckedPlugin<'_>) -> Option<SharedPlugin> {
     let stacks = || subject.catalog.stacks();
     let given = stacks().filter(|stack| stack.is_from_file());
@@ -24,7 +25,7 @@ pub(super) fn is_rehearsed_with(plugin: &Descriptor, stack: &Descriptor, release
     is_addon(plugin) && plugin.series.is_empty() && release == stack.default_release
 }
 
-/// Returns the kinds that an add-on may use in addition to those of its stack.
+/// Returns the kinds that an add-on may use in addition to its stack's kinds.
 pub(super) fn kinds(subject: &CheckedPlugin<'_>) -> Vec<String> {
     let plugin = subject.descriptor();
     if !is_addon(plugin) {

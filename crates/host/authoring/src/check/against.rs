@@ -1,4 +1,4 @@
-//! Compares a plugin with an earlier version: what existing chains depend on must stay.
+//! Checks that a plugin stays compatible with the chains that use an earlier version of it.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use chain_render::graph::phase_name;
 use chain_render::options::properties;
 use chain_runtime::default_nodes;
 
-/// Compares a descriptor with that of an earlier version.
+/// Compares a descriptor with the descriptor of an earlier version.
 pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
     let mut check = Check::new("against");
     check.detail = format!("{} {}", old.name, old.version)
@@ -41,7 +41,10 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
     }
     kept(&mut check, new, old);
     options(&mut check, new, old);
-    let dropped = old.series.iter().filter(|it| !new.series.contains(it));
+    let dropped = old
+        .series
+        .iter()
+        .filter(|series| !new.series.contains(series));
     for series in dropped {
         let hint = "chains on that release keep using the earlier plugin";
         check.warn(
@@ -53,7 +56,7 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
     for release in old
         .releases
         .keys()
-        .filter(|it| !new.releases.contains_key(*it))
+        .filter(|release| !new.releases.contains_key(*release))
     {
         let hint = "chains on that release can no longer be changed";
         check.warn(
@@ -73,21 +76,21 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
     check
 }
 
-/// Kept items must stay: without its declaration an existing key would be lost, or replaced by a new one.
+/// Checks that no kept item was removed or changed incompatibly. Without its declaration, an existing key would be lost or regenerated.
 fn kept(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     for item in &old.kept {
         let Some((index, now)) = new
             .kept
             .iter()
             .enumerate()
-            .find(|(_, it)| it.name == item.name)
+            .find(|(_, candidate)| candidate.name == item.name)
         else {
             let hint = "kept items are append-only: keep the old item, and add the new item under another name";
             check.fault("/kept", format!("`{}` was removed", item.name), Some(hint));
             continue;
         };
         let path = format!("/kept/{index}");
-        for kind in item.kinds.iter().filter(|it| !now.kinds.contains(it)) {
+        for kind in item.kinds.iter().filter(|kind| !now.kinds.contains(kind)) {
             let message = format!("`{}` no longer applies to kind {kind}", item.name);
             check.fault(format!("{path}/kinds"), message, None);
         }
@@ -106,7 +109,7 @@ fn kept(check: &mut Check, new: &Descriptor, old: &Descriptor) {
                 None,
             );
         }
-        for role in now.share.iter().filter(|it| !item.share.contains(it)) {
+        for role in now.share.iter().filter(|role| !item.share.contains(role)) {
             let message = format!("`{}` is now shared with role `{role}`", item.name);
             check.warn(format!("{path}/share"), message, None);
         }
@@ -116,8 +119,8 @@ fn kept(check: &mut Check, new: &Descriptor, old: &Descriptor) {
 fn options(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     for (name, was) in properties(&old.options) {
         let path = format!("/options/properties/{name}");
-        let Some((_, is)) = properties(&new.options).find(|(it, schema)| {
-            *it == name || chain_render::options::aliases(schema).any(|alias| alias == name)
+        let Some((_, is)) = properties(&new.options).find(|(new_name, schema)| {
+            *new_name == name || chain_render::options::aliases(schema).any(|alias| alias == name)
         }) else {
             let hint = "specs that set this option will be rejected; to rename it, list the old name in `x-chain-aliases`";
             check.warn(
@@ -138,14 +141,15 @@ fn options(check: &mut Check, new: &Descriptor, old: &Descriptor) {
             let (before, now) = (was.get(key), is.get(key));
             let narrower = key != "enum" || narrows(before, now);
             if before != now && narrower {
-                let show = |it: Option<&Value>| it.map_or("unset".to_owned(), Value::to_string);
+                let show =
+                    |value: Option<&Value>| value.map_or("unset".to_owned(), Value::to_string);
                 let message = format!("`{name}`: changed from {} to {}", show(before), show(now));
                 check.warn(format!("{path}/{key}"), message, None);
             }
         }
     }
-    let required = |it: &Descriptor| -> BTreeSet<String> {
-        let list = it.options.get("required").and_then(Value::as_array);
+    let required = |descriptor: &Descriptor| -> BTreeSet<String> {
+        let list = descriptor.options.get("required").and_then(Value::as_array);
         let words = list.into_iter().flatten().filter_map(Value::as_str);
         words.map(ToOwned::to_owned).collect()
     };
@@ -159,23 +163,23 @@ fn options(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     }
 }
 
-/// Whether a list of allowed values lacks one that was allowed before.
+/// Returns whether a list of allowed values has lost a value that was allowed before.
 fn narrows(before: Option<&Value>, now: Option<&Value>) -> bool {
-    let list = |it: Option<&Value>| it.and_then(Value::as_array).cloned();
+    let list = |value: Option<&Value>| value.and_then(Value::as_array).cloned();
     match (list(before), list(now)) {
-        (Some(before), Some(now)) => before.iter().any(|it| !now.contains(it)),
+        (Some(before), Some(now)) => before.iter().any(|value| !now.contains(value)),
         (None, Some(_)) => true,
         _ => false,
     }
 }
 
-/// Permissions, secrets and budgets that users must agree to again.
+/// Warns about new permissions, secrets and budgets, which users must approve again.
 fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     let hint = Some("users must approve the plugin again: explain why in its changelog");
     for permission in new
         .permissions
         .iter()
-        .filter(|it| !old.permissions.contains(it))
+        .filter(|permission| !old.permissions.contains(permission))
     {
         check.warn(
             "/permissions",
@@ -184,8 +188,8 @@ fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
         );
     }
     for take in &new.takes {
-        let same = |it: &&chain_plugin_sdk::descriptor::SecretRequest| {
-            it.role == take.role && it.item == take.item
+        let same = |request: &&chain_plugin_sdk::descriptor::SecretRequest| {
+            request.role == take.role && request.item == take.item
         };
         match old.takes.iter().find(same) {
             None => {
@@ -193,7 +197,11 @@ fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
                 check.warn("/takes", message, hint);
             }
             Some(before) => {
-                for phase in take.phases.iter().filter(|it| !before.phases.contains(it)) {
+                for phase in take
+                    .phases
+                    .iter()
+                    .filter(|phase| !before.phases.contains(phase))
+                {
                     let message = format!(
                         "the plugin now reads {} of {} in {}",
                         take.item,
@@ -242,7 +250,7 @@ mod tests {
         }
     }
 
-    /// `F` or `W`, the place, and the words of each finding.
+    /// Returns the severity and path of each finding after `change` is applied to the descriptor.
     fn found(change: impl FnOnce(&mut Descriptor)) -> Vec<(FindingSeverity, String)> {
         let mut new = plugin();
         new.version = "1.1.0".to_owned();
@@ -251,7 +259,7 @@ mod tests {
         check
             .findings
             .into_iter()
-            .map(|it| (it.severity, it.path))
+            .map(|finding| (finding.severity, finding.path))
             .collect()
     }
 

@@ -1,4 +1,4 @@
-//! Checks the component against the contract: its imports and exports, and that `describe` returns the descriptor in its section.
+//! Checks the component against the contract: its imports, its exports, and that `describe` matches the embedded descriptor.
 
 use std::sync::Arc;
 
@@ -9,17 +9,18 @@ use super::{Check, CheckedPlugin};
 use chain_runtime::sandbox::EmptyView;
 use chain_runtime::{Plugin, Runtime, Sandbox};
 
-/// Interfaces that a plugin may ask for.
+/// The interfaces that a plugin may import.
 const IMPORTS: [&str; 2] = ["host", "types"];
-/// Interfaces that a plugin may have; the first it must.
+/// The interfaces that a plugin may export. The first is required.
 const EXPORTS: [&str; 4] = ["plugin", "stack", "convert", "operate"];
 
-/// The interface of the contract that a name means, of this host's version or an earlier one with the same first number.
+/// Returns the contract interface that an import or export name refers to. Accepts this host's contract version, and earlier versions
+/// with the same major number.
 pub fn interface(name: &str) -> Option<&str> {
     let (interface, version) = name.strip_prefix("chain:plugin/")?.split_once('@')?;
     let numbers: Vec<u16> = version
         .split('.')
-        .filter_map(|it| it.parse().ok())
+        .filter_map(|number| number.parse().ok())
         .collect();
     let (major, minor, _) = CONTRACT_VERSION;
     match numbers.as_slice() {
@@ -28,7 +29,7 @@ pub fn interface(name: &str) -> Option<&str> {
     }
 }
 
-/// Imports and exports.
+/// Checks the component's imports and exports.
 pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let mut check = Check::new("contract");
     let (major, minor, patch) = CONTRACT_VERSION;
@@ -37,7 +38,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
         Err(fault) => return Check::failed("contract", fault.to_string()),
     };
     for name in &interfaces.imports {
-        if interface(name).is_some_and(|it| IMPORTS.contains(&it)) {
+        if interface(name).is_some_and(|imported| IMPORTS.contains(&imported)) {
             continue;
         }
         let hint = if name.starts_with("wasi:") {
@@ -53,7 +54,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     }
     let mut own = Vec::new();
     for name in &interfaces.exports {
-        match interface(name).filter(|it| EXPORTS.contains(it)) {
+        match interface(name).filter(|exported| EXPORTS.contains(exported)) {
             Some(interface) => own.push(interface),
             None => check.fault(
                 "",
@@ -73,7 +74,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     check
 }
 
-/// Checks that `describe` returns the same as the section: authors write the one, and hosts read the other.
+/// Checks that `describe` returns the descriptor in the custom section. Authors write `describe`, but hosts read the section.
 pub fn describe(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let mut check = Check::new("describe");
     let described =

@@ -9,7 +9,7 @@ use chain_render::manifest::check_relative_path;
 use chain_render::run_state::covers;
 use chain_runtime::limits::{MAX_CALL_TIME, MAX_MEMORY};
 
-/// Permissions that the host knows, see `manifest::gate`.
+/// The permissions that the host knows. See `manifest::gate`.
 const PERMISSIONS: [&str; 24] = [
     "root",
     "privileged",
@@ -50,21 +50,27 @@ const PARAMETRIZED: [&str; 10] = [
     "image",
 ];
 
-/// Phases, their kinds, and what they need.
+/// Checks the phases, their subject kinds, and the facts that they need.
 pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("phases");
-    let it = subject.descriptor();
+    let descriptor = subject.descriptor();
     let Some(kinds) = subject.kinds() else {
-        let why = format!("stack `{}` not found: pass its .wasm file too", it.stack);
+        let why = format!(
+            "stack `{}` not found: pass its .wasm file too",
+            descriptor.stack
+        );
         return Check::skipped("phases", why);
     };
-    let known = |kind: &str| kinds.iter().any(|it| it == kind);
+    let known = |kind: &str| kinds.iter().any(|name| name == kind);
     let all = format!("kinds of the stack: {}", kinds.join(", "));
-    if it.on.values().all(Vec::is_empty) && it.operations.is_empty() && it.formats.is_empty() {
+    if descriptor.on.values().all(Vec::is_empty)
+        && descriptor.operations.is_empty()
+        && descriptor.formats.is_empty()
+    {
         let hint = "list the subject kinds for each phase that the plugin implements";
         check.warn("/on", "the plugin is not called in any phase", Some(hint));
     }
-    for (phase, of) in &it.on {
+    for (phase, of) in &descriptor.on {
         let path = format!("/on/{}", phase_name(*phase));
         if *phase == Phase::Operate {
             check.fault(&path, "declare operations under `operations`", None);
@@ -76,7 +82,7 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
             check.fault(&path, format!("`{kind}` is listed twice"), None);
         }
     }
-    for (index, need) in it.needs.iter().enumerate() {
+    for (index, need) in descriptor.needs.iter().enumerate() {
         let path = format!("/needs/{index}");
         if !matches!(need.from, Phase::Provision | Phase::Configure) {
             let hint = "only provision and configure produce facts";
@@ -94,7 +100,7 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
             check.fault(&path, format!("unknown kind `{kind}`"), Some(&all));
         }
         let called = need.phase == Phase::Operate
-            || it
+            || descriptor
                 .on
                 .get(&need.phase)
                 .is_some_and(|kinds| !kinds.is_empty());
@@ -106,11 +112,13 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
             );
         }
         // A base also has needs for releases that the derived plugin does not support.
-        if !super::addon::is_for_any_stack(it) && subject.plugin.declared().needs.contains(need) {
+        if !super::addon::is_for_any_stack(descriptor)
+            && subject.plugin.declared().needs.contains(need)
+        {
             check_need(subject, &mut check, &path, need);
         }
     }
-    let called: Vec<String> = it
+    let called: Vec<String> = descriptor
         .on
         .iter()
         .map(|(phase, kinds)| format!("{} {}", phase_name(*phase), kinds.join(" ")))
@@ -119,7 +127,7 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
     check
 }
 
-/// Checks that a known plugin provides the facts that this one needs.
+/// Checks that an available plugin provides the facts that the checked plugin needs.
 fn check_need(
     subject: &CheckedPlugin<'_>,
     check: &mut Check,
@@ -127,11 +135,14 @@ fn check_need(
     need: &chain_plugin_sdk::descriptor::Need,
 ) {
     let Some(stack) = subject.stack() else { return };
-    let gives = |it: &chain_plugin_sdk::descriptor::Descriptor| {
-        it.on.get(&need.from).is_some_and(|kinds| match &need.kind {
-            Some(kind) => kinds.contains(kind),
-            None => !kinds.is_empty(),
-        })
+    let gives = |provider: &chain_plugin_sdk::descriptor::Descriptor| {
+        provider
+            .on
+            .get(&need.from)
+            .is_some_and(|kinds| match &need.kind {
+                Some(kind) => kinds.contains(kind),
+                None => !kinds.is_empty(),
+            })
     };
     let about = need.kind.as_deref().unwrap_or("anything");
     if need.role == "stack" {
@@ -148,7 +159,7 @@ fn check_need(
     let has_role = |role: &str| {
         releases
             .iter()
-            .any(|(_, it)| it.roles.iter().any(|it| it.name == role))
+            .any(|(_, release)| release.roles.iter().any(|declared| declared.name == role))
     };
     if !has_role(&need.role) {
         let message = format!(
@@ -162,7 +173,7 @@ fn check_need(
     if makers.is_empty() {
         let message = format!("no available plugin fills role `{}`", need.role);
         check.warn(path, message, Some("pass the plugin's .wasm file too"));
-    } else if !need.optional && !makers.iter().any(|it| gives(it)) {
+    } else if !need.optional && !makers.iter().any(|maker| gives(maker)) {
         let message = format!(
             "no plugin of role `{}` produces facts in {} about {about}",
             need.role,
@@ -176,12 +187,18 @@ fn check_need(
     }
 }
 
-/// Items that it keeps, and secrets of others that it takes.
+/// Checks the plugin's kept items, and the secrets that it requests from other plugins.
 pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("kept items");
-    let it = subject.descriptor();
-    let provisioned = it.on.get(&Phase::Provision).cloned().unwrap_or_default();
-    if let Some((index, name)) = first_duplicate(it.kept.iter().map(|it| it.name.as_str())) {
+    let descriptor = subject.descriptor();
+    let provisioned = descriptor
+        .on
+        .get(&Phase::Provision)
+        .cloned()
+        .unwrap_or_default();
+    if let Some((index, name)) =
+        first_duplicate(descriptor.kept.iter().map(|item| item.name.as_str()))
+    {
         check.fault(
             format!("/kept/{index}/name"),
             format!("`{name}` is listed twice"),
@@ -196,7 +213,7 @@ pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
             .collect()
     });
     let is_role = |role: &String| roles.as_ref().is_none_or(|roles| roles.contains(role));
-    for (index, item) in it.kept.iter().enumerate() {
+    for (index, item) in descriptor.kept.iter().enumerate() {
         let path = format!("/kept/{index}");
         if !is_path(item.name.trim_end_matches('/')) {
             let hint =
@@ -234,9 +251,9 @@ pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
     let own = if subject.is_stack() {
         "stack"
     } else {
-        &it.role
+        &descriptor.role
     };
-    for (index, take) in it.takes.iter().enumerate() {
+    for (index, take) in descriptor.takes.iter().enumerate() {
         let path = format!("/takes/{index}");
         if !is_role(&take.role) {
             check.fault(path, format!("unknown role `{}`", take.role), None);
@@ -249,7 +266,9 @@ pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
             .collect();
         let shares = makers.iter().any(|maker| {
             let mut kept = maker.kept.iter();
-            kept.any(|item| covers(&item.name, &take.item) && item.share.iter().any(|it| it == own))
+            kept.any(|item| {
+                covers(&item.name, &take.item) && item.share.iter().any(|role| role == own)
+            })
         });
         if !makers.is_empty() && !shares {
             let message = format!(
@@ -261,30 +280,30 @@ pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
             check.fault(path, message, Some(hint));
         }
     }
-    let secrets = it.kept.iter().filter(|item| item.secret).count();
+    let secrets = descriptor.kept.iter().filter(|item| item.secret).count();
     check.detail = format!(
         "{} ({secrets} secret); takes {}",
-        it.kept.len(),
-        it.takes.len()
+        descriptor.kept.len(),
+        descriptor.takes.len()
     );
     check
 }
 
-/// Relative and normal, as the contract has it.
+/// Returns whether `text` is a normalized relative path, as the contract requires.
 fn is_path(text: &str) -> bool {
     check_relative_path(text).is_ok()
 }
 
-/// What becomes part of pods: container, images, ports, volumes.
+/// Checks the declarations that become part of pods: container, images, ports and volumes.
 pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("pods");
-    let it = subject.descriptor();
-    if !it.container.is_empty()
-        && let Some(why) = invalid_label(&it.container, 63)
+    let descriptor = subject.descriptor();
+    if !descriptor.container.is_empty()
+        && let Some(why) = invalid_label(&descriptor.container, 63)
     {
         check.fault("/container", why, None);
     }
-    for (index, image) in it.images.iter().enumerate() {
+    for (index, image) in descriptor.images.iter().enumerate() {
         let path = format!("/images/{index}/default");
         if let Some(why) = invalid_image(&image.default) {
             check.fault(&path, why, None);
@@ -297,15 +316,15 @@ pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
     let names = [
         (
             "images",
-            first_duplicate(it.images.iter().map(|it| it.name.as_str())),
+            first_duplicate(descriptor.images.iter().map(|image| image.name.as_str())),
         ),
         (
             "ports",
-            first_duplicate(it.ports.iter().map(|it| it.name.as_str())),
+            first_duplicate(descriptor.ports.iter().map(|port| port.name.as_str())),
         ),
         (
             "volumes",
-            first_duplicate(it.volumes.iter().map(|it| it.name.as_str())),
+            first_duplicate(descriptor.volumes.iter().map(|volume| volume.name.as_str())),
         ),
     ];
     for (list, duplicate) in names {
@@ -314,7 +333,7 @@ pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
             check.fault(path, format!("`{name}` is listed twice"), None);
         }
     }
-    for (index, port) in it.ports.iter().enumerate() {
+    for (index, port) in descriptor.ports.iter().enumerate() {
         let path = format!("/ports/{index}");
         if let Some(why) = invalid_label(&port.name, 15) {
             check.fault(format!("{path}/name"), why, None);
@@ -338,7 +357,7 @@ pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
             check.fault(format!("{path}/reach"), message, None);
         }
     }
-    for (index, volume) in it.volumes.iter().enumerate() {
+    for (index, volume) in descriptor.volumes.iter().enumerate() {
         let path = format!("/volumes/{index}");
         if let Some(why) = invalid_label(&volume.name, 63) {
             check.fault(format!("{path}/name"), why, None);
@@ -359,14 +378,14 @@ pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
     }
     check.detail = format!(
         "images {}, ports {}, volumes {}",
-        it.images.len(),
-        it.ports.len(),
-        it.volumes.len()
+        descriptor.images.len(),
+        descriptor.ports.len(),
+        descriptor.volumes.len()
     );
     check
 }
 
-/// A digest, or a tag that stays what it is.
+/// Returns whether an image has a digest, or a tag other than `latest`.
 fn is_pinned(image: &str) -> bool {
     if image.contains("@sha256:") {
         return true;
@@ -376,25 +395,25 @@ fn is_pinned(image: &str) -> bool {
         .is_some_and(|(_, tag)| !tag.is_empty() && tag != "latest")
 }
 
-/// Permissions and budgets, which users must agree to.
+/// Checks the permissions and budgets that users must approve.
 pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("permissions");
-    let it = subject.descriptor();
-    for (index, permission) in it.permissions.iter().enumerate() {
+    let descriptor = subject.descriptor();
+    for (index, permission) in descriptor.permissions.iter().enumerate() {
         let named = permission
             .split_once(':')
             .is_some_and(|(word, name)| PARAMETRIZED.contains(&word) && !name.is_empty());
         let of_addon = chain_runtime::addon::PERMISSIONS.contains(&permission.as_str());
-        let named = named || (of_addon && chain_runtime::addon::is_addon(it));
+        let named = named || (of_addon && chain_runtime::addon::is_addon(descriptor));
         if !named && !PERMISSIONS.contains(&permission.as_str()) {
             let hint = "see \"Permissions\" in docs/reference/contract.md";
             let message = format!("unknown permission `{permission}`");
             check.fault(format!("/permissions/{index}"), message, Some(hint));
         }
     }
-    for (phase, budget) in &it.budget {
+    for (phase, budget) in &descriptor.budget {
         let path = format!("/budget/{}", phase_name(*phase));
-        // The host would silently give less, and the plugin fail for lack of it.
+        // The host would silently cap the budget, and the plugin could then fail at run time.
         let most = MAX_MEMORY >> 20;
         if budget.memory_mib as usize > most {
             let message = format!("{} MiB exceeds the limit of {most} MiB", budget.memory_mib);
@@ -406,14 +425,14 @@ pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
             check.fault(format!("{path}/seconds"), message, None);
         }
     }
-    let mut asked = it.permissions.clone();
+    let mut asked = descriptor.permissions.clone();
     let variables = chain_render::connect::variables::of_template(subject.plugin);
     asked.extend(
         variables
             .into_iter()
-            .filter(|name| !it.permissions.contains(name)),
+            .filter(|name| !descriptor.permissions.contains(name)),
     );
-    asked.extend(it.budget.iter().map(|(phase, budget)| {
+    asked.extend(descriptor.budget.iter().map(|(phase, budget)| {
         format!(
             "{} MiB and {} s in {}",
             budget.memory_mib,

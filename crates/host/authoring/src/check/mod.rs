@@ -1,8 +1,8 @@
-//! Checks a plugin before it is used in a chain: `kubectl chain plugin check`.
+//! Implements `kubectl chain plugin check`, which validates a plugin before it is used in a chain.
 //!
-//! Each check is independent and reports everything that it finds, so that one run tells the author all that is to be fixed. Some
-//! findings are errors that the host would report anyway, here with their place in the descriptor. Others, such as a session that
-//! keeps state between calls, only show when the plugin is run several times in different orders.
+//! Each check is independent and reports all of its findings, so one run shows the author everything to fix. Some findings are errors
+//! that the host would report anyway, but the check adds their location in the descriptor. Other findings, such as a session that keeps
+//! state between calls, appear only when the plugin runs several times in different orders.
 
 mod addon;
 mod against;
@@ -25,22 +25,22 @@ use chain_runtime::{Catalog, Runtime, SharedPlugin};
 /// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FindingSeverity {
-    /// It must be fixed.
+    /// An error that must be fixed.
     Fault,
-    /// It may be intended.
+    /// A possible problem that may be intentional.
     Warning,
 }
 
-/// One thing that a check found.
+/// A problem that a check found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// Its severity.
+    /// Whether this is an error or a warning.
     pub severity: FindingSeverity,
-    /// JSON pointer into the descriptor; "" when it is about no place there.
+    /// A JSON pointer into the descriptor, or "" if the finding has no location.
     pub path: String,
-    /// What it is.
+    /// A description of the problem.
     pub message: String,
-    /// What to do.
+    /// How to fix the problem.
     pub hint: Option<String>,
 }
 
@@ -53,12 +53,12 @@ pub struct Check {
     pub detail: String,
     /// Whether the check was skipped.
     pub skipped: bool,
-    /// Everything that was found.
+    /// The check's errors and warnings.
     pub findings: Vec<Finding>,
 }
 
 impl Check {
-    /// A check without findings.
+    /// Creates a check without findings.
     pub fn new(name: &'static str) -> Self {
         Self {
             name,
@@ -68,7 +68,7 @@ impl Check {
         }
     }
 
-    /// A check that is skipped.
+    /// Creates a skipped check.
     pub fn skipped(name: &'static str, why: impl Into<String>) -> Self {
         Self {
             detail: why.into(),
@@ -77,18 +77,18 @@ impl Check {
         }
     }
 
-    /// A check that fails for one reason.
+    /// Creates a check that has failed with one error.
     pub fn failed(name: &'static str, message: impl Into<String>) -> Self {
         let mut check = Self::new(name);
         check.fault("", message, None);
         check
     }
 
-    /// Whether it found no fault.
+    /// Returns whether the check found no errors. Warnings are allowed.
     pub fn passed(&self) -> bool {
         self.findings
             .iter()
-            .all(|it| it.severity != FindingSeverity::Fault)
+            .all(|finding| finding.severity != FindingSeverity::Fault)
     }
 
     fn fault(&mut self, path: impl Into<String>, message: impl Into<String>, hint: Option<&str>) {
@@ -112,7 +112,8 @@ impl Check {
             message,
             hint: hint.map(ToOwned::to_owned),
         };
-        // A plugin may have a thousand of a kind; nobody reads past the first few dozen. Each release may show the same.
+        // Limit the findings, because one mistake can cause thousands. Skip duplicates, because several releases may report the same
+        // finding.
         if self.findings.len() < 100 && !self.findings.contains(&finding) {
             self.findings.push(finding);
         }
@@ -121,13 +122,13 @@ impl Check {
 
 /// The plugin to check, and the other plugins that it works with.
 pub struct CheckedPlugin<'a> {
-    /// The plugin.
+    /// The plugin to check.
     pub plugin: &'a SharedPlugin,
-    /// All known plugins, with this one.
+    /// All known plugins, including the checked plugin.
     pub catalog: &'a Catalog,
-    /// An earlier version of it.
+    /// An earlier version of the plugin to compare with.
     pub against: Option<&'a SharedPlugin>,
-    /// The chain to rehearse with; one of three nodes when there is none.
+    /// The chain file for the rehearsal. Defaults to a chain of three nodes.
     pub chain: Option<&'a RawFile>,
 }
 
@@ -140,7 +141,7 @@ impl CheckedPlugin<'_> {
         self.descriptor().role.is_empty()
     }
 
-    /// The plugin of its stack, if it is known.
+    /// Returns the plugin that defines the checked plugin's stack, if it is available.
     fn stack(&self) -> Option<SharedPlugin> {
         if self.is_stack() {
             return Some(self.plugin.clone());
@@ -150,14 +151,16 @@ impl CheckedPlugin<'_> {
         }
         let stack = &self.descriptor().stack;
         let mut stacks = self.catalog.stacks();
-        stacks.find(|it| it.descriptor.stack == *stack).cloned()
+        stacks
+            .find(|plugin| plugin.descriptor.stack == *stack)
+            .cloned()
     }
 
-    /// The releases of its stack that it belongs to, with their names.
+    /// Returns the stack's releases that the checked plugin supports, with their names.
     fn releases<'s>(&self, stack: &'s Descriptor) -> Vec<(&'s str, &'s Release)> {
         let ours = |name: &str| {
             self.is_stack()
-                || self.descriptor().series.iter().any(|it| it == name)
+                || self.descriptor().series.iter().any(|series| series == name)
                 || addon::is_rehearsed_with(self.descriptor(), stack, name)
         };
         stack
@@ -168,14 +171,14 @@ impl CheckedPlugin<'_> {
             .collect()
     }
 
-    /// The known plugins for a role of its stack.
+    /// Returns the known plugins that fill `role` in the checked plugin's stack.
     fn of_role<'s>(&'s self, role: &'s str) -> impl Iterator<Item = &'s Descriptor> {
         self.catalog
             .of_role(&self.descriptor().stack, role)
             .map(|plugin| &plugin.descriptor)
     }
 
-    /// The kinds of subjects that its stack has; none when the stack is not known.
+    /// Returns the stack's subject kinds, or `None` if the stack is unknown.
     fn kinds(&self) -> Option<Vec<String>> {
         let stack = self.stack()?;
         let own = stack.descriptor.kinds.iter().map(|kind| kind.name.clone());
@@ -222,13 +225,13 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Vec<Check>
     all
 }
 
-/// Whether a word is lower-case letters, digits, `-` and `_`.
+/// Returns whether `text` consists of 1 to 63 lowercase letters, digits, `-` or `_`.
 fn is_word(text: &str) -> bool {
     let fine = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '-';
     (1..=63).contains(&text.len()) && text.chars().all(fine)
 }
 
-/// The first name that comes up again, with the index where it does.
+/// Returns the index and value of the first name that repeats an earlier name.
 fn first_duplicate<'a>(names: impl Iterator<Item = &'a str>) -> Option<(usize, &'a str)> {
     let mut seen = std::collections::BTreeSet::new();
     names.enumerate().find(|(_, name)| !seen.insert(*name))

@@ -1,4 +1,4 @@
-//! Checks operations, hooks and formats: what they refer to exists, and the component exports the interfaces for them.
+//! Checks that operations, hooks and formats refer to things that exist, and that the component exports their interfaces.
 
 use chain_plugin_sdk::descriptor::{Operation, Phase};
 
@@ -12,7 +12,7 @@ use chain_render::operate::{
 use chain_render::run_state::covers;
 use chain_runtime::Runtime;
 
-/// Hooks that get no secrets: they are called during `apply` and `status`, and while somebody looks.
+/// The hooks that receive no secrets, because they run during `apply`, `status` and monitoring.
 const HOOKS_WITHOUT_SECRETS: [&str; 9] = [
     BACKUP,
     BEFORE_CHANGE,
@@ -28,12 +28,17 @@ const HOOKS_WITHOUT_SECRETS: [&str; 9] = [
 /// Checks all operations and formats.
 pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let mut check = Check::new("operations");
-    let it = subject.descriptor();
-    if let Some((index, name)) = first_duplicate(it.operations.iter().map(|it| it.name.as_str())) {
+    let descriptor = subject.descriptor();
+    if let Some((index, name)) = first_duplicate(
+        descriptor
+            .operations
+            .iter()
+            .map(|operation| operation.name.as_str()),
+    ) {
         let path = format!("/operations/{index}/name");
         check.fault(path, format!("`{name}` is listed twice"), None);
     }
-    for (index, operation) in it.operations.iter().enumerate() {
+    for (index, operation) in descriptor.operations.iter().enumerate() {
         check_operation(
             subject,
             &mut check,
@@ -46,7 +51,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
             interfaces
                 .exports
                 .iter()
-                .any(|it| interface(it) == Some(name))
+                .any(|export| interface(export) == Some(name))
         };
         let asked = [
             (
@@ -56,7 +61,10 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
             ),
             (
                 "convert",
-                it.formats.iter().any(|it| it.read || it.write),
+                descriptor
+                    .formats
+                    .iter()
+                    .any(|format| format.read || format.write),
                 "/formats",
             ),
             ("stack", subject.is_stack(), "/role"),
@@ -81,19 +89,21 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
             }
         }
     }
-    if let Some((index, name)) = first_duplicate(it.formats.iter().map(|it| it.name.as_str())) {
+    if let Some((index, name)) =
+        first_duplicate(descriptor.formats.iter().map(|format| format.name.as_str()))
+    {
         let path = format!("/formats/{index}/name");
         check.fault(path, format!("`{name}` is listed twice"), None);
     }
-    let hooks = it
+    let hooks = descriptor
         .operations
         .iter()
-        .filter(|it| !it.hook.is_empty())
+        .filter(|operation| !operation.hook.is_empty())
         .count();
     check.detail = format!(
         "{} (hooks: {hooks}); formats {}",
-        it.operations.len(),
-        it.formats.len()
+        descriptor.operations.len(),
+        descriptor.formats.len()
     );
     check
 }
@@ -104,7 +114,7 @@ fn check_operation(
     path: &str,
     operation: &Operation,
 ) {
-    let it = subject.descriptor();
+    let descriptor = subject.descriptor();
     if !is_word(&operation.name) {
         let message = format!(
             "invalid name `{}`: expected lowercase letters, digits, `_` or `-`",
@@ -122,7 +132,7 @@ fn check_operation(
     };
     if let Some(kinds) = subject.kinds() {
         for kind in std::iter::once(about).chain(operation.covers.iter().map(String::as_str)) {
-            if !kinds.iter().any(|it| it == kind) {
+            if !kinds.iter().any(|known| known == kind) {
                 check.fault(
                     format!("{path}/kind"),
                     format!("unknown kind `{kind}`"),
@@ -177,11 +187,11 @@ fn check_operation(
         check.fault(format!("{path}/secretsOf"), message, None);
     }
     for name in &operation.secrets {
-        let own = it
+        let own = descriptor
             .kept
             .iter()
             .any(|item| item.secret && covers(&item.name, name));
-        let taken = it
+        let taken = descriptor
             .takes
             .iter()
             .any(|take| take.item == *name && take.phases.contains(&Phase::Operate));

@@ -8,7 +8,7 @@ use chain_model::spec::shared_keys;
 use chain_render::resolve::HOST_KEYS;
 use chain_runtime::{fits_release, nearest};
 
-/// Checks how the plugin fits together with the others.
+/// Checks that the plugin is consistent with its stack and the stack's other plugins.
 pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("stack");
     if subject.is_stack() {
@@ -16,19 +16,22 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         kinds(subject.descriptor(), &mut check);
         return check;
     }
-    let it = subject.descriptor();
-    if !it.releases.is_empty() || !it.kinds.is_empty() || !it.rollout.is_empty() {
+    let descriptor = subject.descriptor();
+    if !descriptor.releases.is_empty()
+        || !descriptor.kinds.is_empty()
+        || !descriptor.rollout.is_empty()
+    {
         check.fault(
             "/releases",
             "only a stack (a plugin without a role) can declare releases, kinds and rollout",
             None,
         );
     }
-    if subject.catalog.is_addon(it) {
+    if subject.catalog.is_addon(descriptor) {
         super::addon::check(subject, &mut check);
         return check;
     }
-    if it.series.is_empty() {
+    if descriptor.series.is_empty() {
         let hint = "list the stack releases that the plugin supports";
         check.fault(
             "/series",
@@ -37,31 +40,47 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         );
     }
     let Some(stack) = subject.stack() else {
-        let message = format!("stack `{}` not found", it.stack);
+        let message = format!("stack `{}` not found", descriptor.stack);
         check.fault("/stack", message, Some(&known_stacks(subject)));
         return check;
     };
     let stack = &stack.descriptor;
-    for (index, series) in it.series.iter().enumerate() {
+    for (index, series) in descriptor.series.iter().enumerate() {
         match stack.releases.get(series) {
             None => {
                 let message = format!("stack `{}` has no release {series}", stack.stack);
                 check.warn(format!("/series/{index}"), message, None);
             }
-            Some(release) if !release.roles.iter().any(|role| role.name == it.role) => {
-                let names: Vec<&str> = release.roles.iter().map(|it| it.name.as_str()).collect();
+            Some(release)
+                if !release
+                    .roles
+                    .iter()
+                    .any(|role| role.name == descriptor.role) =>
+            {
+                let names: Vec<&str> = release
+                    .roles
+                    .iter()
+                    .map(|role| role.name.as_str())
+                    .collect();
                 let hint = format!("available roles: {}", names.join(", "));
-                let message = format!("release {series} has no role `{}`", it.role);
+                let message = format!("release {series} has no role `{}`", descriptor.role);
                 check.fault("/role", message, Some(&hint));
             }
             Some(_) => {}
         }
     }
     let others = subject.catalog.all().map(|other| &other.descriptor);
-    for other in others.filter(|other| other.stack == it.stack && other.name != it.name) {
-        for (index, port) in it.ports.iter().enumerate() {
+    for other in
+        others.filter(|other| other.stack == descriptor.stack && other.name != descriptor.name)
+    {
+        for (index, port) in descriptor.ports.iter().enumerate() {
             // Two plugins of the same role are never used together.
-            if other.role != it.role && other.ports.iter().any(|it| it.name == port.name) {
+            if other.role != descriptor.role
+                && other
+                    .ports
+                    .iter()
+                    .any(|declared| declared.name == port.name)
+            {
                 let message = format!(
                     "port `{}` is also declared by plugin {}",
                     port.name, other.name
@@ -70,15 +89,20 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
             }
         }
     }
-    check.detail = format!("{} of {} {}", it.role, it.stack, it.series.join(", "));
+    check.detail = format!(
+        "{} of {} {}",
+        descriptor.role,
+        descriptor.stack,
+        descriptor.series.join(", ")
+    );
     check
 }
 
-/// What to do about a stack that is not known.
+/// Returns the hint for an unknown stack.
 pub(super) fn known_stacks(subject: &CheckedPlugin<'_>) -> String {
     let known = || {
         let stacks = subject.catalog.stacks();
-        stacks.map(|it| it.descriptor.stack.as_str())
+        stacks.map(|plugin| plugin.descriptor.stack.as_str())
     };
     let file = "pass the stack's .wasm file after the plugin's file";
     if let Some(near) = nearest(&subject.descriptor().stack, known()) {
@@ -91,19 +115,22 @@ pub(super) fn known_stacks(subject: &CheckedPlugin<'_>) -> String {
 }
 
 fn releases(subject: &CheckedPlugin<'_>, check: &mut Check) {
-    let it = subject.descriptor();
-    if it.releases.is_empty() {
+    let descriptor = subject.descriptor();
+    if descriptor.releases.is_empty() {
         check.fault("/releases", "a stack must have at least one release", None);
-    } else if !it.releases.contains_key(&it.default_release) {
-        let known: Vec<&str> = it.releases.keys().map(String::as_str).collect();
+    } else if !descriptor
+        .releases
+        .contains_key(&descriptor.default_release)
+    {
+        let known: Vec<&str> = descriptor.releases.keys().map(String::as_str).collect();
         let hint = format!("available releases: {}", known.join(", "));
-        let message = format!("unknown release `{}`", it.default_release);
+        let message = format!("unknown release `{}`", descriptor.default_release);
         check.fault("/defaultRelease", message, Some(&hint));
     }
-    for (name, release) in &it.releases {
+    for (name, release) in &descriptor.releases {
         let path = format!("/releases/{name}/roles");
         if let Some((index, name)) =
-            first_duplicate(release.roles.iter().map(|it| it.name.as_str()))
+            first_duplicate(release.roles.iter().map(|role| role.name.as_str()))
         {
             check.fault(
                 format!("{path}/{index}/name"),
@@ -115,7 +142,7 @@ fn releases(subject: &CheckedPlugin<'_>, check: &mut Check) {
             check_role(subject, check, &format!("{path}/{index}"), name, role);
         }
     }
-    let names: Vec<&str> = it.releases.keys().map(String::as_str).collect();
+    let names: Vec<&str> = descriptor.releases.keys().map(String::as_str).collect();
     check.detail = format!("releases {}", names.join(", "));
 }
 
@@ -139,7 +166,7 @@ fn check_role(
     }
     let mut filling = subject.of_role(&role.name);
     if !role.default.is_empty() {
-        match filling.find(|it| it.name == role.default) {
+        match filling.find(|plugin| plugin.name == role.default) {
             Some(plugin) if !fits_release(plugin, subject.descriptor(), release) => {
                 let message = format!("plugin {} does not support series {release}", role.default);
                 check.fault(format!("{path}/default"), message, None);
@@ -165,15 +192,17 @@ fn check_role(
     }
 }
 
-fn kinds(it: &Descriptor, check: &mut Check) {
-    if let Some((index, name)) = first_duplicate(it.kinds.iter().map(|it| it.name.as_str())) {
+fn kinds(descriptor: &Descriptor, check: &mut Check) {
+    if let Some((index, name)) =
+        first_duplicate(descriptor.kinds.iter().map(|kind| kind.name.as_str()))
+    {
         check.fault(
             format!("/kinds/{index}/name"),
             format!("`{name}` is listed twice"),
             None,
         );
     }
-    for (index, kind) in it.kinds.iter().enumerate() {
+    for (index, kind) in descriptor.kinds.iter().enumerate() {
         let path = format!("/kinds/{index}");
         if !is_word(&kind.name) {
             let message = format!("invalid kind name `{}`", kind.name);
@@ -187,10 +216,15 @@ fn kinds(it: &Descriptor, check: &mut Check) {
             check.fault(format!("{path}/key"), message, Some("choose another key"));
         }
     }
-    for (index, group) in it.rollout.iter().enumerate() {
+    for (index, group) in descriptor.rollout.iter().enumerate() {
         let path = format!("/rollout/{index}");
         for kind in &group.kinds {
-            if kind != "node" && !it.kinds.iter().any(|it| it.name == *kind) {
+            if kind != "node"
+                && !descriptor
+                    .kinds
+                    .iter()
+                    .any(|declared| declared.name == *kind)
+            {
                 check.fault(
                     format!("{path}/kinds"),
                     format!("unknown kind `{kind}`"),

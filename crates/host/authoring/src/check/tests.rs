@@ -1,4 +1,4 @@
-//! A descriptor with one thing wrong in it at a time: which check finds it, and where.
+//! Introduces one error at a time into a descriptor, and tests which check reports it and where.
 
 use serde_json::{Value, json};
 
@@ -55,10 +55,13 @@ fn client() -> Value {
     })
 }
 
-/// `CHECK GRADE PATH` of everything that is found in one of the three, after a change of it.
+/// Sets `pointer` to `value` in the descriptor named `which`, and returns each finding as `CHECK SEVERITY PATH`.
 fn found(which: &str, pointer: &str, value: Value) -> Vec<String> {
     let mut all = [stack(), service(), client()];
-    let place = all.iter().position(|it| it["name"] == which).unwrap();
+    let place = all
+        .iter()
+        .position(|plugin| plugin["name"] == which)
+        .unwrap();
     if !pointer.is_empty() {
         let (parent, key) = pointer.rsplit_once('/').unwrap();
         match all[place].pointer_mut(parent).unwrap() {
@@ -68,7 +71,10 @@ fn found(which: &str, pointer: &str, value: Value) -> Vec<String> {
         }
     }
     let mut catalog = Catalog::default();
-    let loaded: Vec<SharedPlugin> = all.iter().map(|it| load(&mut catalog, it)).collect();
+    let loaded: Vec<SharedPlugin> = all
+        .iter()
+        .map(|plugin| load(&mut catalog, plugin))
+        .collect();
     let subject = CheckedPlugin {
         plugin: &loaded[place],
         catalog: &catalog,
@@ -89,7 +95,8 @@ fn found(which: &str, pointer: &str, value: Value) -> Vec<String> {
     ];
     let of = |check: &Check| {
         let name = check.name;
-        let line = move |it: &Finding| format!("{name} {:?} {}", it.severity, it.path);
+        let line =
+            move |finding: &Finding| format!("{name} {:?} {}", finding.severity, finding.path);
         check.findings.iter().map(line).collect::<Vec<_>>()
     };
     checks.iter().flat_map(of).collect()

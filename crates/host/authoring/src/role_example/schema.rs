@@ -1,12 +1,12 @@
-//! A value that fits a JSON schema: the shortest that a reader takes for an example.
+//! Generates a minimal example value for a JSON schema.
 
 use regex_syntax::hir::{Class, ClassUnicodeRange, Hir, HirKind};
 use serde_json::{Map, Value, json};
 
-/// Schemas refer to themselves for trees; an example is none.
+/// Limits the recursion into self-referencing schemas.
 const MAX_DEPTH: usize = 8;
 
-/// A value that fits `schema`, with its required properties alone. References lead to definitions in the schema itself.
+/// Returns a value that matches `schema` and has only the required properties. Resolves only references within the same schema.
 pub fn example(schema: &Value) -> Value {
     Example { root: schema }.of(schema, 0)
 }
@@ -30,14 +30,15 @@ impl Example<'_> {
             return value.clone();
         }
         let target = get("$ref").and_then(Value::as_str);
-        if let Some(pointer) = target.and_then(|it| it.strip_prefix('#')) {
+        if let Some(pointer) = target.and_then(|reference| reference.strip_prefix('#')) {
             let definition = self.root.pointer(pointer).unwrap_or(&Value::Null);
             return self.of(definition, depth + 1);
         }
         if let Some(one) = first("oneOf").or_else(|| first("anyOf")) {
             return self.of(one, depth + 1);
         }
-        let named = get("type").and_then(|it| it.as_str().or_else(|| first("type")?.as_str()));
+        let named =
+            get("type").and_then(|types| types.as_str().or_else(|| first("type")?.as_str()));
         match named {
             Some("integer" | "number") => number(schema),
             Some("boolean") => json!(false),
@@ -69,18 +70,18 @@ impl Example<'_> {
     }
 }
 
-/// The least number that is allowed; 1 where none is, and 0 where that is too much.
+/// Returns the schema's minimum. Without a minimum, returns 1, or the maximum if that is lower.
 fn number(schema: &Value) -> Value {
     let limit = |key: &str| schema.get(key).and_then(Value::as_i64);
-    let above = limit("exclusiveMinimum").map(|it| it.saturating_add(1));
+    let above = limit("exclusiveMinimum").map(|bound| bound.saturating_add(1));
     let most = limit("maximum").unwrap_or(i64::MAX);
     json!(limit("minimum").or(above).unwrap_or(1.min(most)))
 }
 
-/// Text that fits the pattern, or else the least length.
+/// Returns a string that matches the schema's pattern, or else satisfies its length limits.
 fn text(schema: &Value) -> String {
     let pattern = schema.get("pattern").and_then(Value::as_str);
-    if let Some(hir) = pattern.and_then(|it| regex_syntax::parse(it).ok()) {
+    if let Some(hir) = pattern.and_then(|pattern| regex_syntax::parse(pattern).ok()) {
         let mut text = String::new();
         add_match(&hir, &mut text);
         return text;
@@ -98,7 +99,7 @@ fn text(schema: &Value) -> String {
         .collect()
 }
 
-/// Adds the shortest text that a regular expression matches, of letters and digits where it allows some.
+/// Appends a shortest match of a regular expression, preferring letters and digits.
 fn add_match(hir: &Hir, text: &mut String) {
     match hir.kind() {
         HirKind::Empty | HirKind::Look(_) | HirKind::Class(Class::Bytes(_)) => {}

@@ -1,5 +1,5 @@
-//! Items and files of a role that the plugins of other roles put into their own containers: a new plugin of the role must give them
-//! too, or no pod can be made.
+//! Finds the items and files of a role that other plugins mount in their containers. A new plugin for the role must provide them too,
+//! or the pods cannot be rendered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use crate::sample_chain::SampleChain;
 use chain_render::run_state::covers;
 use chain_runtime::contract::Content;
 
-/// Adds them by subject, as the chain's plugin of the role made them.
+/// Adds those items and files to `subjects`, as the role's plugin produced them in the sample chain.
 pub(super) fn add_what_others_use(
     subjects: &mut BTreeMap<String, SubjectExample>,
     sample: &SampleChain,
@@ -48,7 +48,7 @@ pub(super) fn add_what_others_use(
     }
 }
 
-/// The names that plugins of other roles refer to, by subject.
+/// Returns the names of a role's items and files that other roles refer to, by subject.
 pub(crate) fn used<'a>(
     sample: &'a SampleChain,
     role: &str,
@@ -67,7 +67,9 @@ pub(crate) fn used<'a>(
 
 fn role_of(sample: &SampleChain, service: usize) -> &str {
     let services = &sample.outcome.services;
-    services.get(service).map_or("", |it| it.role.as_str())
+    services
+        .get(service)
+        .map_or("", |resolved| resolved.role.as_str())
 }
 
 fn text(bytes: &[u8]) -> String {

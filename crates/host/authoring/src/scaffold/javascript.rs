@@ -91,7 +91,7 @@ fn plugin(project: &Project, mut values: Values) -> String {
     )
 }
 
-/// An expression with the facts about the subject of a call, and the parameter of the function for it.
+/// Returns the expression for the facts about a call's subject, and the function parameter that the expression needs.
 fn facts(of_kinds: Option<&BTreeMap<String, Value>>) -> (String, &'static str) {
     let Some(of_kinds) = of_kinds else {
         return ("{}".to_owned(), "");

@@ -24,7 +24,7 @@ pub fn files(project: &Project) -> Result<Files> {
     let has_public_items = descriptor
         .kept
         .iter()
-        .any(|it| !it.secret && it.name != MADE);
+        .any(|item| !item.secret && item.name != MADE);
     if has_public_items || project.has_files() {
         return Err(Error::RoleNeedsCode(descriptor.role.clone()));
     }
@@ -35,10 +35,14 @@ pub fn files(project: &Project) -> Result<Files> {
         let lines: Vec<String> = descriptor.ports.iter().map(line).collect();
         lines.join("\n")
     };
-    let keys = descriptor.kept.iter().filter(|it| it.secret).map(|it| {
-        let key = json!({"type": "password", "kinds": it.kinds, "share": it.share});
-        (it.name.clone(), key)
-    });
+    let keys = descriptor
+        .kept
+        .iter()
+        .filter(|item| item.secret)
+        .map(|item| {
+            let key = json!({"type": "password", "kinds": item.kinds, "share": item.share});
+            (item.name.clone(), key)
+        });
     values.extend([
         ("on", flow(&json!(on))),
         ("ports", lines(|port| format!("- {}", flow(&json!(port))))),
@@ -122,14 +126,21 @@ pub fn sample_files(project: &Project) -> Option<Files> {
 pub fn generate_addon(name: &str, stack: Option<&Descriptor>, catalog: &Catalog) -> Result<Files> {
     name::check(name, catalog)?;
     let instance = name.replace('_', "-");
-    let sample = stack.or_else(|| catalog.stacks().next().map(|it| &it.descriptor));
-    let stack_flag = stack.map(|it| format!("--stack {} ", it.stack));
+    let sample = stack.or_else(|| catalog.stacks().next().map(|plugin| &plugin.descriptor));
+    let stack_flag = stack.map(|descriptor| format!("--stack {} ", descriptor.stack));
     let values = Values::from([
         ("name", name.to_owned()),
-        ("stack", stack.map_or(ANY_STACK, |it| &it.stack).to_owned()),
+        (
+            "stack",
+            stack
+                .map_or(ANY_STACK, |descriptor| &descriptor.stack)
+                .to_owned(),
+        ),
         (
             "sample_stack",
-            sample.map(|it| it.stack.clone()).unwrap_or_default(),
+            sample
+                .map(|descriptor| descriptor.stack.clone())
+                .unwrap_or_default(),
         ),
         (
             "create_flags",

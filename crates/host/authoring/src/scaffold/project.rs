@@ -1,4 +1,4 @@
-//! What the projects of all languages have in common.
+//! The language-independent parts of a new plugin project.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::template::{Values, fill};
 use crate::role_example::{RoleExample, SubjectExample};
 use chain_runtime::flags::kebab;
 
-/// The files of a project, by their paths in its folder.
+/// The files of a project, by relative path.
 pub type Files = BTreeMap<&'static str, String>;
 
 /// The maximum width of JSON on one line.
@@ -21,14 +21,14 @@ const WIDTH: usize = 62;
 pub struct Project {
     /// The example values that the plugin starts with.
     pub example: RoleExample,
-    /// Its descriptor.
+    /// The plugin's descriptor.
     pub descriptor: Descriptor,
     /// The stack's default release, for which no flag is needed.
     pub default_release: String,
 }
 
 impl Project {
-    /// The values that most templates have.
+    /// Returns the values that most templates use.
     pub fn values(&self) -> Values {
         let plugin = &self.descriptor;
         let release = plugin.series.first().cloned().unwrap_or_default();
@@ -75,7 +75,7 @@ impl Project {
             .collect()
     }
 
-    /// Facts that are the same for all subjects of a kind.
+    /// Returns the facts of a phase that all subjects of a kind share, by kind.
     pub fn facts(&self, phase: Phase) -> Option<&BTreeMap<String, Value>> {
         self.example.facts.get(&phase)
     }
@@ -93,7 +93,7 @@ impl Project {
         kinds.any(|kind| !self.example.pods.contains(kind))
     }
 
-    /// The examples by subject, as the projects store them.
+    /// Returns the examples by subject, in the format that projects store.
     pub fn subjects(&self) -> Value {
         let subjects = self.example.subjects.iter();
         json!(
@@ -126,7 +126,7 @@ pub fn literal(value: &Value, indent: usize) -> String {
     }
 }
 
-/// JSON on several lines.
+/// Pretty-prints JSON with `indent` spaces per level.
 pub fn pretty(value: &Value, indent: usize) -> String {
     let blanks = vec![b' '; indent];
     let mut out = Vec::new();

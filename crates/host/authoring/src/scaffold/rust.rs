@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::project::{Files, Project, literal, pretty};
 use super::template::{Values, fill};
 
-/// The widest list that rustfmt leaves on one line.
+/// The maximum width of a list that rustfmt keeps on one line.
 const LIST_WIDTH: usize = 60;
 
 /// The files of a project, without the plugin's source. `sdk` is the value of the dependency in Cargo.toml.
@@ -50,7 +50,7 @@ fn library(project: &Project, mut values: Values) -> String {
         format!("({phase}, {})", words(kinds))
     });
     let phases = array(&phases.collect::<Vec<_>>());
-    // rustfmt puts the call after a list of several lines on a line of its own.
+    // After a multi-line list, rustfmt puts the method call on a new line.
     let into = if phases.contains('\n') { "\n" } else { "" };
     let kept: Vec<String> = plugin.kept.iter().map(kept).collect();
     let ports: Vec<String> = plugin.ports.iter().map(port).collect();
@@ -127,7 +127,7 @@ fn when(wanted: bool, text: &str) -> String {
     }
 }
 
-/// `provision` or `configure`, if the role publishes facts in that phase.
+/// Generates the function `provision` or `configure`, if the role publishes facts in that phase.
 fn function(project: &Project, phase: Phase, template: &str) -> String {
     let Some(facts) = project.facts(phase) else {
         return String::new();
@@ -137,7 +137,7 @@ fn function(project: &Project, phase: Phase, template: &str) -> String {
     fill(template, &values)
 }
 
-/// An expression with the facts about the subject of a call.
+/// Returns the expression for the facts about a call's subject.
 fn facts_of_kinds(facts: &BTreeMap<String, Value>) -> String {
     let expression = |facts: &Value| format!("json!({})", literal(facts, 4));
     if let (1, Some(only)) = (facts.len(), facts.values().next()) {
@@ -160,7 +160,7 @@ fn no_container(project: &Project) -> String {
     }
 }
 
-/// The topology of the tests: a subject of each kind.
+/// Returns the topology for the generated tests, with one subject per kind.
 fn subjects(project: &Project) -> String {
     let kinds: BTreeSet<&String> = project.descriptor.on.values().flatten().collect();
     let subjects = kinds
@@ -169,13 +169,13 @@ fn subjects(project: &Project) -> String {
     array(&subjects.collect::<Vec<_>>())
 }
 
-/// The id of a subject of a kind.
+/// Returns the example subject ID for a kind.
 fn id(project: &Project, kind: &str) -> String {
     let id = project.example.ids.get(kind);
     id.cloned().unwrap_or_default()
 }
 
-/// A test of the facts about one subject; empty if the role publishes no facts.
+/// Generates a test of the facts about one subject. Returns "" if the role publishes no facts.
 fn facts_test(project: &Project) -> String {
     let of_kinds = [Phase::Provision, Phase::Configure]
         .into_iter()
@@ -209,7 +209,7 @@ fn facts_test(project: &Project) -> String {
     fill(template, &values)
 }
 
-/// `words("node peer")`, by a function of the project.
+/// Formats a call to the generated project's helper, such as `words("node peer")`.
 fn words(list: &[String]) -> String {
     format!("words({})", json!(list.join(" ")))
 }
@@ -267,7 +267,7 @@ fn text(text: &str) -> String {
     format!("{}.into()", json!(text))
 }
 
-/// A value of a type whose other fields have their defaults.
+/// Formats a struct literal whose remaining fields have their defaults.
 fn structure(name: &str, fields: &[(&str, String)]) -> String {
     let fields = fields
         .iter()
@@ -276,7 +276,7 @@ fn structure(name: &str, fields: &[(&str, String)]) -> String {
     format!("{name} {{\n{fields}    ..{name}::default()\n}}")
 }
 
-/// A list of short items, as rustfmt writes it.
+/// Formats an array of short items like rustfmt does.
 fn array(items: &[String]) -> String {
     let line = items.join(", ");
     if line.len() <= LIST_WIDTH {
@@ -285,7 +285,7 @@ fn array(items: &[String]) -> String {
     format!("[\n{}]", lines(items))
 }
 
-/// A vector of structures, as rustfmt writes it.
+/// Formats a `vec!` of struct literals like rustfmt does.
 fn vector(items: &[String]) -> String {
     match items {
         [only] => format!("vec![{only}]"),
@@ -293,7 +293,7 @@ fn vector(items: &[String]) -> String {
     }
 }
 
-/// Each item on lines of its own.
+/// Formats the items as indented lines with trailing commas.
 fn lines(items: &[String]) -> String {
     let items = items
         .iter()

@@ -1,4 +1,4 @@
-//! What the host answers during a single call: the author's input says it.
+//! The host's answers to a plugin's queries during a single call, taken from the author's input.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,10 +12,10 @@ use chain_render::resolve::{service_key, split_key};
 use chain_runtime::GuestView;
 use chain_runtime::contract::{Ref, host};
 
-/// By subject, and by `role` or `role/instance`.
+/// A map by subject, and then by `role` or `role/instance`.
 type ByService<T> = BTreeMap<String, BTreeMap<String, T>>;
 
-/// The answers, and what the plugin logged.
+/// The host's answers, and the plugin's log lines.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Answers {
@@ -25,7 +25,7 @@ pub(super) struct Answers {
     /// Kept items and configured files, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub kept: ByService<BTreeMap<String, Value>>,
-    /// What operations remembered, by subject.
+    /// The stored state of operations, by subject.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub state: BTreeMap<String, Value>,
     #[serde(skip)]
@@ -33,7 +33,7 @@ pub(super) struct Answers {
 }
 
 impl Answers {
-    /// Reads the answers in an input; null for none.
+    /// Parses the answers in an input. `null` means no answers.
     pub fn read(value: Value) -> Result<Self, serde_json::Error> {
         if value.is_null() {
             return Ok(Self::default());
@@ -41,7 +41,7 @@ impl Answers {
         serde_json::from_value(value)
     }
 
-    /// The lines of the plugin so far.
+    /// Returns the lines that the plugin has logged so far.
     pub fn lines(&self) -> Vec<String> {
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
         lines.clone()

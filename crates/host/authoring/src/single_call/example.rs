@@ -1,4 +1,4 @@
-//! An input that works: what the host gives and answers when it calls the plugin for a small chain.
+//! Generates a working input from the arguments and answers that the host would give the plugin in a sample chain.
 
 use std::collections::BTreeMap;
 
@@ -18,37 +18,36 @@ use chain_render::run_state::covers;
 use chain_runtime::contract::{Blob, Call, Subject, operate};
 use chain_runtime::{Catalog, Runtime, SharedPlugin};
 
-/// Why there is no example.
+/// An error while generating an example input.
 #[derive(Debug, thiserror::Error)]
 pub enum ExampleError {
-    /// The small chain cannot be made.
+    /// The sample chain cannot be rendered.
     #[error(transparent)]
     Chain(#[from] SampleChainError),
-    /// No host calls the function of this plugin.
+    /// The host never calls this function of the plugin.
     #[error("plugin {plugin} is not called for `{function}`\nhint: {hint}")]
     NeverCalled {
-        /// The plugin.
+        /// The plugin's name.
         plugin: String,
-        /// The function.
+        /// The function's name.
         function: String,
-        /// Where in the descriptor that stands.
+        /// A hint that names what the descriptor lacks.
         hint: &'static str,
     },
 }
 
-/// Makes an input for a function of a plugin. The text of another tool's files is left to the author.
+/// Generates an input for a plugin function. For `read`, the author must fill in the content of the other tool's files.
 ///
-/// # Errors
-/// A host never calls the function, or the small chain cannot be made.
+/// Fails if the host never calls the function, or if the sample chain cannot be rendered.
 pub fn example(
     plugin: &SharedPlugin,
     function: Function,
     catalog: &Catalog,
     runtime: &Runtime,
 ) -> Result<CallInput, ExampleError> {
-    let it = &plugin.descriptor;
+    let descriptor = &plugin.descriptor;
     let never = |hint| ExampleError::NeverCalled {
-        plugin: it.name.clone(),
+        plugin: descriptor.name.clone(),
         function: function.name(),
         hint,
     };
@@ -57,7 +56,7 @@ pub fn example(
         return Ok(CallInput::default());
     }
     if function == Function::Read {
-        let format = it.formats.iter().find(|it| it.read);
+        let format = descriptor.formats.iter().find(|format| format.read);
         let format = format.ok_or_else(no_format)?;
         let file = format.detect.first().unwrap_or(&format.name);
         return Ok(CallInput {
@@ -72,7 +71,7 @@ pub fn example(
             ..CallInput::default()
         });
     }
-    let file = SampleChain::file(plugin, catalog, release(it, catalog));
+    let file = SampleChain::file(plugin, catalog, release(descriptor, catalog));
     let chain = SampleChain::make(file, catalog, SEED, runtime)?;
     let mut services = chain.resolved.all();
     let service = services.find(|service| service.plugin.digest == plugin.digest);
@@ -95,7 +94,7 @@ pub fn example(
         Function::Provision => Phase::Provision,
         Function::Configure => Phase::Configure,
         Function::Render => Phase::Render,
-        Function::Expand if !it.role.is_empty() => {
+        Function::Expand if !descriptor.role.is_empty() => {
             return Err(never("only a stack plugin implements `expand`"));
         }
         Function::Expand => {
@@ -109,14 +108,17 @@ pub fn example(
             });
         }
         Function::Write => {
-            let format = it.formats.iter().find(|it| it.write);
+            let format = descriptor.formats.iter().find(|format| format.write);
             input.arguments.format = format.ok_or_else(no_format)?.name.clone();
             input.host = example.answers(Phase::Render, None);
             return Ok(input);
         }
         Function::Start | Function::Next => {
-            let by_name = it.operations.iter().find(|it| it.hook.is_empty());
-            let operation = by_name.or(it.operations.first());
+            let by_name = descriptor
+                .operations
+                .iter()
+                .find(|operation| operation.hook.is_empty());
+            let operation = by_name.or(descriptor.operations.first());
             let operation = operation.ok_or_else(|| never("the descriptor has no `operations`"))?;
             let request = example.request(operation);
             input.host = example.answers(Phase::Operate, None);
@@ -134,29 +136,31 @@ pub fn example(
     Ok(input)
 }
 
-/// The release of the small chain: none for the default one, if the plugin is for it.
-fn release<'a>(it: &'a Descriptor, catalog: &Catalog) -> Option<&'a str> {
+/// Returns the release for the sample chain, or `None` if the plugin supports the default release.
+fn release<'a>(descriptor: &'a Descriptor, catalog: &Catalog) -> Option<&'a str> {
     let mut stacks = catalog.stacks().map(|stack| &stack.descriptor);
-    let stack = stacks.find(|stack| stack.stack == it.stack)?;
-    if it.series.contains(&stack.default_release) {
+    let stack = stacks.find(|stack| stack.stack == descriptor.stack)?;
+    if descriptor.series.contains(&stack.default_release) {
         return None;
     }
-    it.series.first().map(String::as_str)
+    descriptor.series.first().map(String::as_str)
 }
 
-/// The plugin in its small chain.
+/// A plugin in its sample chain.
 struct Example<'a> {
     chain: &'a SampleChain,
     service: &'a ResolvedService,
 }
 
 impl<'a> Example<'a> {
-    /// The subject of a call in a phase: one with a pod, if there is any.
+    /// Picks the subject for a call in a phase, preferring a subject with a pod.
     fn subject(&self, phase: Phase) -> Option<&'a Subject> {
         let kinds = self.service.plugin.descriptor.on.get(&phase)?;
         let subjects = self.chain.outcome.subjects.iter();
-        let called: Vec<&Subject> = subjects.filter(|it| kinds.contains(&it.kind)).collect();
-        let with_pod = called.iter().find(|it| it.workload.is_some());
+        let called: Vec<&Subject> = subjects
+            .filter(|subject| kinds.contains(&subject.kind))
+            .collect();
+        let with_pod = called.iter().find(|subject| subject.workload.is_some());
         with_pod.or_else(|| called.first()).copied()
     }
 
@@ -180,14 +184,14 @@ impl<'a> Example<'a> {
             kind => kind,
         };
         let mut subjects = self.chain.outcome.subjects.iter();
-        let subject = subjects.find(|it| it.kind == kind);
+        let subject = subjects.find(|subject| subject.kind == kind);
         let args = match role_example::example(&operation.args) {
             Value::Object(args) => args,
             _ => serde_json::Map::new(),
         };
         operate::Request {
             operation: operation.name.clone(),
-            subject: subject.map_or_else(|| "chain".to_owned(), |it| it.id.clone()),
+            subject: subject.map_or_else(|| "chain".to_owned(), |subject| subject.id.clone()),
             role: self.service.role.clone(),
             instance: self.service.instance.clone(),
             options: self.service.options.without_secrets(),
@@ -198,14 +202,14 @@ impl<'a> Example<'a> {
         }
     }
 
-    /// What the plugin may read in a phase: facts that it needs, its own, and items of the subject and its ancestors. Without a
-    /// subject it is items of all.
+    /// Returns what the plugin may read in a phase: the facts that it needs, its own facts, and the items of `subject` and its
+    /// ancestors. If `subject` is `None`, includes the items of all subjects.
     fn answers(&self, phase: Phase, subject: Option<&str>) -> Answers {
         let outcome = &self.chain.outcome;
         let (mut answers, own) = (Answers::default(), self.service.key());
-        let near = subject.map(|it| self.with_ancestors(it));
+        let near = subject.map(|id| self.with_ancestors(id));
         let is_near = |about: &str| {
-            // `provision` makes what there is about its subject.
+            // `provision` creates the data about its subject, so that data does not exist yet.
             let is_there = phase != Phase::Provision || subject != Some(about);
             is_there && near.as_ref().is_none_or(|near| near.contains(&about))
         };
@@ -236,9 +240,9 @@ impl<'a> Example<'a> {
 
     fn with_ancestors(&self, subject: &str) -> Vec<&'a str> {
         let subjects = &self.chain.outcome.subjects;
-        let find = |id: &str| subjects.iter().find(|it| it.id == id);
-        let line = std::iter::successors(find(subject), |it| find(it.parent.as_deref()?));
-        line.map(|it| it.id.as_str()).take(16).collect()
+        let find = |id: &str| subjects.iter().find(|candidate| candidate.id == id);
+        let line = std::iter::successors(find(subject), |child| find(child.parent.as_deref()?));
+        line.map(|ancestor| ancestor.id.as_str()).take(16).collect()
     }
 
     fn takes(&self, phase: Phase, role: &str, item: &str) -> bool {
@@ -251,7 +255,7 @@ impl<'a> Example<'a> {
     fn needs(&self, phase: Phase, role: &str, kind: &str) -> bool {
         let needs = &self.service.plugin.descriptor.needs;
         needs.iter().any(|need| {
-            let is_about = need.kind.as_deref().is_none_or(|it| it == kind);
+            let is_about = need.kind.as_deref().is_none_or(|needed| needed == kind);
             need.phase == phase && need.role == role && is_about
         })
     }

@@ -1,16 +1,16 @@
-//! Records of the contract as people write them: bytes are text, and JSON within JSON is no text.
+//! Converts contract records to and from a readable form, in which bytes are text and embedded JSON is not a string.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Map, Value, json};
 
-/// Fields of the contract that hold bytes. `Bytes` is the case of a file's content.
+/// The contract fields that hold bytes. `Bytes` is a variant of a file's content.
 const BYTES: [&str; 5] = ["Bytes", "body", "bytes", "seed", "stdin"];
 
-/// Fields of the contract that hold JSON as text. The body of a fragment does too; no input has one.
+/// The contract fields that hold JSON as a string. So does a fragment's `body`, but fragments never occur in an input.
 const JSON: [&str; 6] = ["args", "extra", "facts", "more", "options", "table"];
 
-/// Turns lists of bytes into text, and JSON text into JSON.
+/// Converts byte lists to text, and JSON strings to JSON values.
 pub(super) fn to_people(value: Value) -> Value {
     each_field(value, &|key, value| match value {
         Value::Array(list) if BYTES.contains(&key) => match bytes_in(&list) {
@@ -27,7 +27,7 @@ pub(super) fn to_people(value: Value) -> Value {
     })
 }
 
-/// The other way round.
+/// Reverses [`to_people`].
 pub(super) fn to_contract(value: Value) -> Value {
     each_field(value, &|key, value| match value {
         value if BYTES.contains(&key) => match bytes_of(&value) {
@@ -41,7 +41,7 @@ pub(super) fn to_contract(value: Value) -> Value {
     })
 }
 
-/// Replaces the values of fields, at any depth. What `replace` gives back as an error is looked into.
+/// Replaces field values at any depth. If `replace` returns `Err(value)`, recurses into that value.
 fn each_field(value: Value, replace: &dyn Fn(&str, Value) -> Result<Value, Value>) -> Value {
     match value {
         Value::Object(map) => {
@@ -59,7 +59,7 @@ fn each_field(value: Value, replace: &dyn Fn(&str, Value) -> Result<Value, Value
     }
 }
 
-/// Bytes as text, or else in base64.
+/// Returns bytes as text if they are printable, and otherwise as `{"base64": …}`.
 pub(super) fn text_of(bytes: &[u8]) -> Value {
     let is_text = |text: &&str| !text.contains(|c: char| c.is_control() && !c.is_whitespace());
     match std::str::from_utf8(bytes).ok().filter(is_text) {
@@ -68,7 +68,7 @@ pub(super) fn text_of(bytes: &[u8]) -> Value {
     }
 }
 
-/// The bytes of a text, or of `{"base64": …}`.
+/// Decodes a string or a `{"base64": …}` object to bytes.
 pub(super) fn bytes_of(value: &Value) -> Option<Vec<u8>> {
     match value {
         Value::String(text) => Some(text.clone().into_bytes()),
@@ -105,7 +105,7 @@ mod tests {
             })
         );
         let mut back = to_contract(shown);
-        // Keys of JSON come in their order.
+        // The round trip may reorder JSON keys, so compare the parsed value.
         let options: Value = serde_json::from_str(back["options"].as_str().unwrap()).unwrap();
         assert_eq!(options["extra"]["a"], "b");
         back["options"] = contract["options"].clone();

@@ -25,7 +25,9 @@ pub async fn check(
     check: &mut Check,
 ) {
     let plugin = &subject.descriptor().name;
-    let own = resolved.all().filter(|it| it.plugin.name() == plugin);
+    let own = resolved
+        .all()
+        .filter(|service| service.plugin.name() == plugin);
     let services: Vec<_> = own.cloned().collect();
     if !is_provided(&services) {
         return;

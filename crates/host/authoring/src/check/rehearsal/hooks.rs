@@ -38,7 +38,8 @@ pub async fn check(
     let (head, outcome) = (&prepared.head, &prepared.outcome);
     let (public, subjects, services) = (&outcome.public, &outcome.subjects, &outcome.services);
     let mut own = services.iter();
-    let Some(service) = own.find(|it| it.plugin.name() == subject.descriptor().name) else {
+    let Some(service) = own.find(|service| service.plugin.name() == subject.descriptor().name)
+    else {
         return Ok(());
     };
     let scope = OperationScope {
@@ -49,9 +50,13 @@ pub async fn check(
         consents,
     };
     let operations = service.plugin.descriptor.operations.iter().enumerate();
-    for (index, operation) in operations.filter(|(_, it)| !["", CONNECT].contains(&&*it.hook)) {
+    for (index, operation) in
+        operations.filter(|(_, operation)| !["", CONNECT].contains(&&*operation.hook))
+    {
         let mut candidates = subjects.iter();
-        let Some(target) = candidates.find(|it| !it.foreign && it.kind == about(operation)) else {
+        let Some(target) =
+            candidates.find(|candidate| !candidate.foreign && candidate.kind == about(operation))
+        else {
             continue;
         };
         let (hook, path) = (operation.hook.as_str(), format!("/operations/{index}"));
@@ -80,7 +85,7 @@ pub async fn check(
                     OperateError::Failed { .. }
                     | OperateError::Plugin(PluginError::Diagnosed { .. }),
                 ) if !WITHOUT_STEPS.contains(&hook) => None,
-                // Users can end other hooks with --timeout, but a gate must time out by itself.
+                // Users can stop other hooks with `--timeout`, but the `gate` hook must time out by itself.
                 Err(OperateError::Endless { .. }) if hook != GATE => {
                     let message = format!("hook `{hook}` never times out when {behavior}");
                     check.warn(&path, message, Some(&hint));
@@ -104,8 +109,8 @@ fn arguments(
     operation: &Operation,
     subjects: &[Subject],
 ) -> serde_json::Value {
-    let pods = || subjects.iter().filter(|it| it.workload.is_some());
-    let ready: Vec<String> = pods().map(|it| it.id.clone()).collect();
+    let pods = || subjects.iter().filter(|subject| subject.workload.is_some());
+    let ready: Vec<String> = pods().map(|subject| subject.id.clone()).collect();
     let options = json!(service.options.public);
     match operation.hook.as_str() {
         BEFORE_CHANGE => json!(change::Arguments {
@@ -122,8 +127,8 @@ fn arguments(
             running: Some(ready),
         }),
         OBSERVE => {
-            let covered = pods().filter(|it| serves(operation, &it.kind));
-            let ready: Vec<&str> = covered.map(|it| it.id.as_str()).collect();
+            let covered = pods().filter(|subject| serves(operation, &subject.kind));
+            let ready: Vec<&str> = covered.map(|subject| subject.id.as_str()).collect();
             json!({"ready": ready, "peers": true, "cursors": {}})
         }
         TEST => json!(chain_plugin_sdk::test_transaction::Arguments {

@@ -1,8 +1,7 @@
-//! Finds secrets where others read them: in what is rendered outside of Secrets, in facts and public files, and in lines that
-//! users see.
+//! Finds secrets that leak into public output: rendered objects other than Secrets, facts, public files and log lines.
 //!
-//! Looked for are the secret items of all plugins, and the random bytes that the checked plugin drew: whoever knows these can
-//! often make its keys again. Random bytes in a public item are meant to be seen, such as the serial number of a certificate.
+//! The search covers the secret items of all plugins. It also covers the random bytes that the checked plugin drew, because its keys
+//! can often be derived from them. Random bytes in a public item, such as a certificate's serial number, are intentionally public.
 
 mod drawn;
 
@@ -21,10 +20,10 @@ use chain_render::run::Outcome;
 use chain_runtime::contract::{Content, Place};
 
 const HINT: &str = "this output is not secret: declare the secret under `kept` with `secret: true`, and bind it by reference with `at.own(NAME)`";
-/// As much of a secret as is looked for in a line: a log cuts long lines, and drops the line ends of a key in PEM.
+/// The length of the secret prefix to search for in a log line. The log truncates long lines and removes the line breaks of a PEM key.
 const LINE_BEGINNING: usize = 128;
 
-/// Looks through everything public that a run gave; `seed` is that of the run. Returns how many leaks there are.
+/// Scans all public output of a run and returns the number of leaks. `seed` is the run's seed.
 pub fn check(
     subject: &CheckedPlugin<'_>,
     resolved: &Resolved,
@@ -37,7 +36,7 @@ pub fn check(
     let pieces = Pieces::new(&drawn, public.iter().map(|(_, _, bytes)| *bytes));
     let named = secrets.iter().map(|(name, bytes)| (name.clone(), *bytes));
     let scanner = Scanner::new(named.chain(pieces.named()));
-    // Sorted, and each once.
+    // A set sorts and deduplicates the findings.
     let mut found: BTreeSet<(String, String)> = BTreeSet::new();
     let mut tell = |plugin: &str, place: String, leak: Leak| {
         let message = format!("{place} contains {} ({})", leak.secret, leak.encoding);
@@ -50,7 +49,7 @@ pub fn check(
         };
         let plugin = service.plugin.name();
         for fragment in &part.rendered.fragments {
-            // What is no JSON fails when it is merged.
+            // Invalid JSON is reported later, by the merge.
             let Ok(body) = serde_json::from_str::<Value>(&fragment.body) else {
                 continue;
             };
@@ -127,9 +126,9 @@ pub fn check(
     found.len()
 }
 
-/// A secret item, by the name that messages give it.
+/// A secret item: its name in messages, and its bytes.
 type SecretItem<'a> = (String, &'a [u8]);
-/// A public item: the key of the service that keeps it, what it is, and its bytes.
+/// A public item: the key of the service that keeps it, its description, and its bytes.
 type PublicItem<'a> = (String, String, &'a [u8]);
 
 fn kept_items(outcome: &Outcome) -> (Vec<SecretItem<'_>>, Vec<PublicItem<'_>>) {
@@ -141,7 +140,7 @@ fn kept_items(outcome: &Outcome) -> (Vec<SecretItem<'_>>, Vec<PublicItem<'_>>) {
                 let what = format!("`{name}` for {}", vault.subject);
                 public.push((service_key(role, instance), what, bytes));
             } else if bytes.iter().any(|byte| *byte != 0) {
-                // Zeros stand in many places, and are found as a secret that everybody knows.
+                // Skip all-zero secrets. They would match in many places, and are already reported as predictable.
                 let what = format!("the secret `{name}` of {role} for {}", vault.subject);
                 secrets.push((what, bytes));
             }
@@ -150,7 +149,7 @@ fn kept_items(outcome: &Outcome) -> (Vec<SecretItem<'_>>, Vec<PublicItem<'_>>) {
     (secrets, public)
 }
 
-/// The first bytes of a text without line ends and other control characters.
+/// Returns the first `length` bytes of `text`, after removing line breaks and other control characters.
 fn one_line(text: &[u8], length: usize) -> Vec<u8> {
     let shown = text.iter().filter(|byte| !byte.is_ascii_control());
     shown.take(length).copied().collect()
@@ -171,6 +170,6 @@ mod tests {
         let scanner = Scanner::new([("key".to_owned(), beginning.as_slice())]);
         let line = format!("made {}", key.replace('\n', ""));
         let leak = scanner.in_bytes(&one_line(line.as_bytes(), usize::MAX));
-        assert_eq!(leak.map(|it| it.secret).as_deref(), Some("key"));
+        assert_eq!(leak.map(|leak| leak.secret).as_deref(), Some("key"));
     }
 }

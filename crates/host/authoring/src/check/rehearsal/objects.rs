@@ -1,4 +1,4 @@
-//! Finds what the API server would refuse: in what each plugin renders, and in the objects that are merged from it.
+//! Finds errors that the API server would reject, both in each plugin's rendered parts and in the merged objects.
 
 use std::collections::BTreeSet;
 
@@ -14,21 +14,21 @@ use chain_runtime::contract::Place;
 
 const HINT: &str = "the API server would reject the object or drop the field; `kubectl explain` lists the valid fields";
 
-/// What was seen in the rendered parts.
+/// The results of checking the rendered parts.
 #[derive(Debug, Default)]
 pub struct SeenParts {
-    /// How many things are wrong, whoever rendered them.
+    /// The number of errors in the parts of all plugins.
     pub mistakes: usize,
-    /// Kinds whose fields are not known here, such as those of CRDs: they are not checked.
+    /// The kinds that were not checked because their schema is unknown, such as custom resources.
     pub unknown_kinds: BTreeSet<String>,
-    /// Objects in which the checked plugin has a part, as kubectl names them.
+    /// The objects that the checked plugin contributes to, named in kubectl's format.
     own: BTreeSet<String>,
 }
 
-/// Checks every part that was rendered, before it is merged with others: here it is known whose it is.
+/// Checks each rendered part before merging, while errors can still be attributed to a plugin.
 pub fn check_parts(subject: &CheckedPlugin<'_>, outcome: &Outcome, check: &mut Check) -> SeenParts {
     let mut seen = SeenParts::default();
-    // Each node has the same mistake: it is told once.
+    // Every node has the same error, so report it only once.
     let mut told = BTreeSet::new();
     for part in &outcome.parts {
         let Some(service) = outcome.services.get(part.service) else {
@@ -40,7 +40,7 @@ pub fn check_parts(subject: &CheckedPlugin<'_>, outcome: &Outcome, check: &mut C
             seen.own.extend(workload(outcome, part));
         }
         for fragment in &part.rendered.fragments {
-            // What is no JSON fails when it is merged.
+            // Invalid JSON is reported later, by the merge.
             let Ok(body) = serde_json::from_str::<Value>(&fragment.body) else {
                 continue;
             };
@@ -73,12 +73,12 @@ pub fn check_parts(subject: &CheckedPlugin<'_>, outcome: &Outcome, check: &mut C
     seen
 }
 
-/// Checks merged objects: only in them does it show what is missing.
+/// Checks the merged objects. Missing fields can be detected only after merging.
 pub fn check_merged(seen: &SeenParts, objects: &[Finished], check: &mut Check) {
     let mut told = BTreeSet::new();
     for object in objects.iter().map(Finished::object) {
         let errors = schema::check(&object.value, Extent::Whole).unwrap_or_default();
-        // Unknown fields were told with the parts, unless a permission allows them.
+        // Unknown fields were already reported for the parts, unless a permission allows them.
         let is_unknown = |error: &SchemaError| matches!(error, SchemaError::Unknown { .. });
         for error in errors.into_iter().filter(|error| !is_unknown(error)) {
             let name = object.display();
@@ -95,19 +95,22 @@ pub fn check_merged(seen: &SeenParts, objects: &[Finished], check: &mut Check) {
     }
 }
 
-/// Whether a field that is not known here is one that the plugin asks for, since it is newer than this host.
+/// Returns whether the plugin has a `field:` permission for an unknown field, as it does for fields that are newer than this host.
 fn is_asked(error: &SchemaError, permissions: &[String]) -> bool {
     let SchemaError::Unknown { field, .. } = error else {
         return false;
     };
     permissions
         .iter()
-        .any(|it| it.strip_prefix("field:") == Some(field.as_str()))
+        .any(|permission| permission.strip_prefix("field:") == Some(field.as_str()))
 }
 
-/// The workload of the subject of a part, as kubectl names it.
+/// Returns the workload of a part's subject, named in kubectl's format.
 fn workload(outcome: &Outcome, part: &RenderedPart) -> Option<String> {
-    let subject = outcome.subjects.iter().find(|it| it.id == part.subject)?;
+    let subject = outcome
+        .subjects
+        .iter()
+        .find(|subject| subject.id == part.subject)?;
     let (kind, name) = subject.workload.as_deref()?.split_once('/')?;
     Some(display("apps/v1", kind, name))
 }

@@ -1,4 +1,4 @@
-//! Everything that plugins return in a run, as text: to see whether two runs give the same.
+//! Captures all plugin outputs of a run as text, so that two runs can be compared.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,16 +9,16 @@ use chain_render::Resolved;
 use chain_render::resolve::service_key;
 use chain_render::run::Outcome;
 
-/// What a plugin returned: by which service, about which subject, and what it is.
+/// Identifies a plugin output by service, subject and description.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OutputKey {
     service: String,
     subject: String,
-    /// What it is, such as `the rendered output`.
+    /// The output's description, such as `the rendered output`.
     pub what: String,
 }
 
-/// Everything that the plugins returned in a run, as text.
+/// Returns all plugin outputs of a run as text.
 pub fn all_outputs(outcome: &Outcome) -> BTreeMap<OutputKey, String> {
     let mut all = BTreeMap::new();
     let mut put = |service: &str, subject: &str, what: &str, text: String| {
@@ -70,7 +70,7 @@ pub fn all_outputs(outcome: &Outcome) -> BTreeMap<OutputKey, String> {
     all
 }
 
-/// What differs between two runs, or is only in one of them: the plugin, and what it is.
+/// Returns the plugin name and description of each output that differs between two runs or exists in only one run.
 pub fn changed_outputs(
     resolved: &Resolved,
     one: &BTreeMap<OutputKey, String>,

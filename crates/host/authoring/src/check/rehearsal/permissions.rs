@@ -1,7 +1,7 @@
-//! Finds permissions that a plugin asks for and does not use: users are asked to grant them all the same.
+//! Finds permissions that a plugin requests but does not use. Users would have to grant them for no reason.
 //!
-//! The chain is made once more without what the plugin asks for; what is then refused is what it uses. Containers that only
-//! operations reach are named in the descriptor.
+//! The chain is rendered again without the plugin's permissions, and each refusal reveals a permission in use. The descriptor lists the
+//! containers that only operations access.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,18 +19,18 @@ use chain_runtime::contract::Diagnostic;
 const HINT: &str = "remove the permission if it is unused; if only an option or a rare operation needs it, ignore this warning, \
  or pass -f FILE to rehearse with that option";
 
-/// The permissions without which a chain could not be made.
+/// Returns the permissions without which the chain cannot be rendered.
 pub async fn used(
     subject: &CheckedPlugin<'_>,
     runtime: &Runtime,
     resolved: &Resolved,
 ) -> Result<BTreeSet<String>, RehearsalError> {
-    let it = subject.descriptor();
-    if it.permissions.is_empty() {
+    let descriptor = subject.descriptor();
+    if descriptor.permissions.is_empty() {
         return Ok(BTreeSet::new());
     }
     let mut granted: BTreeMap<String, BTreeSet<String>> = all_permissions(resolved);
-    granted.remove(&it.name);
+    granted.remove(&descriptor.name);
     let clusters = resolved.clusters();
     let run_inputs = run_inputs(resolved, 7, CREATED_MS, 1, CallOrder::BySubject);
     let settings = second_run::settings(runtime, &run_inputs, &granted, &clusters);
@@ -47,7 +47,8 @@ pub async fn used(
     Ok(refused.collect())
 }
 
-/// Warns of the effects in `notes` whose permissions the plugin does not request. Returns the permissions of all its effects.
+/// Warns about each effect in `notes` that needs a permission the plugin does not request. Returns the permissions that all its effects
+/// need.
 pub fn check_effects(
     subject: &CheckedPlugin<'_>,
     notes: Vec<(String, Diagnostic)>,
@@ -82,14 +83,14 @@ pub fn check_effects(
     needed
 }
 
-/// Warns of permissions that neither a rehearsed chain nor an operation uses.
+/// Warns about permissions that neither a rehearsed chain nor an operation uses.
 pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut Check) {
-    let it = subject.descriptor();
-    for (index, permission) in it.permissions.iter().enumerate() {
+    let descriptor = subject.descriptor();
+    for (index, permission) in descriptor.permissions.iter().enumerate() {
         let container = permission.strip_prefix("exec:");
         let reached = |name: &str| {
-            let mut operations = it.operations.iter();
-            operations.any(|operation| operation.exec.iter().any(|it| it == name))
+            let mut operations = descriptor.operations.iter();
+            operations.any(|operation| operation.exec.iter().any(|target| target == name))
         };
         let is_inherited = !subject.plugin.declared().permissions.contains(permission);
         // Variables and files can depend on the user, whom a rehearsal does not vary.

@@ -1,6 +1,6 @@
-//! Finds secrets that do not come from entropy: two chains that differ in nothing else keep the same.
+//! Finds secrets that are not derived from entropy, by comparing two chains that differ only in their entropy.
 //!
-//! Whoever has the plugin can compute such a secret. Public items may well be the same, and so may secrets that the user gave.
+//! Anyone who has the plugin can compute such a secret. Public items and user-supplied secrets may be equal in both chains.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use chain_model::state::Vault;
 use chain_render::Resolved;
 use chain_render::resolve::service_key;
 
-/// What the author does about it.
+/// The hint for a predictable secret.
 pub const HINT: &str = "generate the secret from `entropy` in `provision`; if the value is the same for every chain, declare it with `secret: false`";
 
-/// A secret item: the key of the service that keeps it, the subject, its name.
+/// Identifies a secret item by service key, subject and item name.
 type Place = (String, String, String);
 
-/// The secrets that `vaults` and `others` have in common: the key of the service, and what is wrong.
+/// Returns the service key and an error message for each secret that is equal in `vaults` and `others`.
 pub fn find(resolved: &Resolved, vaults: &[Vault], others: &[Vault]) -> Vec<(String, String)> {
     common_secrets(vaults, others)
         .into_iter()
@@ -31,7 +31,7 @@ pub fn find(resolved: &Resolved, vaults: &[Vault], others: &[Vault]) -> Vec<(Str
         .collect()
 }
 
-/// Secrets with the same bytes in both, and whether these are all 0.
+/// Returns the secrets that are equal in both lists, each with whether it is all zeros.
 fn common_secrets(vaults: &[Vault], others: &[Vault]) -> Vec<(Place, bool)> {
     let others = secrets(others);
     secrets(vaults)
@@ -59,15 +59,17 @@ fn secrets(vaults: &[Vault]) -> BTreeMap<Place, &[u8]> {
     all
 }
 
-/// Whether the user's file gives secrets to a service, or to a role whose secrets it takes.
+/// Returns whether the chain file supplies secrets to a service, or to a role whose secrets the service reads.
 fn uses_given_secrets(resolved: &Resolved, service: &str) -> bool {
     let services = || resolved.all().chain(resolved.overrides.values());
     let is_given =
-        |role: &str| services().any(|it| it.role == role && !it.options.secret.is_empty());
-    services().filter(|it| it.key() == service).any(|it| {
-        let mut takes = it.plugin.descriptor.takes.iter();
-        is_given(&it.role) || takes.any(|take| is_given(&take.role))
-    })
+        |role: &str| services().any(|other| other.role == role && !other.options.secret.is_empty());
+    services()
+        .filter(|candidate| candidate.key() == service)
+        .any(|matching| {
+            let mut takes = matching.plugin.descriptor.takes.iter();
+            is_given(&matching.role) || takes.any(|take| is_given(&take.role))
+        })
 }
 
 #[cfg(test)]

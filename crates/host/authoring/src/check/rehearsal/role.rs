@@ -13,7 +13,7 @@ use crate::role_example::RoleOfStack;
 use crate::role_output::RoleOutput;
 use crate::sample_chain::SEED;
 
-/// `outcome` is the rehearsed chain, with the seed [`SEED`].
+/// Runs the comparison. `outcome` is the chain that was rehearsed with the seed [`SEED`].
 pub fn check(
     subject: &CheckedPlugin<'_>,
     resolved: &Resolved,

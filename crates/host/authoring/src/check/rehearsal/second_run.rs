@@ -1,5 +1,5 @@
-//! The chain on a second run: it is created with entropy of its own and recorded, and the pipeline runs again on the records, at
-//! another time and with other entropy.
+//! Checks that a second run changes nothing. The chain is created and stored, and the pipeline then runs again on the stored records,
+//! at a later time and with different entropy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,10 +20,10 @@ use chain_render::resolve::service_key;
 use chain_render::run::{CallOrder, Outcome, RunInputs};
 use chain_runtime::Runtime;
 
-/// Seeds of the run that creates the chain, and of the one after it. The chain in `vaults` was made with another.
+/// The seeds for the run that creates the chain and for the second run. Both differ from the seed that produced `vaults`.
 const SEEDS: [u8; 2] = [8, 9];
 
-/// How a chain is rehearsed with its records.
+/// Returns the settings for rehearsing a chain with stored records.
 pub fn settings<'a>(
     runtime: &'a Runtime,
     run_inputs: &'a RunInputs,
@@ -43,8 +43,9 @@ pub fn settings<'a>(
     }
 }
 
-/// Creates the chain anew, then runs the pipeline again on its records: no item may be made again, and no object may change.
-/// `vaults` are those of the same chain, but for its entropy; `parts` are what was seen of its parts.
+/// Creates the chain, runs the pipeline again on its records, and checks that no item is regenerated and no object changes.
+///
+/// `vaults` come from the same chain with different entropy. `parts` is the result of checking that chain's rendered parts.
 pub async fn check(
     subject: &CheckedPlugin<'_>,
     runtime: &Runtime,
@@ -99,12 +100,12 @@ pub async fn check(
         let message = format!("{what} changed on the second run, which used the stored state");
         report(subject, check, plugin, &message);
     }
-    // An object is merged from several plugins, so the one that changed it is not known. An author can find out by leaving the
-    // plugin out.
+    // An object is merged from several plugins, so the change cannot be attributed to one plugin. An author can find the cause by
+    // leaving the plugin out.
     let values = |objects: &[Finished]| -> BTreeMap<String, String> {
         let values = objects
             .iter()
-            .map(|it| (it.display(), it.object().value.to_string()));
+            .map(|finished| (finished.display(), finished.object().value.to_string()));
         values.collect()
     };
     let (first, second) = (values(&before.objects), values(&after.objects));

@@ -42,14 +42,16 @@ pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result
         OBSERVE => {
             let nodes = parse::<transactions::Answer>(table)?.observe.nodes;
             let mut ids = nodes.keys();
-            let unknown = ids.find(|id| subjects.iter().all(|it| it.id != **id));
+            let unknown = ids.find(|id| subjects.iter().all(|subject| subject.id != **id));
             unknown.map_or(Ok(()), |id| {
                 Err(format!("the key `{id}` of `nodes` is not a subject ID"))
             })
         }
         QUORUM => {
             let groups = parse::<chain_render::quorum::Table>(table)?.needs.quorums;
-            groups.iter().try_for_each(|it| check_group(it, subjects))
+            groups
+                .iter()
+                .try_for_each(|group| check_group(group, subjects))
         }
         _ => Ok(()),
     }
@@ -116,8 +118,8 @@ fn check_group(group: &quorum::Group, subjects: &[Subject]) -> Result<(), String
         .chain(&group.away)
         .chain(group.weights.keys())
     {
-        let mut pods = subjects.iter().filter(|it| it.workload.is_some());
-        if let Some(meant) = pods.find(|it| it.name == *name && it.id != *name) {
+        let mut pods = subjects.iter().filter(|subject| subject.workload.is_some());
+        if let Some(meant) = pods.find(|subject| subject.name == *name && subject.id != *name) {
             return Err(format!("`{name}` must be the subject ID `{}`", meant.id));
         }
     }

@@ -1,4 +1,4 @@
-//! The random bytes that a plugin draws, in pieces that can be looked for.
+//! Splits the random bytes that a plugin draws into pieces that can be searched for.
 
 use std::collections::BTreeSet;
 
@@ -8,28 +8,29 @@ use chain_render::manifest::leak::Scanner;
 use chain_render::run::Outcome;
 use chain_runtime::Entropy;
 
-/// Bytes that are looked at of each stream: what is drawn later is padding and noise, seldom a key.
+/// The number of bytes examined per entropy stream. Later bytes are usually padding or noise, and rarely a key.
 const DRAWN: usize = 1024;
-/// Bytes of a piece, and from one piece to the next: a key of 32 bytes has a whole one, wherever in the stream it begins.
+/// The length of a piece. With a piece every [`STEP`] bytes, any 32-byte key in the stream contains a complete piece.
 const PIECE: usize = 16;
 const STEP: usize = 8;
 
-/// What a plugin can have drawn, by subject.
+/// The random bytes that a plugin may have drawn, by subject.
 pub struct Drawn(Vec<(String, Vec<u8>)>);
 
 impl Drawn {
-    /// The streams of a plugin in a run with this seed.
+    /// Recomputes a plugin's entropy streams for a run with this seed.
     pub fn new(plugin: &str, outcome: &Outcome, seed: &[u8; 32]) -> Self {
         let mut all = Vec::new();
         for service in outcome
             .services
             .iter()
-            .filter(|it| it.plugin.name() == plugin)
+            .filter(|service| service.plugin.name() == plugin)
         {
             let kinds = service.plugin.descriptor.on.get(&Phase::Provision);
             let provisioned = |kind: &String| kinds.is_some_and(|kinds| kinds.contains(kind));
             let subjects = outcome.subjects.iter();
-            for subject in subjects.filter(|it| !it.foreign && provisioned(&it.kind)) {
+            for subject in subjects.filter(|subject| !subject.foreign && provisioned(&subject.kind))
+            {
                 let mut stream = Entropy::stream(seed, plugin, &service.instance, &subject.id);
                 all.push((subject.id.clone(), stream.take(DRAWN)));
             }
@@ -38,11 +39,11 @@ impl Drawn {
     }
 }
 
-/// Pieces of what was drawn, without those that stand in public items.
+/// The pieces of the drawn bytes that appear in no public item.
 pub struct Pieces<'a>(Vec<(&'a str, &'a [u8])>);
 
 impl<'a> Pieces<'a> {
-    /// Cuts what was drawn into pieces, and leaves out those that somebody made public.
+    /// Splits the drawn bytes into pieces, and drops the pieces that appear in `public`.
     pub fn new<'p>(drawn: &'a Drawn, public: impl Iterator<Item = &'p [u8]>) -> Self {
         let cut = |(about, bytes): &'a (String, Vec<u8>)| {
             let pieces = bytes.windows(PIECE).step_by(STEP);
@@ -55,7 +56,7 @@ impl<'a> Pieces<'a> {
         let mut seen = BTreeSet::new();
         for bytes in public {
             seen.extend(scanner.all_in(bytes));
-            // The lines of PEM cut its base64 into parts.
+            // PEM wraps base64 across lines, so also search without whitespace.
             let joined = bytes.iter().filter(|byte| !byte.is_ascii_whitespace());
             let joined: Vec<u8> = joined.copied().collect();
             seen.extend(scanner.all_in(&joined));
@@ -65,7 +66,7 @@ impl<'a> Pieces<'a> {
         Self(secret.map(|(_, piece)| *piece).collect())
     }
 
-    /// The pieces with the names that messages give them.
+    /// Returns each piece with its name for messages.
     pub fn named(&self) -> impl Iterator<Item = (String, &'a [u8])> {
         self.0
             .iter()
@@ -86,7 +87,7 @@ mod tests {
         let drawn = Drawn(vec![("org/a".to_owned(), bytes.clone())]);
         let all = Pieces::new(&drawn, std::iter::empty()).0.len();
         assert_eq!(all, 127);
-        // A certificate in PEM with 32 of the bytes somewhere in it: three pieces.
+        // A PEM certificate that contains 32 of the bytes makes three pieces public.
         let certificate = [b"before", &bytes[64..96], b"after"].concat();
         let mut pem = STANDARD.encode(certificate);
         pem.insert(20, '\n');
