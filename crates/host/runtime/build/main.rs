@@ -8,8 +8,8 @@
 //! | Debug, in a clone (`.cargo/config.toml`) | The program loads `target/builtins` when it starts. |
 //! | Debug, as a dependency | This crate embeds `target/builtins`, if `make plugins` has filled it. |
 //!
-//! Components are not committed: that would save minutes of each first build, but every change of a plugin or of the SDK would
-//! add three megabytes to the history that nobody can review, and two branches could not be merged.
+//! The components are not committed. Committing them would shorten the first build by minutes, but every change to a plugin or the SDK
+//! would add 3 MB of unreviewable binaries to the history, and cause merge conflicts.
 
 #![allow(clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
@@ -65,7 +65,7 @@ fn setting(name: &str) -> Option<PathBuf> {
     std::env::var_os(name).map(PathBuf::from)
 }
 
-/// A variable that cargo sets for each build script.
+/// Returns an environment variable that cargo sets for every build script.
 fn variable(name: &str) -> String {
     std::env::var(name).unwrap_or_else(|_| panic!("cargo sets {name}"))
 }

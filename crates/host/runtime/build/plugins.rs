@@ -1,4 +1,4 @@
-//! Compiles the built-in plugins as part of a build of the host: `chain-plugin` is built for this machine and run.
+//! Compiles the built-in plugins during a host build, by building and running `chain-plugin`.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -7,7 +7,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 use crate::variable;
 
-/// What the components are made of.
+/// The source paths of the components.
 const SOURCES: [&str; 8] = [
     "Cargo.lock",
     "Cargo.toml",
@@ -19,7 +19,7 @@ const SOURCES: [&str; 8] = [
     "wit",
 ];
 
-/// Variables of the build around this one that would change the build of the plugins.
+/// Environment variables of the outer build that must not affect the plugin build.
 const FOREIGN: [&str; 5] = [
     "CARGO_BUILD_TARGET",
     "CARGO_ENCODED_RUSTFLAGS",
@@ -28,10 +28,10 @@ const FOREIGN: [&str; 5] = [
     "RUSTFLAGS",
 ];
 
-/// Builds all plugins, precompiled for the target of this build, and returns their folder.
+/// Builds all plugins, precompiles them for this build's target, and returns their folder.
 ///
-/// The `dev` profile optimizes only the tool's hot dependencies, and the tool makes the same components. The tool and the
-/// guests are kept for other builds of the same target, in folders that no cargo around this one has locked.
+/// The tool is built with the `dev` profile, which optimizes only its hot dependencies and produces identical components. The tool and
+/// the guests are cached for other builds of the same target, in folders that the outer cargo has not locked.
 pub fn build(root: &Path, out: &Path) -> PathBuf {
     for source in SOURCES {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
@@ -49,7 +49,7 @@ pub fn build(root: &Path, out: &Path) -> PathBuf {
     }
     cargo.args(["--", "--target", &target]);
     cargo.arg(&folder).args(manifests(root));
-    // The guests go to the folder `guests` in there.
+    // The guests are built in its subfolder `guests`.
     cargo.env("CARGO_TARGET_DIR", &shared);
     for name in FOREIGN {
         cargo.env_remove(name);
@@ -83,13 +83,13 @@ fn run_with_progress(command: &mut Command) -> io::Result<ExitStatus> {
     child.wait()
 }
 
-/// The target folder that `out`, the folder of this build script, is in.
+/// Returns the cargo target folder that contains `out`, the build script's output folder.
 fn target_folder(out: &Path) -> PathBuf {
     let is_target = |folder: &&Path| folder.join("CACHEDIR.TAG").exists();
     out.ancestors().find(is_target).unwrap_or(out).to_path_buf()
 }
 
-/// The manifests of the crates that can become a component.
+/// Returns the manifests of the crates that compile to components.
 fn manifests(root: &Path) -> Vec<PathBuf> {
     let entries = |folder: PathBuf| {
         let entries = std::fs::read_dir(folder).into_iter().flatten();

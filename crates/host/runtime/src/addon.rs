@@ -139,7 +139,10 @@ mod tests {
             "operations": [{"hook": "status"}, {"hook": "quorum"}, {"name": "flush"}],
             "ports": [{"reach": "peers"}],
         }));
-        let paths: Vec<String> = violations(&addon).into_iter().map(|it| it.0).collect();
+        let paths: Vec<String> = violations(&addon)
+            .into_iter()
+            .map(|violation| violation.0)
+            .collect();
         let expected = "/on/configure /takes /on /operations/1/hook /ports/0/reach";
         assert_eq!(paths.join(" "), expected);
     }

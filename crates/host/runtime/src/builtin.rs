@@ -8,10 +8,10 @@ use std::sync::OnceLock;
 
 use chain_plugin_toolchain::index;
 
-/// Precompiled code of a component.
+/// The precompiled code of a component.
 #[derive(Debug, Clone, Copy)]
 pub enum Code {
-    /// Ready to run, aligned to a page.
+    /// Uncompressed, page-aligned code.
     Ready(&'static [u8]),
     /// Never occurs.
     #[deprecated = "built-in plugins are not compressed"]
@@ -98,9 +98,9 @@ pub fn ready(code: Code) -> io::Result<&'static [u8]> {
     Ok(code.bytes())
 }
 
-/// Whether a plugin was compiled for another processor than this program. wasmtime refuses it then.
+/// Returns whether a plugin was compiled for a different CPU architecture than this program. wasmtime refuses to load such code.
 pub fn is_for_another_processor(code: Code) -> bool {
-    // `e_machine` in the header of an ELF file.
+    // The `e_machine` value of the ELF header.
     let own: u16 = if cfg!(target_arch = "aarch64") {
         183
     } else {

@@ -1,8 +1,8 @@
-//! Loads compiled components: those in this binary, and those of `.wasm` files from the user's cache folder.
+//! Loads compiled components: built-in plugins from this binary, and `.wasm` plugins from the user's cache folder.
 //!
-//! A file of the cache is found by a name with the component's digest, the target and the engine's compatibility hash, so other
-//! versions of this program and other machines have files of their own. What is not there or not whole is compiled again. Where
-//! nothing can be kept, plugins work all the same, only slower, and [`Cache::note`] says why.
+//! A cache file's name contains the component's digest, the target and the engine's compatibility hash, so different program versions
+//! and CPUs use separate files. A missing or damaged file is compiled again. If the cache is not writable, plugins still work but start
+//! more slowly, and [`Cache::note`] explains why.
 
 mod folder;
 
@@ -19,23 +19,23 @@ use wasmtime::{Engine, Result};
 use super::builtin::Code;
 use super::contract::{Diagnostic, Severity};
 
-/// Compiled components of `.wasm` files, kept for the next command.
+/// An on-disk cache of compiled `.wasm` components.
 #[derive(Debug)]
 pub struct Cache {
-    /// None if the user wants no cache, or has no folder of his own.
+    /// `None` if the cache is disabled or the user has no home directory.
     folder: Option<PathBuf>,
-    /// Why a component could not be kept: the first cause.
+    /// The first error from writing to the cache.
     fault: OnceLock<io::Error>,
 }
 
 impl Cache {
-    /// The cache in `$KUBECTL_CHAIN_CACHE`, which is none if that is empty; else in `$XDG_CACHE_HOME/kubectl-chain`, else in
-    /// `$HOME/.cache/kubectl-chain`.
+    /// Returns the user's cache: `$KUBECTL_CHAIN_CACHE`, `$XDG_CACHE_HOME/kubectl-chain` or `$HOME/.cache/kubectl-chain`, in that
+    /// order. An empty `$KUBECTL_CHAIN_CACHE` disables the cache.
     pub fn of_user() -> Self {
         Self::new(folder::of_user(|name| std::env::var_os(name)))
     }
 
-    /// The cache in `folder`.
+    /// Returns the cache in `folder`.
     pub fn at(folder: &Path) -> Self {
         Self::new(Some(folder::in_cache(folder)))
     }
@@ -47,7 +47,7 @@ impl Cache {
         }
     }
 
-    /// Why a component could not be kept, and what to do. Nothing if all were kept, or if there is no folder for them.
+    /// Returns a warning with a hint if writing to the cache has failed. Returns `None` if the cache works or is disabled.
     pub fn note(&self) -> Option<Diagnostic> {
         let (folder, fault) = (self.folder.as_ref()?, self.fault.get()?);
         Some(Diagnostic {
@@ -73,14 +73,14 @@ impl Cache {
         if let Some(folder) = &self.folder
             && let Err(fault) = folder::write(folder, name, code)
         {
-            // The first cause is enough.
+            // Keep only the first error.
             let _ = self.fault.set(fault);
         }
     }
 }
 
-/// Loads a component that this binary carries, in place if possible. wasmtime registers code by its address, so
-/// a second engine gets a copy.
+/// Loads a component that is embedded in this binary, in place if possible. wasmtime registers code by its address, so a second engine
+/// gets a copy.
 #[allow(unsafe_code)]
 pub fn embedded(engine: &Engine, code: Code) -> Result<Component> {
     static LOADED: Mutex<BTreeSet<usize>> = Mutex::new(BTreeSet::new());
@@ -88,9 +88,8 @@ pub fn embedded(engine: &Engine, code: Code) -> Result<Component> {
     let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
     let is_first = loaded.insert(code.as_ptr().addr());
     drop(loaded);
-    // SAFETY: the bytes were made by `Engine::precompile_component` of the same pinned wasmtime when this binary was
-    // built, and are part of the binary itself or mapped from its build folder: aligned to a page, they live as long as
-    // the process and are never written.
+    // SAFETY: `Engine::precompile_component` of the same pinned wasmtime produced the bytes when this binary was built. They are part
+    // of the binary or mapped from its build folder. They are page-aligned, live as long as the process, and are never written.
     unsafe {
         if crate::engine::RUNS_IN_PLACE && is_first {
             Component::deserialize_raw(engine, NonNull::from(code))
@@ -106,23 +105,23 @@ pub fn cached(engine: &Engine, cache: &Cache, digest: &str) -> Option<Component>
     load(engine, &code).ok()
 }
 
-/// Compiles a component into the cache. Where nothing can be kept, this is done for each command.
+/// Compiles a component and stores it in the cache. Without a writable cache, every command compiles it again.
 pub fn compiled(engine: &Engine, cache: &Cache, digest: &str, bytes: &[u8]) -> Result<Component> {
     let code = engine.precompile_component(bytes)?;
     cache.write(&name(engine, digest), &code);
     load(engine, &code)
 }
 
-/// Loads the code of a component that was compiled just now, or that the cache gave under [`name`].
+/// Loads code that was just compiled, or that was read from the cache under [`name`].
 #[allow(unsafe_code)]
 fn load(engine: &Engine, code: &[u8]) -> Result<Component> {
-    // SAFETY: the bytes come from `Engine::precompile_component`: of this very engine, or of one with the same compatibility
-    // hash. The cache gives only what is as it was written, from a file and a folder that nobody but this user and root can
-    // write to.
+    // SAFETY: the bytes come from `Engine::precompile_component` of this engine, or of an engine with the same compatibility hash. The
+    // cache returns only files with a valid checksum, and only if no one except this user and root can write to the file and its
+    // folder.
     unsafe { Component::deserialize(engine, code) }
 }
 
-/// The name of a component's file in the cache.
+/// Returns the name of a component's cache file.
 fn name(engine: &Engine, digest: &str) -> String {
     let mut hash = std::hash::DefaultHasher::new();
     engine.precompile_compatibility_hash().hash(&mut hash);
@@ -160,11 +159,11 @@ mod tests {
             "wasm32"
         };
         let mut bytes = code.bytes().to_vec();
-        // The processor stands in the header of the ELF file, and in the target's name.
+        // The architecture appears in the ELF header and in the target name.
         bytes[18..20].copy_from_slice(&243_u16.to_le_bytes());
         let at = bytes
             .windows(target.len())
-            .position(|it| it == target.as_bytes())
+            .position(|window| window == target.as_bytes())
             .unwrap();
         bytes[at..][..other.len()].copy_from_slice(other.as_bytes());
         let plugin = Plugin::built_in(descriptor, digest, Code::Ready(bytes.leak())).unwrap();

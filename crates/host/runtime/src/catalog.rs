@@ -1,4 +1,4 @@
-//! The catalog of known plugins: those in this binary, those that the user installed, and `.wasm` files that he names.
+//! The catalog of known plugins: built-in plugins, installed plugins, and `.wasm` files that the user names.
 //!
 //! A name has one default build: a file takes precedence over an installed plugin, and both over a built-in plugin. An existing
 //! chain uses the builds that it records instead, see [`Catalog::select_recorded`]. When a stack name or an alias is ambiguous,
@@ -27,11 +27,11 @@ pub fn default_nodes(stack: &Descriptor) -> Option<u64> {
     stack.options.get(DEFAULT_NODES)?.as_u64()
 }
 
-/// Plugins by name.
+/// The known plugins, indexed by name.
 #[derive(Debug, Clone, Default)]
 pub struct Catalog {
     plugins: BTreeMap<String, SharedPlugin>,
-    /// Installed plugins that cannot be used by this host, and why.
+    /// The installed plugins that this host cannot use, each with the reason.
     unusable: BTreeMap<String, String>,
     /// For each name whose build was selected for a chain: the default build, if there is one.
     displaced: BTreeMap<String, Option<SharedPlugin>>,
@@ -42,7 +42,7 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// The plugins that this binary carries.
+    /// Returns a catalog of the built-in plugins.
     pub fn built_in() -> Result<Self, PluginError> {
         let mut catalog = Self::default();
         let plugins = builtin::table().plugins;
@@ -55,10 +55,7 @@ impl Catalog {
         Ok(catalog)
     }
 
-    /// Adds all plugins of a folder.
-    ///
-    /// # Errors
-    /// The folder or its index cannot be used. No plugin was added then.
+    /// Adds all installed plugins. If their folder or index is unusable, fails without adding any plugin.
     pub fn add_installed(&mut self, installed: &InstalledPlugins) -> Result<(), InstalledError> {
         self.add_index(installed, installed.all())
     }
@@ -87,13 +84,13 @@ impl Catalog {
                     let built_in = self.plugins.get(&name).cloned();
                     if built_in
                         .as_ref()
-                        .is_none_or(|it| it.digest != plugin.digest)
+                        .is_none_or(|original| original.digest != plugin.digest)
                     {
                         plugin.replaces = built_in;
                         self.add(plugin);
                     }
                 }
-                // Whoever asks for it is told.
+                // Report the error only when this plugin is requested.
                 Err(fault) => {
                     self.unusable.insert(name, fault.to_string());
                 }
@@ -102,7 +99,7 @@ impl Catalog {
         Ok(())
     }
 
-    /// Adds a plugin; it replaces one with the same name.
+    /// Adds a plugin, replacing any plugin with the same name.
     pub fn add(&mut self, plugin: Plugin) -> SharedPlugin {
         self.add_shared(Arc::new(plugin))
     }
@@ -115,10 +112,7 @@ impl Catalog {
         shared
     }
 
-    /// Adds the files that `--plugin` names, in order.
-    ///
-    /// # Errors
-    /// See [`Self::add_file`].
+    /// Adds the files that `--plugin` names, in order. See [`Self::add_file`].
     pub fn add_files(&mut self, paths: &[impl AsRef<Path>]) -> Result<(), PluginError> {
         paths
             .iter()
@@ -127,8 +121,7 @@ impl Catalog {
 
     /// Adds a `.wasm` file. It takes precedence over a built-in or installed plugin with the same name.
     ///
-    /// # Errors
-    /// The file is not a plugin, or another file in this command has the same plugin name.
+    /// Fails if the file is not a plugin, or if another file in this command has the same plugin name.
     pub fn add_file(&mut self, path: &Path) -> Result<SharedPlugin, PluginError> {
         let mut plugin = Plugin::from_file(path)?;
         if let Some(old) = self.plugins.get(plugin.name()) {
@@ -178,7 +171,7 @@ impl Catalog {
         loaded.cloned().map_or_else(|| self.known(name), Ok)
     }
 
-    /// A plugin by name or alias.
+    /// Looks up a plugin by name or alias.
     pub fn known(&self, name: &str) -> Result<SharedPlugin, PluginError> {
         let alias =
             |plugin: &&SharedPlugin| plugin.descriptor.aliases.iter().any(|alias| alias == name);
@@ -197,8 +190,9 @@ impl Catalog {
 
     /// The stack with this name. A plugin that was given by path or selected for a chain comes first.
     pub fn stack(&self, name: &str) -> Result<SharedPlugin, PluginError> {
-        let is_chosen =
-            |it: &&SharedPlugin| it.is_from_file() || self.displaced.contains_key(it.name());
+        let is_chosen = |plugin: &&SharedPlugin| {
+            plugin.is_from_file() || self.displaced.contains_key(plugin.name())
+        };
         self.stacks()
             .filter(is_chosen)
             .chain(self.stacks())
@@ -239,30 +233,31 @@ impl Catalog {
             .collect()
     }
 
-    /// All of them, by name.
+    /// Iterates over all plugins, sorted by name.
     pub fn all(&self) -> impl Iterator<Item = &SharedPlugin> {
         self.plugins.values()
     }
 
-    /// All of them, those that are built in and those in their places first.
+    /// Iterates over all plugins, starting with the built-in plugins and their replacements.
     pub fn built_in_first(&self) -> impl Iterator<Item = &SharedPlugin> {
-        let is_built_in = |it: &&SharedPlugin| it.is_built_in() || it.replaces.is_some();
+        let is_built_in =
+            |plugin: &&SharedPlugin| plugin.is_built_in() || plugin.replaces.is_some();
         let built_in = self.all().filter(is_built_in);
-        built_in.chain(self.all().filter(move |it| !is_built_in(it)))
+        built_in.chain(self.all().filter(move |plugin| !is_built_in(plugin)))
     }
 
-    /// The stacks among them. The first is the default.
+    /// Iterates over the stack plugins. The first is the default stack.
     pub fn stacks(&self) -> impl Iterator<Item = &SharedPlugin> {
         self.built_in_first()
             .filter(|plugin| plugin.descriptor.role.is_empty())
     }
 
-    /// Whether a plugin belongs to `stack`, or fills a role of it because the stack extends that of the plugin.
+    /// Returns whether a plugin belongs to `stack`, to a stack that `stack` extends, or to any stack.
     pub fn is_of_stack(&self, plugin: &Descriptor, stack: &str) -> bool {
-        let mut stacks = self.stacks().map(|it| &it.descriptor);
+        let mut stacks = self.stacks().map(|shared| &shared.descriptor);
         plugin.stack == stack
             || plugin.stack == super::addon::ANY_STACK
-            || stacks.any(|it| it.stack == stack && is_made_for(plugin, it))
+            || stacks.any(|descriptor| descriptor.stack == stack && is_made_for(plugin, descriptor))
     }
 
     /// Whether a plugin is an add-on, and does not fill a role that its stack has named `addon`.
@@ -272,7 +267,7 @@ impl Catalog {
             && !stacks.any(|stack| stack.stack == plugin.stack && super::addon::is_role_of(stack))
     }
 
-    /// Those that fill `role` of `stack`.
+    /// Iterates over the plugins that fill `role` in `stack`.
     pub fn of_role<'a>(
         &'a self,
         stack: &'a str,
@@ -284,18 +279,18 @@ impl Catalog {
     }
 }
 
-/// Whether a plugin is made for a stack: for this one, or for one that it extends.
+/// Returns whether a plugin targets `stack`, or a stack that `stack` extends.
 pub fn is_made_for(plugin: &Descriptor, stack: &Descriptor) -> bool {
     let is_extended = !plugin.role.is_empty() && stack.extends.contains_key(&plugin.stack);
     plugin.stack == stack.stack || is_extended
 }
 
-/// Whether a plugin that is made for a stack goes with one of its releases.
+/// Returns whether a plugin supports a release of `stack`. The plugin must already satisfy [`is_made_for`].
 pub fn fits_release(plugin: &Descriptor, stack: &Descriptor, release: &str) -> bool {
     let mut series = plugin.series.iter();
     match stack.extends.get(&plugin.stack) {
-        Some(taken) if plugin.stack != stack.stack => series.any(|it| taken.contains(it)),
-        _ => series.any(|it| it == release),
+        Some(taken) if plugin.stack != stack.stack => series.any(|name| taken.contains(name)),
+        _ => series.any(|name| name == release),
     }
 }
 
@@ -305,11 +300,11 @@ pub fn is_file_name(name: &str) -> bool {
     let path = Path::new(name);
     let is_path = name.starts_with('.') || name.contains(std::path::is_separator);
     path.extension()
-        .is_some_and(|it| it.eq_ignore_ascii_case("wasm"))
+        .is_some_and(|extension| extension.eq_ignore_ascii_case("wasm"))
         || (is_path && template::is_folder(path))
 }
 
-/// The name in `known` that is most like `name`, if it is near enough to be what a typing error was meant to be.
+/// Returns the name in `known` that is most similar to `name`, if the difference could be a typo.
 pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
     known
         .map(|candidate| (strsim::damerau_levenshtein(name, candidate), candidate))

@@ -1,11 +1,11 @@
-//! Runs precompiled components directly from this binary, without a copy: pages that are never called are never read from disk.
+//! Runs precompiled components directly from this binary, without copying them. Pages that never execute are never read from disk.
 
 use std::sync::Arc;
 
 use rustix::mm::{MprotectFlags, mprotect};
 use wasmtime::{CustomCodeMemory, Result};
 
-/// Makes code executable in place.
+/// Returns a `CustomCodeMemory` that makes code executable in place.
 pub fn in_place() -> Arc<dyn CustomCodeMemory> {
     Arc::new(InPlace)
 }
@@ -28,8 +28,8 @@ impl CustomCodeMemory for InPlace {
 
 #[allow(unsafe_code)]
 fn protect(ptr: *const u8, len: usize, flags: MprotectFlags) -> Result<()> {
-    // SAFETY: wasmtime names whole pages of code that it was given: of a mapping of its own, or of an artifact embedded
-    // in this binary, which is aligned to a page and never written. Nobody writes to them after this either.
+    // SAFETY: wasmtime passes whole pages of code, either from its own mapping or from a page-aligned artifact embedded in this binary.
+    // The embedded artifact is never written, and nothing writes to the pages after this call.
     unsafe { mprotect(ptr.cast_mut().cast(), len, flags)? };
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! A plugin: a component with its digest and descriptor, compiled at the latest when it is first called.
+//! A plugin: a component with its digest and descriptor. The component is compiled on first use at the latest.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -27,18 +27,18 @@ use super::template;
 use chain_process::log_target::PLUGIN;
 use chain_process::suggestion::suggest;
 
-/// [`Plugin::origin`] of a plugin in this binary.
+/// The [`Plugin::origin`] of a built-in plugin.
 const BUILT_IN: &str = "built-in";
-/// [`Plugin::origin`] of a plugin that the user installed.
+/// The [`Plugin::origin`] of an installed plugin.
 const INSTALLED: &str = "installed";
 
 /// Where a plugin's code comes from.
 enum Source {
     /// Embedded in this binary, precompiled for its target.
     BuiltIn(Code),
-    /// A component's own bytes.
+    /// The bytes of a component.
     Component(Vec<u8>),
-    /// The file of an installed component. It is read when the component has to be compiled.
+    /// The path of an installed component. The file is read only when the component must be compiled.
     Installed(PathBuf),
     /// A component that a chain stores and the user has accepted, with the permissions that it then received.
     Accepted(Vec<u8>, BTreeSet<String>),
@@ -46,43 +46,43 @@ enum Source {
     Placeholder,
 }
 
-/// Limits of one plugin's sandbox.
+/// The resource limits of a plugin's sandbox.
 #[derive(Debug, Clone, Copy)]
 pub struct SandboxBudget {
-    /// Most bytes of memory.
+    /// The memory limit in bytes.
     pub memory: usize,
-    /// Most time of one call.
+    /// The time limit for one call.
     pub time: Duration,
 }
 
-/// Names of the interfaces that a component imports and exports.
+/// The names of the interfaces that a component imports and exports.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Interfaces {
-    /// What it asks of the host.
+    /// The interfaces that the component needs from the host.
     pub imports: Vec<String>,
-    /// What it offers.
+    /// The interfaces that the component implements.
     pub exports: Vec<String>,
 }
 
 /// A plugin that can be called.
 pub struct Plugin {
-    /// What it says about itself.
+    /// The plugin's self-description.
     pub descriptor: Descriptor,
-    /// `sha256:` and 64 hex digits of the component.
+    /// The component's digest: `sha256:` and 64 hex digits.
     pub digest: String,
     /// `built-in`, `installed`, or the path of a given file or of a kept build.
     pub origin: String,
-    /// Where anybody can get this very build, as `plugin install` takes it; "" when that is not known.
+    /// A public address of this exact build, in the form that `plugin install` accepts. Empty if unknown.
     pub address: String,
-    /// The key by which an installed plugin is signed; "" when that is not known.
+    /// The public key that signed an installed plugin. Empty if unknown.
     pub signed_by: String,
-    /// The built-in plugin of the same name, whose place this one takes.
+    /// The built-in plugin of the same name that this plugin replaces.
     pub replaces: Option<SharedPlugin>,
-    /// The contract that it was built for.
+    /// The contract version that the plugin was built for.
     pub contract: ContractVersion,
     source: Source,
     prepared: OnceLock<InstancePre<StoreData>>,
-    /// Held while the component is loaded, so that two threads do not load it twice.
+    /// Held while loading, so that concurrent threads load the component only once.
     preparing: Mutex<()>,
     budget: SandboxBudget,
     /// The bundle of a template plugin that runs in this binary's precompiled engine. Set when the plugin is loaded.
@@ -97,7 +97,7 @@ impl std::fmt::Debug for Plugin {
 }
 
 impl Plugin {
-    /// A plugin of this binary: its precompiled code and the JSON of its descriptor.
+    /// Creates a built-in plugin from its descriptor JSON and precompiled code.
     pub fn built_in(descriptor: &str, digest: &str, code: Code) -> Result<Self, PluginError> {
         let descriptor: Descriptor = parse(descriptor.as_bytes(), "built-in plugin")?;
         let source = Source::BuiltIn(code);
@@ -111,10 +111,7 @@ impl Plugin {
         ))
     }
 
-    /// A plugin that the user installed, whose component is the file at `path`.
-    ///
-    /// # Errors
-    /// It was built for a contract that this host does not speak.
+    /// Creates an installed plugin whose component is at `path`. Fails if this host does not support the plugin's contract version.
     pub fn installed(installed: InstalledPlugin, path: PathBuf) -> Result<Self, PluginError> {
         let InstalledPlugin {
             digest,
@@ -227,7 +224,7 @@ impl Plugin {
         Self::from_component(&path.display().to_string(), bytes)
     }
 
-    /// A component's bytes; `what` names it in messages.
+    /// Creates a plugin from a component's bytes. `what` names the component in messages.
     pub fn from_component(what: &str, bytes: Vec<u8>) -> Result<Self, PluginError> {
         let foreign = |cause: String| PluginError::Foreign {
             plugin: what.to_owned(),
@@ -274,7 +271,7 @@ impl Plugin {
         )
     }
 
-    /// Whether it only stands in for an add-on, and has no code.
+    /// Returns whether this is a placeholder for an add-on, which has no code.
     pub fn is_placeholder(&self) -> bool {
         matches!(self.source, Source::Placeholder)
     }
@@ -302,36 +299,34 @@ impl Plugin {
             .filter(|bytes| bytes.len() <= recorded::MAX_STORED_BYTES))
     }
 
-    /// Its name.
+    /// Returns the plugin's name.
     pub fn name(&self) -> &str {
         &self.descriptor.name
     }
 
-    /// Whether this binary carries it.
+    /// Returns whether the plugin is embedded in this binary.
     pub fn is_built_in(&self) -> bool {
         self.origin == BUILT_IN
     }
 
-    /// Whether the user installed it.
+    /// Returns whether the user installed the plugin.
     pub fn is_installed(&self) -> bool {
         self.origin == INSTALLED
     }
 
-    /// Whether the user gave it as a `.wasm` file in this command.
+    /// Returns whether the user passed the plugin to this command as a `.wasm` file.
     pub fn is_from_file(&self) -> bool {
         matches!(self.source, Source::Component(_))
     }
 
-    /// Whether it was built from a folder of templates.
+    /// Returns whether the plugin was built from a folder of templates.
     pub fn is_template(&self) -> bool {
         let component = self.component().ok().flatten().unwrap_or_default();
         matches!(section::read(&component, SECTION), Ok(Some(_)))
     }
 
-    /// The bytes of its component. None for a built-in plugin: only its compiled code is here.
-    ///
-    /// # Errors
-    /// The file of an installed component is gone or damaged.
+    /// Returns the component's bytes, or `None` for a built-in plugin, which has only precompiled code. Fails if an installed
+    /// component's file is missing or damaged.
     pub fn component(&self) -> Result<Option<Cow<'_, [u8]>>, PluginError> {
         let path = match &self.source {
             Source::BuiltIn(_) | Source::Placeholder => return Ok(None),
@@ -355,21 +350,19 @@ impl Plugin {
         Ok(Some(Cow::Owned(bytes)))
     }
 
-    /// Compiles it for the next command that calls it, unless that was done, and checks that this host offers what it imports.
-    ///
-    /// # Errors
-    /// It cannot be compiled, or imports something else.
+    /// Compiles and caches the plugin if necessary. Fails if it cannot be compiled, or imports something that this host does not
+    /// provide.
     pub fn compile(&self, runtime: &Runtime) -> Result<(), PluginError> {
         self.prepared(runtime).map(|_| ())
     }
 
-    /// Limits of its sandboxes.
+    /// Returns the resource limits of the plugin's sandboxes.
     pub fn budget(&self) -> SandboxBudget {
         self.budget
     }
 
-    /// The descriptor as it stands in the component's section. None for a plugin that does not come from a file of the command
-    /// line: its component is not in memory.
+    /// Returns the raw descriptor from the component's custom section. Returns `None` unless the plugin was loaded from a file on the
+    /// command line.
     pub fn stamped(&self) -> Option<&[u8]> {
         match &self.source {
             Source::Component(bytes) => section::read(bytes, section::DESCRIPTOR).ok().flatten(),
@@ -377,13 +370,10 @@ impl Plugin {
         }
     }
 
-    /// What it imports and exports.
-    ///
-    /// # Errors
-    /// It cannot be compiled.
+    /// Returns the interfaces that the plugin imports and exports. Fails if the plugin cannot be compiled.
     pub fn interfaces(&self, runtime: &Runtime) -> Result<Interfaces, PluginError> {
-        // Built-in code can be loaded only once, so the loaded component is used. Others are loaded without the linker: it would
-        // refuse the very imports that the caller wants to list.
+        // Built-in code can be loaded only once, so reuse the loaded component. Load other plugins without the linker, which would
+        // reject the unknown imports that the caller wants to list.
         let component = match (self.loaded(), &self.source) {
             (Some(prepared), _) => prepared.component().clone(),
             (None, Source::BuiltIn(_)) => self.prepared(runtime)?.component().clone(),
@@ -410,7 +400,7 @@ impl Plugin {
         self.prepared.get()
     }
 
-    /// The component, loaded and linked; done once.
+    /// Loads and links the component on first use, and returns the cached result.
     pub(super) fn prepared(
         &self,
         runtime: &Runtime,
@@ -447,7 +437,7 @@ impl Plugin {
             why: "wasmtime rejected the component".to_owned(),
             source,
         };
-        // The cache may have the code of a build that the user has not accepted.
+        // Never load a placeholder. The cache may hold the code of a build that the user has not accepted.
         if self.is_placeholder() {
             return Err(PluginError::Unusable(format!(
                 "plugin `{}` is not loaded",
@@ -475,14 +465,14 @@ impl Plugin {
     }
 }
 
-/// `sha256:` and 64 hex digits of some bytes, such as a component.
+/// Returns the SHA-256 digest of `bytes`, as `sha256:` and 64 hex digits.
 pub fn digest_of(bytes: &[u8]) -> String {
     // On a CPU without SHA instructions, ring is more than twice as fast as sha2.
     let digest = ring::digest::digest(&ring::digest::SHA256, bytes);
     format!("sha256:{}", hex::encode(digest))
 }
 
-/// The limits that the descriptor asks for, but no less than the defaults and no more than the maxima.
+/// Returns the limits that the descriptor requests, clamped between the defaults and the maximums.
 fn sandbox_budget(descriptor: &Descriptor) -> SandboxBudget {
     let memory = descriptor
         .budget
@@ -524,7 +514,7 @@ fn parse(text: &[u8], what: &str) -> Result<Descriptor, PluginError> {
     Ok(descriptor)
 }
 
-/// Refuses a plugin whose flag is one of the host's own: it could never be set.
+/// Rejects a plugin with a flag that the host reserves, because users could never set that flag.
 fn refuse_reserved(descriptor: &Descriptor, what: &str) -> Result<(), PluginError> {
     match flags::reserved(descriptor).next() {
         Some(flag) => Err(PluginError::Foreign {
@@ -538,5 +528,5 @@ fn refuse_reserved(descriptor: &Descriptor, what: &str) -> Result<(), PluginErro
     }
 }
 
-/// A plugin shared by all who call it.
+/// A reference-counted plugin.
 pub type SharedPlugin = Arc<Plugin>;

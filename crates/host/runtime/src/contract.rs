@@ -1,7 +1,7 @@
-//! The contract as Rust types, generated from `wit/contract.wit`.
+//! The plugin contract as Rust types, generated from `wit/contract.wit`.
 //!
-//! Everything that crosses the boundary has one type here; the rest of the host uses these and never sees wasmtime.
-//! Optional interfaces (`stack`, `convert`, `operate`) are looked up by name, so a component need not export them.
+//! Every value that crosses the plugin boundary has a type here, so the rest of the host never uses wasmtime directly. The optional
+//! interfaces (`stack`, `convert`, `operate`) are looked up by name, so a component need not export them.
 
 #[allow(missing_docs, clippy::all, clippy::pedantic)]
 mod generated {
@@ -9,7 +9,7 @@ mod generated {
         world: "everything",
         path: "../../../wit",
         additional_derives: [PartialEq, serde::Serialize, serde::Deserialize],
-        // A guest that asks where there is none must not go on.
+        // A guest that requests entropy when none is available must trap.
         imports: { "chain:plugin/host.entropy": trappable },
     });
 }
@@ -27,13 +27,16 @@ pub use generated::exports::chain::plugin::plugin::{
 pub use generated::exports::chain::plugin::{convert, stack};
 
 impl Rendered {
-    /// What its bindings name, and what its files stand for.
+    /// Returns the items and files that the bindings and files refer to.
     pub fn references(&self) -> impl Iterator<Item = &Ref> {
-        let bound = self.bindings.iter().filter_map(|it| match &it.source {
-            Source::File(of) => Some(of),
-            Source::Volume(_) => None,
-        });
-        let copied = self.files.iter().filter_map(|it| match &it.content {
+        let bound = self
+            .bindings
+            .iter()
+            .filter_map(|binding| match &binding.source {
+                Source::File(of) => Some(of),
+                Source::Volume(_) => None,
+            });
+        let copied = self.files.iter().filter_map(|file| match &file.content {
             Content::Kept(of) => Some(of),
             Content::Bytes(_) | Content::Directory => None,
         });

@@ -1,17 +1,17 @@
-//! The contract that a component was built for, and whether this host speaks it.
+//! Reads a component's contract version and checks that this host supports it.
 //!
-//! Within a major version the contract only gains interfaces that a host looks for by name, so a host runs what was built for
-//! its own minor version and for all before it.
+//! Within a major version, the contract only gains interfaces that hosts look up by name. A host therefore runs plugins built for its
+//! own minor version or any earlier minor version.
 
 use chain_plugin_toolchain::CONTRACT_VERSION;
 
-/// Version of a contract: major, minor, patch.
+/// A contract version: major, minor and patch.
 pub type ContractVersion = [u16; 3];
 
-/// The contract that this host speaks.
+/// The contract version that this host implements.
 pub const HOST: ContractVersion = [CONTRACT_VERSION.0, CONTRACT_VERSION.1, CONTRACT_VERSION.2];
 
-/// Reads the section `chain:contract` of a component. None if it is damaged.
+/// Parses a component's `chain:contract` section. Returns `None` if the section is malformed.
 pub fn read(section: &[u8]) -> Option<ContractVersion> {
     let (numbers, rest) = section.as_chunks::<2>();
     let numbers: Vec<u16> = numbers
@@ -23,7 +23,7 @@ pub fn read(section: &[u8]) -> Option<ContractVersion> {
         .filter(|_| rest.is_empty())
 }
 
-/// Refuses a contract that this host does not speak, with the one that a host needs for it.
+/// Fails if this host does not support the contract version. The error names the required version.
 pub fn check(built: ContractVersion) -> Result<(), String> {
     if speaks(HOST, built) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! The engine, shared by all sandboxes of a run, and the linker with the five imports of the contract.
+//! The wasmtime engine that all sandboxes of a run share, and the linker that provides the contract's five imports.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::sandbox::StoreData;
 /// Elsewhere, wasmtime copies and publishes the code, which costs about a millisecond per component.
 pub(super) const RUNS_IN_PLACE: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
 
-/// The engine of this process. Cheap to clone.
+/// The wasmtime engine of this process. Cheap to clone.
 #[derive(Clone)]
 pub struct Runtime {
     pub(super) engine: Engine,
@@ -51,20 +51,19 @@ impl Runtime {
         })
     }
 
-    /// Caches compiled components in `folder`, whatever the environment variables say.
+    /// Caches compiled components in `folder`, regardless of the environment variables.
     #[must_use]
     pub fn with_cache(mut self, folder: PathBuf) -> Self {
         self.cache = Arc::new(Cache::at(&folder));
         self
     }
 
-    /// Why plugins that this process compiled could not be kept for the next one, and what to do. Nothing if they were, or if
-    /// the user has no place for them.
+    /// Returns a warning if compiled plugins could not be cached. Returns `None` if the cache works or is disabled.
     pub fn cache_note(&self) -> Option<Diagnostic> {
         self.cache.note()
     }
 
-    /// Limits the time of each call, whatever descriptors ask for.
+    /// Caps the time of each call, regardless of the budgets in descriptors.
     #[must_use]
     pub fn with_max_call_time(mut self, max_call_time: Duration) -> Self {
         self.max_call_time = max_call_time;

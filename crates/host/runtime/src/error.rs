@@ -1,4 +1,4 @@
-//! Errors of plugins. Each names the plugin, and where possible what to do.
+//! Plugin errors. Each message names the plugin and, where possible, suggests a fix.
 
 use super::address_space::RECOMMENDED_GIB;
 use super::contract::{Diagnostic, Severity};
@@ -7,21 +7,21 @@ use super::contract::{Diagnostic, Severity};
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum PluginError {
-    /// No plugin of that name.
+    /// No plugin has this name.
     #[error("unknown plugin `{name}`{}", suggestion.as_ref().map(|near| format!("; did you mean `{near}`?")).unwrap_or_default())]
     Unknown {
         name: String,
-        /// The nearest known name.
+        /// The most similar known name.
         suggestion: Option<String>,
     },
-    /// No stack of that name.
+    /// No stack has this name.
     #[error(
         "unknown stack `{name}`\nhint: {}",
         suggestion.as_ref().map_or_else(|| format!("known stacks: {}", known.join(", ")), |near| format!("did you mean `{near}`?"))
     )]
     UnknownStack {
         name: String,
-        /// The nearest known name.
+        /// The most similar known name.
         suggestion: Option<String>,
         known: Vec<String>,
     },
@@ -32,12 +32,12 @@ pub enum PluginError {
         #[source]
         source: std::io::Error,
     },
-    /// The component is not a plugin, or not for this host.
+    /// The component is not a plugin, or is incompatible with this host.
     #[error("{plugin} is not a compatible plugin: {cause}")]
     Foreign {
-        /// Plugin name or path.
+        /// The plugin's name or path.
         plugin: String,
-        /// What does not fit.
+        /// Why the component is incompatible.
         cause: String,
     },
     /// The folder of a template plugin is invalid.
@@ -47,10 +47,10 @@ pub enum PluginError {
         location: String,
         message: String,
     },
-    /// An installed plugin of that name was built for another host.
+    /// The installed plugin with this name is incompatible with this host.
     #[error("{0}")]
     Unusable(String),
-    /// The component of an installed plugin is not as it was installed.
+    /// The file of an installed plugin is missing or has been modified.
     #[error(
         "cannot load the installed plugin {plugin} from {path}: {why}\nhint: to reinstall it, run: {install}"
     )]
@@ -61,14 +61,14 @@ pub enum PluginError {
         /// The command that installs this build.
         install: String,
     },
-    /// A chain has a plugin that is neither built in nor installed.
+    /// A chain uses a plugin that is neither built in nor installed.
     #[error("plugin `{plugin}` is not installed\nhint: to install it, run: {install}")]
     NotInstalled {
         plugin: String,
         /// The command that installs the recorded build.
         install: String,
     },
-    /// A chain or its file records another build of a plugin than the one that the command would use.
+    /// A chain or its file records a different plugin build than the command would use.
     #[error("{mismatch}\nhint: {recorded_hint}\nhint: {accept_hint}")]
     OtherBuild {
         /// Who records which build, and which build the command would use.
@@ -89,7 +89,7 @@ pub enum PluginError {
         /// The limit of this process in bytes, if it has one.
         limit: Option<u64>,
     },
-    /// The code of the built-in plugins was compiled for another processor than this program: a fault of its archive.
+    /// The built-in plugins were compiled for a different CPU architecture than this program. This is a packaging error.
     #[error(
         "the built-in plugins of this kubectl-chain were compiled for another CPU architecture\nhint: download the \
          archive that matches `uname -m`: amd64 for x86_64, arm64 for aarch64 and arm64"
@@ -100,38 +100,38 @@ pub enum PluginError {
     Failed {
         plugin: String,
         call: String,
-        /// In plain words: it ran too long, used too much memory, trapped.
+        /// A plain-language reason, such as a timeout, the memory limit or a trap.
         why: String,
-        /// The cause, with wasmtime's own chain.
+        /// The underlying wasmtime error.
         #[source]
         source: wasmtime::Error,
     },
-    /// The guest answered with errors.
+    /// The plugin returned error diagnostics.
     #[error("{}", diagnosed(plugin, diagnostics))]
     Diagnosed {
         plugin: String,
-        /// Which service, phase and subject it was asked about.
+        /// The service, phase and subject of the call.
         about: String,
         diagnostics: Vec<Diagnostic>,
     },
-    /// A new subject would be in a namespace of Kubernetes itself, such as `kube-system`.
+    /// A new subject would be placed in a Kubernetes system namespace, such as `kube-system`.
     #[error(
         "cannot place {subject} in namespace `{namespace}`, which is reserved for Kubernetes\nhint: {hint}"
     )]
     SystemNamespace {
         subject: String,
         namespace: String,
-        /// How another one is named.
+        /// How to choose another namespace.
         hint: String,
     },
-    /// The guest gave something that the host cannot accept.
+    /// The plugin returned output that the host cannot accept.
     #[error(
         "invalid output from plugin {plugin}: {}: {why}",
         super::plugin_text::quoted(what)
     )]
     Refused {
         plugin: String,
-        /// What it gave, about which subject.
+        /// The rejected output and its subject.
         what: String,
         why: String,
     },

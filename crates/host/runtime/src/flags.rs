@@ -1,14 +1,14 @@
-//! Command line flags that plugins add by their descriptors, and the host's own, which no plugin may add.
+//! The command-line flags that plugins add through their descriptors, and the host flags that plugins may not add.
 //!
-//! `--<role> PLUGIN`, `--<role>-<option> VALUE`, `--<option> VALUE` for a stack's own options, and a flag for each kind that a
-//! stack counts. A plugin with a flag that is the host's own is refused when it is loaded, since the flag would never reach it.
+//! Plugins add `--<role> PLUGIN`, `--<role>-<option> VALUE`, `--<option> VALUE` for a stack's own options, and a count flag for each
+//! kind that a stack counts. A plugin with a reserved flag is rejected at load time, because the flag would never reach the plugin.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::Value;
 
 use super::addon::is_addon;
 
-/// Long flags of the commands that take flags of plugins, and words that the host keeps for itself.
+/// The long flag names that plugins may not use: the host's flags on commands that accept plugin flags, and other reserved words.
 pub const RESERVED: [&str; 57] = [
     "adopt",
     "all",
@@ -69,8 +69,8 @@ pub const RESERVED: [&str; 57] = [
     "yes",
 ];
 
-/// Flags that commands of the host got when plugins could have them already. No plugin is refused for one: its own flag stays at
-/// commands that have no such flag, and has a [longer name](longer) at all of them.
+/// Host flags that were added after plugins could already use these names, so such plugins are not rejected. The plugin's flag still
+/// works on commands without the host flag, and has a [longer alias](longer) on all commands.
 pub const TAKEN_LATER: [&str; 9] = [
     "accept-plugin",
     "addon",
@@ -101,12 +101,12 @@ pub fn qualified(name: &str) -> String {
     format!("chain.{name}")
 }
 
-/// The name under which a plugin's flag from [`TAKEN_LATER`] is there at every command: `stack-revision`.
+/// Returns the alias of a plugin flag in [`TAKEN_LATER`] that works on every command, such as `stack-revision`.
 pub fn longer(name: &str) -> String {
     format!("stack-{name}")
 }
 
-/// camelCase as a flag spells it.
+/// Converts a `camelCase` or `snake_case` name to a kebab-case flag name.
 pub fn kebab(name: &str) -> String {
     let mut out = String::new();
     for c in name.chars() {
@@ -125,13 +125,13 @@ pub fn kebab(name: &str) -> String {
 /// A flag that a descriptor adds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Flag {
-    /// Its long name, without dashes.
+    /// The flag's long name, without the leading dashes.
     pub name: String,
-    /// JSON pointer into the descriptor: what makes it.
+    /// A JSON pointer to the part of the descriptor that defines the flag.
     pub path: String,
 }
 
-/// All flags that a descriptor adds. A role and a kind may share a flag; any other duplicate is an error.
+/// Returns all flags that a descriptor adds. A role and a kind may share a flag, but any other duplicate is an error.
 pub fn added(descriptor: &Descriptor) -> Vec<Flag> {
     // The host's `--addon-option` sets the options of add-ons.
     if is_addon(descriptor) {
@@ -170,19 +170,23 @@ pub fn added(descriptor: &Descriptor) -> Vec<Flag> {
     all
 }
 
-/// Whether a plugin has a main container whose image can be chosen.
+/// Returns whether a plugin has a main container whose image the user can override.
 pub fn has_image(descriptor: &Descriptor) -> bool {
     let container = &descriptor.container;
-    !container.is_empty() && descriptor.images.iter().any(|it| it.name == *container)
+    !container.is_empty()
+        && descriptor
+            .images
+            .iter()
+            .any(|image| image.name == *container)
 }
 
-/// The flag that chooses the image of a role's main container.
+/// Returns the name of the flag that sets the image of a role's main container.
 pub fn image_flag(role: &str) -> String {
     format!("{}-image", kebab(role))
 }
 
-/// The flags that the host adds for images. New plugins should not use their names; where an option has such a name already, the
-/// flag sets the option.
+/// Returns the image flags that the host adds. New plugins should avoid these names. If an option already has such a name, the flag
+/// sets the option.
 pub fn images(descriptor: &Descriptor) -> Vec<Flag> {
     let flag = |role: &str, path: String| Flag {
         name: image_flag(role),
@@ -201,7 +205,7 @@ pub fn images(descriptor: &Descriptor) -> Vec<Flag> {
     all
 }
 
-/// The flags of a descriptor that are the host's own.
+/// Returns the flags of a descriptor that the host reserves.
 pub fn reserved(descriptor: &Descriptor) -> impl Iterator<Item = Flag> {
     added(descriptor)
         .into_iter()
@@ -242,6 +246,6 @@ mod tests {
     #[test]
     fn the_list_is_in_order_and_names_nothing_twice() {
         assert!(RESERVED.windows(2).all(|pair| pair[0] < pair[1]));
-        assert!(TAKEN_LATER.iter().all(|it| !RESERVED.contains(it)));
+        assert!(TAKEN_LATER.iter().all(|name| !RESERVED.contains(name)));
     }
 }

@@ -1,4 +1,4 @@
-//! Everything that knows wasmtime: the engine, components and their cache, sandboxed calls, the catalogue of plugins.
+//! All code that depends on wasmtime: the engine, components and their cache, sandboxed calls, and the plugin catalog.
 
 pub mod addon;
 pub mod address_space;

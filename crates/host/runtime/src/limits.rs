@@ -1,4 +1,4 @@
-//! Limits of a sandbox: memory, tables, instances, wall time by epochs, output.
+//! Sandbox limits on memory, tables, instances, wall time and output.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -6,43 +6,43 @@ use std::time::Duration;
 
 use wasmtime::{Engine, ResourceLimiter};
 
-/// Length of one epoch. Deadlines are counted in epochs; on a busy machine they may be longer.
+/// The length of one epoch. Deadlines are counted in epochs, which may last longer on a busy system.
 pub const TICK: Duration = Duration::from_millis(20);
-/// Memory of one sandbox when its descriptor asks for no more.
+/// A sandbox's memory limit, unless the descriptor requests more.
 pub const DEFAULT_MEMORY: usize = 256 << 20;
-/// Most memory that a descriptor is granted.
+/// The maximum memory that a descriptor can request.
 pub const MAX_MEMORY: usize = 2 << 30;
-/// Wall time of one call when its descriptor asks for no more.
+/// The time limit for one call, unless the descriptor requests more.
 pub const DEFAULT_CALL_TIME: Duration = Duration::from_secs(10);
-/// Most wall time of a call that a descriptor is granted.
+/// The maximum call time that a descriptor can request.
 pub const MAX_CALL_TIME: Duration = Duration::from_mins(2);
-/// Most bytes that one call may give back (files, fragments, items together).
+/// The maximum output of one call in bytes, summed over files, fragments and items.
 pub const MAX_OUTPUT_BYTES: usize = 64 << 20;
-/// Most core modules that a component may start. Linear memory is bounded without this, but each instance also takes memory of the
-/// host for its functions and globals. Components made from Python start 33 and more.
+/// The maximum number of core module instances per component. Linear memory has its own limit, but each instance also uses host memory
+/// for its functions and globals. Components built from Python create at least 33 instances.
 pub const MAX_INSTANCES: usize = 64;
-/// Most lines that one sandbox may log.
+/// The maximum number of log lines per sandbox.
 pub const MAX_LOG_LINES: usize = 1000;
-/// Most bytes of a plugin's file.
+/// The maximum size of a plugin file, in bytes.
 pub const MAX_FILE_BYTES: u64 = 64 << 20;
 
-/// How much linear memory a sandbox has, in all its memories. It never shrinks, and can be read when the sandbox is gone.
+/// The total linear memory of a sandbox. The value never shrinks, and stays readable after the sandbox is dropped.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryUse(Arc<AtomicUsize>);
 
 impl MemoryUse {
-    /// In bytes.
+    /// Returns the size in bytes.
     pub fn bytes(&self) -> usize {
         self.0.load(Ordering::Relaxed)
     }
 }
 
-/// Refuses growth beyond a number of bytes, and remembers that it did.
+/// A resource limiter that refuses memory growth beyond a limit, and records the refusal.
 #[derive(Debug)]
 pub struct Limits {
-    /// Most bytes of linear memory.
+    /// The limit on linear memory, in bytes.
     pub memory: usize,
-    /// How many it has.
+    /// The linear memory in use.
     pub used: MemoryUse,
     /// Whether growth was refused.
     pub exceeded: bool,
@@ -61,7 +61,7 @@ impl ResourceLimiter for Limits {
             .saturating_sub(current)
             .saturating_add(desired);
         let fine = total <= self.memory;
-        // Beyond the memory's own maximum nothing grows, whatever is answered here.
+        // Growth beyond the memory's own maximum fails regardless of this result, so do not count it.
         if fine && maximum.is_none_or(|most| desired <= most) {
             self.used.0.store(total, Ordering::Relaxed);
         }
@@ -98,7 +98,7 @@ pub struct Ticker {
 }
 
 impl Ticker {
-    /// Starts ticking.
+    /// Starts the thread.
     pub fn start(engine: &Engine) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let (flag, weak) = (Arc::clone(&stop), engine.weak());
@@ -121,7 +121,7 @@ impl Drop for Ticker {
     }
 }
 
-/// A duration in epochs, at least two.
+/// Converts a duration to epochs. Returns at least 2.
 pub fn ticks(time: Duration) -> u64 {
     u64::try_from(time.as_millis() / TICK.as_millis().max(1))
         .unwrap_or(u64::MAX)

@@ -30,7 +30,7 @@ fn attributed(plugin: &str, hint: &str) -> String {
     format!("{lead}{}", quoted(hint.strip_prefix(&lead).unwrap_or(hint)))
 }
 
-/// Marks the messages and hints in diagnostics as those of `plugin`.
+/// Attributes the messages and hints in `notes` to `plugin`.
 pub(crate) fn mark_notes(plugin: &str, notes: &mut [Diagnostic]) {
     for note in notes {
         for text in [&mut note.message, &mut note.path, &mut note.code] {

@@ -131,8 +131,8 @@ pub fn switch_word(from: &OutsidePlugin, to: &OutsidePlugin) -> String {
     }
 }
 
-/// Returns whether the user has accepted `plugin` in place of the `recorded` build. The user must also have chosen an older
-/// build: by its path, its version, or its digest in `pins`.
+/// Returns whether the user has accepted `plugin` in place of the `recorded` build. For a downgrade, the user must also have selected
+/// the build by path, by version, or by its digest in `pins`.
 pub fn may_switch(
     recorded: &OutsidePlugin,
     plugin: &Plugin,

@@ -1,7 +1,7 @@
-//! One sandbox: a store with one instance of one component, and the calls into it.
+//! A sandbox: a wasmtime store with one component instance, and the calls into that instance.
 //!
-//! What a guest may see comes through [`GuestView`], which the pipeline implements: one place where visibility is enforced.
-//! Entropy is a stream per (plugin, subject), so the order of calls never matters.
+//! A guest reads all data through [`GuestView`], which the pipeline implements, so visibility is enforced in one place. Each pair of
+//! plugin and subject has its own entropy stream, so the order of calls never matters.
 
 mod call_log;
 mod entropy;
@@ -31,19 +31,19 @@ use failure::failed;
 
 pub use entropy::{Entropy, EntropyRefusal};
 
-/// What a plugin may read during a call. Implementations enforce which plugin sees what.
+/// The data that a plugin may read during a call. Implementations enforce visibility.
 pub trait GuestView: Send + Sync {
-    /// Facts by instance that `role` gave about `subject`.
+    /// Returns the facts that `role` produced about `subject`, by instance.
     fn facts(&self, subject: &str, role: &str) -> Result<Vec<(String, String)>, String>;
-    /// A kept item or configured file.
+    /// Returns a kept item or configured file.
     fn kept(&self, from: &Ref) -> Result<Option<Vec<u8>>, String>;
-    /// What this plugin's operations remembered.
+    /// Returns the state that this plugin's operations stored for `subject`.
     fn state(&self, subject: &str) -> Option<String>;
-    /// A line from the guest.
+    /// Receives a log line from the guest.
     fn log(&self, level: host::Level, message: &str);
 }
 
-/// A view that shows nothing.
+/// A view that provides no data.
 #[derive(Debug, Clone, Copy)]
 pub struct EmptyView;
 
@@ -60,22 +60,22 @@ impl GuestView for EmptyView {
     fn log(&self, _level: host::Level, _message: &str) {}
 }
 
-/// The data of a store.
+/// The host state of a wasmtime store.
 pub struct StoreData {
     limits: Limits,
     view: Arc<dyn GuestView>,
-    /// There in `provision` alone.
+    /// Set only during `provision`.
     entropy: Option<Entropy>,
     lines: usize,
     call_log: CallLog,
-    /// What the guest said when it panicked in the present call.
+    /// The guest's panic message, if it panicked in the current call.
     panic: Option<String>,
     /// The templates that the precompiled template engine runs.
     bundle: Option<Arc<str>>,
 }
 
 impl StoreData {
-    /// Passes a log line on, up to the limit of lines.
+    /// Forwards a log line, unless the line limit has been reached.
     fn line(&mut self, level: host::Level, message: &str) {
         if self.lines < MAX_LOG_LINES {
             self.lines += 1;
@@ -138,13 +138,13 @@ pub struct Sandbox {
 type Answer<T> = wasmtime::Result<Result<T, Vec<Diagnostic>>>;
 
 impl Sandbox {
-    /// A fresh instance, which takes about 40 µs once the plugin is loaded.
+    /// Instantiates a plugin. This takes about 40 µs once the plugin is loaded.
     pub fn new(
         runtime: &Runtime,
         plugin: &Arc<Plugin>,
         view: Arc<dyn GuestView>,
     ) -> Result<Self, PluginError> {
-        // Load first: the time to compile a plugin does not count for its call.
+        // Load the plugin first, so that compilation does not count toward the call's time limit.
         let prepared = plugin.prepared(runtime)?;
         let base = match &plugin.derivation {
             Some(derivation) => Some(Box::new(Self::new(
@@ -188,12 +188,12 @@ impl Sandbox {
         })
     }
 
-    /// Its memory, now and later.
+    /// Returns a handle that tracks the sandbox's memory use.
     pub fn memory(&self) -> MemoryUse {
         self.store.data().limits.used.clone()
     }
 
-    /// The descriptor that `describe` returns.
+    /// Calls `describe` and returns the descriptor JSON.
     pub fn describe(&mut self) -> Result<String, PluginError> {
         // The precompiled template engine has no descriptor, and `describe` must not call the host to get one.
         if self.store.data().bundle.is_some() {
@@ -275,7 +275,7 @@ impl Sandbox {
         self.check_answer("write", answer)
     }
 
-    /// Begins an operation.
+    /// Starts an operation.
     pub fn start(
         mut self,
         topology: &Topology,
@@ -396,7 +396,7 @@ impl Sandbox {
     }
 }
 
-/// An open session: calls about subjects, in any order.
+/// An open plugin session. Its calls for different subjects may be made in any order.
 pub struct Session {
     sandbox: Sandbox,
     guest: service::Guest,
@@ -405,7 +405,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// Changes what the plugin may read from now on, so that a session can be used for several phases.
+    /// Replaces the data that the plugin may read, so that one session can serve several phases.
     pub fn set_view(&mut self, view: Arc<dyn GuestView>) {
         if let Some(base) = &mut self.base {
             base.session.set_view(Arc::clone(&view));
@@ -413,7 +413,7 @@ impl Session {
         self.sandbox.store.data_mut().view = view;
     }
 
-    /// Makes secrets and facts for one subject. `entropy` is the stream of this plugin for this subject.
+    /// Generates the secrets and facts of one subject. `entropy` is this plugin's stream for the subject.
     pub fn provision(&mut self, call: &Call, entropy: Entropy) -> Result<Provisioned, PluginError> {
         let mut entropy = Some(entropy);
         self.call_parts(Phase::Provision, call, |part, call| {
@@ -444,7 +444,7 @@ impl Session {
         answer
     }
 
-    /// The immutable results about one subject.
+    /// Generates the immutable configuration of one subject.
     pub fn configure(&mut self, call: &Call) -> Result<Configured, PluginError> {
         self.call_parts(Phase::Configure, call, |part, call| {
             let (guest, session) = (part.guest.clone(), part.session);
@@ -454,7 +454,7 @@ impl Session {
         })
     }
 
-    /// Files, bindings and fragments of one subject.
+    /// Renders the files, bindings and fragments of one subject.
     pub fn render(&mut self, call: &Call) -> Result<Rendered, PluginError> {
         self.call_parts(Phase::Render, call, |part, call| {
             let (guest, session) = (part.guest.clone(), part.session);
@@ -513,7 +513,7 @@ impl Run {
         self.sandbox.store.data().call_log.redact(text)
     }
 
-    /// The next turn, given the outcomes of steps that have ended, each with the number of its step.
+    /// Returns the operation's next turn. `outcomes` holds the number and outcome of each finished step.
     pub fn next(
         &mut self,
         outcomes: &[(u32, operate::Outcome)],

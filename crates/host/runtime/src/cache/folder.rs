@@ -1,7 +1,7 @@
-//! The folder of compiled components: where it is, and how files come and go.
+//! Locates the cache folder of compiled components, and reads, writes and evicts its files.
 //!
-//! The files are native code, so the folder is one of this user alone. A file ends with a checksum: it is written whole, but a
-//! disk may still lose a part of it. Their times say when they were last used.
+//! The files contain native code, so only this user may write to the folder. Files are written atomically, and end with a checksum to
+//! detect disk corruption. A file's modification time records its last use.
 
 use std::ffi::OsString;
 use std::io::{self, Read as _};
@@ -12,12 +12,13 @@ use cap_std::fs::{Dir, Metadata};
 
 use chain_process::own_folder::{self, check_writers, open, open_or_create, replace};
 
-/// A file that was not used for so long is removed.
+/// A file that has been unused for this long is removed.
 const UNUSED: Duration = Duration::from_hours(90 * 24);
-/// A temporary file that is older was left by a process that was killed. The time of a file in use is renewed once in so long.
+/// The age after which a temporary file is assumed to be left by a killed process. Also the interval for refreshing the modification
+/// time of a file in use.
 const DAY: Duration = Duration::from_hours(24);
 
-/// The folder that the environment of the process means. `None` if the user wants no cache, or has no folder of his own.
+/// Returns the cache folder that the environment selects. Returns `None` if the cache is disabled or the user has no home directory.
 pub fn of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
     if let Some(chosen) = variable("KUBECTL_CHAIN_CACHE") {
         return (!chosen.is_empty()).then(|| in_cache(Path::new(&chosen)));
@@ -25,12 +26,12 @@ pub fn of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
     own_folder::of_user(variable, "XDG_CACHE_HOME", ".cache").map(|folder| in_cache(&folder))
 }
 
-/// The folder of compiled components in a cache folder.
+/// Returns the subfolder for compiled components.
 pub fn in_cache(folder: &Path) -> PathBuf {
     folder.join("plugins")
 }
 
-/// The code in a file, if it is whole and nobody else could have written it.
+/// Returns the code in a file, if its checksum is valid and no other user could have written it.
 pub fn read(path: &Path, name: &str) -> Option<Vec<u8>> {
     let file = open(path).ok()?.open(name).ok()?;
     let meta = file.metadata().ok()?;
@@ -45,13 +46,13 @@ pub fn read(path: &Path, name: &str) -> Option<Vec<u8>> {
     let length = code.len();
     bytes.truncate(length);
     if age(&meta) > DAY {
-        // This fails where nothing can be written, but there nothing is removed either.
+        // This fails in a read-only cache, but such a cache evicts nothing either.
         let _ = file.set_modified(SystemTime::now());
     }
     Some(bytes)
 }
 
-/// Writes a file whole or not at all, and removes those that nobody used for long. The folder is made if it is missing.
+/// Writes a file atomically and evicts unused files. Creates the folder if it is missing.
 pub fn write(path: &Path, name: &str, code: &[u8]) -> io::Result<()> {
     let folder = open_or_create(path)?;
     remove_unused(&folder);
@@ -64,7 +65,7 @@ fn checksum(code: &[u8]) -> [u8; 4] {
     crc.sum().to_le_bytes()
 }
 
-/// Removes files that were not used for long. Whatever fails is tried again when the next file is written.
+/// Removes files that have been unused for too long. Failed removals are retried on the next write.
 fn remove_unused(folder: &Dir) {
     let Ok(entries) = folder.entries() else {
         return;
@@ -80,11 +81,11 @@ fn remove_unused(folder: &Dir) {
     }
 }
 
-/// How long a file of that name may lie unused; `None` if this program, in any version, has not made it.
+/// Returns how long a file with this name may stay unused, or `None` if no version of this program creates such files.
 fn longest_unused(name: &str) -> Option<Duration> {
     let (stem, kind) = name.rsplit_once('.')?;
     let (digest, _) = stem.split_once('-')?;
-    let is_ours = digest.len() == 64 && digest.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_ours = digest.len() == 64 && digest.bytes().all(|byte| byte.is_ascii_hexdigit());
     match kind {
         "cwasm" if is_ours => Some(UNUSED),
         "tmp" if is_ours => Some(DAY),
@@ -92,7 +93,7 @@ fn longest_unused(name: &str) -> Option<Duration> {
     }
 }
 
-/// How long ago a file was written or used; nothing if its time is not known or in the future.
+/// Returns the time since a file was last written or used. Returns zero if that time is unknown or in the future.
 fn age(meta: &Metadata) -> Duration {
     meta.modified().map_or(Duration::ZERO, |at| {
         at.into_std().elapsed().unwrap_or_default()
@@ -130,7 +131,7 @@ mod tests {
         };
         let in_home = Some(format!("{home}/.cache/kubectl-chain/plugins"));
         assert_eq!(found(&[("HOME", home)]), in_home);
-        // The specification of these variables wants a relative path to be ignored.
+        // The XDG specification requires relative paths to be ignored.
         assert_eq!(found(&[("HOME", home), ("XDG_CACHE_HOME", "a")]), in_home);
         assert_eq!(
             found(&[("HOME", home), ("XDG_CACHE_HOME", "/c")]).as_deref(),
@@ -227,7 +228,7 @@ mod tests {
         put("notes.cwasm", 900);
         put(&name("e", "notes.txt"), 900);
 
-        // Whoever uses a file shows it by the file's time.
+        // Reading a file refreshes its modification time.
         let used = name("f", "used.cwasm");
         write(&folder, &used, b"native code").unwrap();
         let time = |days: u64| SystemTime::now() - Duration::from_hours(24 * days);

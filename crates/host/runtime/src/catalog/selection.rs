@@ -22,7 +22,10 @@ impl Catalog {
         }
         for pin in revision.lock.values() {
             let name = &pin.plugin;
-            let built_in = self.plugins.get(name).and_then(|it| it.replaces.clone());
+            let built_in = self
+                .plugins
+                .get(name)
+                .and_then(|plugin| plugin.replaces.clone());
             if let Some(built_in) = built_in
                 && was_built_in(revision, name)
                 && !accepted.contains(name)
@@ -89,9 +92,10 @@ impl Catalog {
     /// The build with the name and digest of `pin`, if it is on this computer.
     pub fn build(&self, pin: &OutsidePlugin) -> Option<SharedPlugin> {
         let digest = pin.digest.as_ref()?;
-        let is_pinned = |it: &&SharedPlugin| it.name() == pin.name && it.digest == *digest;
+        let is_pinned =
+            |plugin: &&SharedPlugin| plugin.name() == pin.name && plugin.digest == *digest;
         let default = self.default_build(&pin.name);
-        let built_in = default.and_then(|it| it.replaces.as_ref());
+        let built_in = default.and_then(|plugin| plugin.replaces.as_ref());
         let accepted = self.accepted();
         let known = accepted
             .iter()
@@ -104,7 +108,7 @@ impl Catalog {
 
     /// Whether a chain may use another build than the default build of some plugin.
     pub fn has_other_builds(&self) -> bool {
-        self.all().any(|it| it.replaces.is_some())
+        self.all().any(|plugin| plugin.replaces.is_some())
             || !self.kept_builds().is_empty()
             || !self.accepted().is_empty()
     }
@@ -145,7 +149,7 @@ impl Catalog {
         if self
             .plugins
             .get(&name)
-            .is_some_and(|it| it.is_from_file() || it.is_placeholder())
+            .is_some_and(|plugin| plugin.is_from_file() || plugin.is_placeholder())
         {
             return;
         }

@@ -1,6 +1,6 @@
-//! Several plugins in one file, for sites without a network: a tar archive, compressed by gzip, with the component of each.
+//! Bundles several plugin components in a gzipped tar archive, for air-gapped sites.
 //!
-//! Names in an archive only tell what an entry is: no file gets one.
+//! Entry names only identify the entries, and are never used as file paths.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -15,25 +15,22 @@ use crate::component::digest_of;
 use crate::is_file_name;
 use crate::limits::MAX_FILE_BYTES;
 
-/// The entry that says where the plugins came from.
+/// The archive entry that records where the plugins came from.
 const ORIGINS: &str = "origins.json";
-/// Most bytes of an archive, unpacked.
+/// The maximum unpacked size of an archive, in bytes.
 const MAX_BYTES: u64 = 1 << 30;
 
-/// Where a plugin came from, see [`InstalledPlugin`].
+/// Where a plugin came from. See [`InstalledPlugin`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PluginOrigin {
-    /// What was named to install it.
+    /// The argument that the user passed to install the plugin.
     pub source: String,
-    /// Where anybody can get this very build.
+    /// A public address of this exact build.
     pub address: String,
 }
 
-/// Writes an archive of plugins, each with its component.
-///
-/// # Errors
-/// The file cannot be written.
+/// Writes an archive with each plugin's component and origin.
 pub fn write(to: impl Write, plugins: &[(InstalledPlugin, Vec<u8>)]) -> io::Result<()> {
     let mut to = tar::Builder::new(GzEncoder::new(to, Compression::default()));
     let origins: BTreeMap<&str, PluginOrigin> = plugins
@@ -63,10 +60,7 @@ fn append(archive: &mut tar::Builder<impl Write>, name: &str, content: &[u8]) ->
     archive.append_data(&mut header, name, content)
 }
 
-/// Reads the components of an archive, and where each came from.
-///
-/// # Errors
-/// It is no such archive, is cut, or is larger than plugins are.
+/// Reads the components in an archive, each with its origin. Fails if the archive is malformed, truncated or too large.
 pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
     let mut archive = tar::Archive::new(GzDecoder::new(from).take(MAX_BYTES));
     let mut origins: BTreeMap<String, PluginOrigin> = BTreeMap::new();
@@ -138,7 +132,10 @@ mod tests {
         let mut bytes = Vec::new();
         write(&mut bytes, &plugins).unwrap();
         let read = read(bytes.as_slice()).unwrap();
-        let found: Vec<&str> = read.iter().map(|(_, it)| it.source.as_str()).collect();
+        let found: Vec<&str> = read
+            .iter()
+            .map(|(_, origin)| origin.source.as_str())
+            .collect();
         assert_eq!(found, ["acme/stone", "acme/gravel"]);
         assert!(read[0].0 == b"stone" && read[1].0 == large);
 
@@ -149,7 +146,7 @@ mod tests {
             .arg("-tzf")
             .arg(&path)
             .output();
-        // Not every machine has tar.
+        // Skip this check if `tar` is not installed.
         if let Ok(listed) = tar {
             let names = String::from_utf8_lossy(&listed.stdout).into_owned();
             assert_eq!(names, "origins.json\nstone.wasm\ngravel.wasm\n");

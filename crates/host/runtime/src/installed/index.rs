@@ -1,4 +1,4 @@
-//! The index of installed plugins: one file with the descriptors of all, which each command reads.
+//! The index of installed plugins. This single file holds all descriptors, and every command reads it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,9 +12,9 @@ use super::{InstalledPlugin, file_name};
 use crate::component::Plugin;
 use chain_process::own_folder::{self, replace};
 
-/// Its name in the folder of installed plugins.
+/// The index's file name in the folder of installed plugins.
 pub(super) const NAME: &str = "index.json";
-/// The format that this version writes.
+/// The index format that this version writes.
 const FORMAT: u32 = 1;
 
 #[derive(Serialize)]
@@ -29,23 +29,23 @@ struct Index {
     plugins: Vec<InstalledPlugin>,
 }
 
-/// What is the same in all formats.
+/// The field that all index formats share.
 #[derive(Deserialize)]
 struct Format {
     format: u32,
 }
 
-/// Why there is no index.
+/// Why the index could not be read.
 pub(super) enum Fault {
-    /// The folder cannot be read, or somebody else can write to the index.
+    /// The folder cannot be read, or other users can write to the index.
     Folder(io::Error),
-    /// What is there is no index.
+    /// The index is missing or malformed.
     Damaged(String),
-    /// A later version has written it.
+    /// A newer version wrote the index.
     Later,
 }
 
-/// Reads the index. Where there is none, nothing is installed.
+/// Reads the index. A folder with neither an index nor components has no plugins.
 pub(super) fn read(folder: &Dir) -> Result<Vec<InstalledPlugin>, Fault> {
     let bytes = match own_folder::read(folder, NAME) {
         Ok(bytes) => bytes,
@@ -65,7 +65,7 @@ pub(super) fn read(folder: &Dir) -> Result<Vec<InstalledPlugin>, Fault> {
         Ok(index) => Ok(index.plugins),
         Err(fault) => {
             let format = serde_json::from_slice::<Format>(&bytes);
-            Err(if format.is_ok_and(|it| is_later(it.format)) {
+            Err(if format.is_ok_and(|header| is_later(header.format)) {
                 Fault::Later
             } else {
                 Fault::Damaged(fault.to_string())
@@ -74,7 +74,7 @@ pub(super) fn read(folder: &Dir) -> Result<Vec<InstalledPlugin>, Fault> {
     }
 }
 
-/// Writes the index.
+/// Writes the index atomically.
 pub(super) fn write(folder: &Dir, plugins: &[InstalledPlugin]) -> io::Result<()> {
     let index = Written {
         format: FORMAT,
@@ -83,7 +83,7 @@ pub(super) fn write(folder: &Dir, plugins: &[InstalledPlugin]) -> io::Result<()>
     replace(folder, NAME, &[&serde_json::to_vec(&index)?])
 }
 
-/// The plugins whose components are in the folder; of several with one name the one that came last. What is damaged is left out.
+/// Rebuilds the entries from the component files. Keeps the newest file for each plugin name, and skips damaged files.
 pub(super) fn from_components(folder: &Dir, path: &Path) -> io::Result<Vec<InstalledPlugin>> {
     let mut newest: BTreeMap<String, (SystemTime, InstalledPlugin)> = BTreeMap::new();
     for name in components(folder)? {
@@ -101,13 +101,19 @@ pub(super) fn from_components(folder: &Dir, path: &Path) -> io::Result<Vec<Insta
     Ok(newest.into_values().map(|(_, entry)| entry).collect())
 }
 
-/// Removes components that the index does not name, and what killed processes left if nobody else is at work. Whatever fails is
-/// tried again at the next change.
+/// Removes the components that the index does not list. If `alone` is set, also removes the temporary files of killed processes. Failed
+/// removals are retried on the next change.
 pub(super) fn remove_unnamed(folder: &Dir, plugins: &[InstalledPlugin], alone: bool) {
-    let named: Vec<String> = plugins.iter().map(|it| file_name(&it.digest)).collect();
+    let named: Vec<String> = plugins
+        .iter()
+        .map(|plugin| file_name(&plugin.digest))
+        .collect();
     for name in names(folder).unwrap_or_default() {
         let is_unnamed = is_component(&name) && !named.contains(&name);
-        let is_left = alone && Path::new(&name).extension().is_some_and(|it| it == "tmp");
+        let is_left = alone
+            && Path::new(&name)
+                .extension()
+                .is_some_and(|extension| extension == "tmp");
         if is_unnamed || is_left {
             let _ = folder.remove_file(&name);
         }
@@ -123,7 +129,7 @@ pub(super) fn components(folder: &Dir) -> io::Result<Vec<String>> {
 
 fn is_component(name: &str) -> bool {
     let digits = name.strip_suffix(".wasm");
-    digits.is_some_and(|it| it.len() == 64 && it.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    digits.is_some_and(|stem| stem.len() == 64 && stem.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 fn names(folder: &Dir) -> io::Result<Vec<String>> {

@@ -25,10 +25,8 @@ impl KeptBuilds {
         }
     }
 
-    /// Lists the builds by name. A build with a damaged entry is described by its component.
-    ///
-    /// # Errors
-    /// The folder cannot be read, or other users can write to it.
+    /// Lists the builds by name. If a build's entry is damaged, reads the information from its component. Fails if the folder cannot be
+    /// read, or if other users can write to it.
     pub fn all(&self) -> Result<Vec<InstalledPlugin>, InstalledError> {
         let folder = match own_folder::open(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -57,9 +55,6 @@ impl KeptBuilds {
     }
 
     /// Keeps a build. An entry without a source does not replace an existing entry, which may know the source and the signer.
-    ///
-    /// # Errors
-    /// The folder cannot be written to.
     pub fn add(&self, component: &[u8], entry: &InstalledPlugin) -> Result<(), InstalledError> {
         let write = || -> io::Result<()> {
             let (folder, file) = (open_or_create(&self.path)?, file_name(&entry.digest));
@@ -74,10 +69,7 @@ impl KeptBuilds {
         write().map_err(|error| self.unusable(error))
     }
 
-    /// Deletes a build.
-    ///
-    /// # Errors
-    /// The build does not exist, or the folder cannot be written to.
+    /// Deletes a build. Fails if the build does not exist.
     pub fn remove(&self, digest: &str) -> Result<(), InstalledError> {
         let delete = || -> io::Result<()> {
             let (folder, file) = (own_folder::open(&self.path)?, file_name(digest));

@@ -1,7 +1,7 @@
-//! Plugins that the user has installed: components by their digests, in a folder of his own, and an index with their descriptors.
+//! The plugins that the user has installed. A per-user folder holds the components, named by digest, and an index of their descriptors.
 //!
-//! A command reads the index alone; a component is read when it has to be compiled. Changes are made under a lock, and each file
-//! is replaced as a whole, so that two changes at once do no harm and a reader always finds a list that is true.
+//! Commands read only the index, and read a component only to compile it. Changes take a lock and replace each file atomically, so
+//! concurrent changes are safe and readers always see a consistent list.
 
 pub mod archive;
 mod index;
@@ -22,29 +22,29 @@ use chain_process::suggestion::suggest;
 
 pub use kept::KeptBuilds;
 
-/// An installed plugin, as the index has it.
+/// The index entry of an installed plugin.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct InstalledPlugin {
-    /// `sha256:` and 64 hex digits of its component.
+    /// The component's digest: `sha256:` and 64 hex digits.
     pub digest: String,
-    /// The contract that it was built for.
+    /// The contract version that the plugin was built for.
     pub contract: ContractVersion,
-    /// What the user named to install it; an update looks there again. "" when that is not known.
+    /// The argument that the user passed to install the plugin, which updates use again. Empty if unknown.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub source: String,
-    /// Where anybody can get this very build; "" when that is not known.
+    /// A public address of this exact build. Empty if unknown.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub address: String,
-    /// The key by which its component is signed, as `--key` takes it; "" when none was asked for.
+    /// The public key that signed the component, in the form that `--key` accepts. Empty if no signature was required.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub signed_by: String,
-    /// What it says about itself.
+    /// The plugin's self-description.
     pub descriptor: Descriptor,
 }
 
 impl InstalledPlugin {
-    /// The entry for a plugin whose signature nobody has checked.
+    /// Creates the entry for a plugin whose signature was not verified.
     pub fn new(plugin: &Plugin, source: &str, address: &str) -> Self {
         Self {
             digest: plugin.digest.clone(),
@@ -56,45 +56,45 @@ impl InstalledPlugin {
         }
     }
 
-    /// Its name.
+    /// Returns the plugin's name.
     pub fn name(&self) -> &str {
         &self.descriptor.name
     }
 }
 
-/// Why installed plugins cannot be used or changed.
+/// An error while reading or changing the installed plugins.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum InstalledError {
-    /// The user has no home.
+    /// The user has no home directory.
     #[error(
         "cannot determine the directory for installed plugins\nhint: set HOME or XDG_DATA_HOME"
     )]
     NoFolder,
-    /// The folder or a file in it.
+    /// The folder or one of its files is inaccessible.
     #[error("cannot access the installed plugins at {path}")]
     Folder {
         path: PathBuf,
         #[source]
         source: io::Error,
     },
-    /// The index cannot be read.
+    /// The index is missing or malformed.
     #[error(
         "the list of installed plugins ({path}) is corrupt: {why}\nhint: to rebuild the list, run: {}",
         suggest!("plugin", "list", "--rebuild")
     )]
     Damaged { path: PathBuf, why: String },
-    /// The index has a later format.
+    /// The index has a newer format.
     #[error(
         "the list of installed plugins ({path}) was written by a newer kubectl-chain; this is version {}\nhint: upgrade kubectl-chain",
         env!("CARGO_PKG_VERSION")
     )]
     Later { path: PathBuf },
-    /// No plugin of that name is installed.
+    /// No installed plugin has this name.
     #[error("plugin `{name}` is not installed{}", suggestion.as_ref().map(|near| format!("; did you mean `{near}`?")).unwrap_or_default())]
     Unknown {
         name: String,
-        /// The nearest name of an installed one.
+        /// The most similar installed name.
         suggestion: Option<String>,
     },
 }
@@ -106,27 +106,21 @@ pub struct InstalledPlugins {
 }
 
 impl InstalledPlugins {
-    /// The folder of this user.
-    ///
-    /// # Errors
-    /// The user has no home.
+    /// Returns the current user's folder. Fails if the user has no home directory.
     pub fn of_user() -> Result<Self, InstalledError> {
         own_folder::data_of_user(|name| std::env::var_os(name))
             .map(|data| Self::at(&data.join("plugins")))
             .ok_or(InstalledError::NoFolder)
     }
 
-    /// The folder at `path`.
+    /// Returns the folder at `path`.
     pub fn at(path: &Path) -> Self {
         Self {
             path: path.to_path_buf(),
         }
     }
 
-    /// All installed plugins, by name.
-    ///
-    /// # Errors
-    /// The index is damaged, or somebody else can write to it.
+    /// Lists the installed plugins by name. Fails if the index is damaged, or if other users can write to it.
     pub fn all(&self) -> Result<Vec<InstalledPlugin>, InstalledError> {
         match own_folder::open(&self.path) {
             Ok(folder) => self.read(&folder),
@@ -135,22 +129,19 @@ impl InstalledPlugins {
         }
     }
 
-    /// The installed plugin of that name.
-    ///
-    /// # Errors
-    /// There is none.
+    /// Returns the installed plugin with this name. Fails if it is not installed.
     pub fn find(&self, name: &str) -> Result<InstalledPlugin, InstalledError> {
         let all = self.all()?;
         let near = nearest(name, all.iter().map(InstalledPlugin::name));
         let mut all = all.into_iter();
-        all.find(|it| it.name() == name)
+        all.find(|plugin| plugin.name() == name)
             .ok_or_else(|| InstalledError::Unknown {
                 name: name.to_owned(),
                 suggestion: near,
             })
     }
 
-    /// The file of a component.
+    /// Returns the path of a plugin's component file.
     pub fn component(&self, installed: &InstalledPlugin) -> PathBuf {
         self.path.join(file_name(&installed.digest))
     }
@@ -161,9 +152,6 @@ impl InstalledPlugins {
     }
 
     /// Adds a plugin. Returns the plugin with the same name that it replaces, whose build is [kept](Self::kept).
-    ///
-    /// # Errors
-    /// The folder cannot be written to.
     pub fn add(
         &self,
         component: &[u8],
@@ -171,7 +159,7 @@ impl InstalledPlugins {
     ) -> Result<Option<InstalledPlugin>, InstalledError> {
         self.change(|folder, all| {
             replace(folder, &file_name(&plugin.digest), &[component])?;
-            let before = all.iter().position(|it| it.name() == plugin.name());
+            let before = all.iter().position(|entry| entry.name() == plugin.name());
             let before = before.map(|at| all.remove(at));
             if let Some(old) = before.as_ref().filter(|old| old.digest != plugin.digest) {
                 match folder.read(file_name(&old.digest)) {
@@ -184,22 +172,16 @@ impl InstalledPlugins {
         })
     }
 
-    /// Removes the plugin of that name, and returns it.
-    ///
-    /// # Errors
-    /// There is none, or the folder cannot be written to.
+    /// Uninstalls a plugin and returns its entry. Fails if it is not installed.
     pub fn remove(&self, name: &str) -> Result<InstalledPlugin, InstalledError> {
         let known = self.find(name)?;
         self.change(|_, all| {
-            all.retain(|it| it.name() != name);
+            all.retain(|entry| entry.name() != name);
             Ok(known)
         })
     }
 
-    /// Makes the index anew from the components. Where they came from is not known afterwards.
-    ///
-    /// # Errors
-    /// The folder cannot be read or written to.
+    /// Rebuilds the index from the component files. The plugins' origins are lost.
     pub fn rebuild(&self) -> Result<Vec<InstalledPlugin>, InstalledError> {
         let folder = open_or_create(&self.path).map_err(|fault| self.refuse(fault))?;
         let _alone = own_folder::lock(&self.path);
@@ -208,7 +190,7 @@ impl InstalledPlugins {
         rebuilt.map_err(|fault| self.refuse(fault))
     }
 
-    /// Changes the index while nobody else does, and removes the components that it does not name any more.
+    /// Modifies the index under a lock, and removes the components that it no longer lists.
     fn change<T>(
         &self,
         change: impl FnOnce(&Dir, &mut Vec<InstalledPlugin>) -> io::Result<T>,
@@ -218,7 +200,7 @@ impl InstalledPlugins {
         let mut all = self.read(&folder)?;
         let changed = || -> io::Result<T> {
             if all.is_empty() {
-                // Components without an index are the sign that it was lost.
+                // Write an index first, because components without an index would look like a lost index.
                 index::write(&folder, &all)?;
             }
             let changed = change(&folder, &mut all)?;
@@ -247,7 +229,7 @@ impl InstalledPlugins {
     }
 }
 
-/// The name of a component's file: the hex digits of its digest. Whatever else the digest may say leads to no other folder.
+/// Returns a component's file name. Keeps only the digest's hex digits, which prevents path traversal.
 fn file_name(digest: &str) -> String {
     let hex = digest.strip_prefix("sha256:").unwrap_or_default();
     let hex: String = hex.chars().filter(char::is_ascii_hexdigit).collect();

@@ -1,14 +1,17 @@
-//! Tests of the folder of installed plugins: its index, and what happens to it.
+//! Tests for the folder of installed plugins and its index.
 
 use chain_plugin_toolchain::section;
 
 use super::*;
 use crate::contract_version::HOST;
 
-/// A component that is nothing but its descriptor.
+/// Builds a minimal component with only a contract version and a descriptor.
 fn component(name: &str, version: &str) -> Vec<u8> {
     let mut bytes = b"\0asm\x0d\0\x01\0".to_vec();
-    let numbers: Vec<u8> = HOST.iter().flat_map(|it| it.to_be_bytes()).collect();
+    let numbers: Vec<u8> = HOST
+        .iter()
+        .flat_map(|number| number.to_be_bytes())
+        .collect();
     section::append(&mut bytes, section::CONTRACT, &numbers);
     let descriptor =
         format!(r#"{{"name": "{name}", "version": "{version}", "stack": "brook", "role": "bed"}}"#);
@@ -26,7 +29,7 @@ fn install(plugins: &InstalledPlugins, name: &str, version: &str) -> Option<Inst
 fn names(plugins: &InstalledPlugins) -> Vec<String> {
     let all = plugins.all().unwrap();
     all.iter()
-        .map(|it| format!("{} {}", it.name(), it.descriptor.version))
+        .map(|entry| format!("{} {}", entry.name(), entry.descriptor.version))
         .collect()
 }
 
@@ -109,7 +112,7 @@ fn a_damaged_index_is_told_and_made_anew() {
         let fault = plugins.all().unwrap_err().to_string();
         assert!(fault.contains("is corrupt"), "{fault}");
         assert!(fault.contains("plugin list --rebuild"), "{fault}");
-        // No change makes it worse.
+        // Changes are refused while the index is corrupt.
         assert!(plugins.remove("stone").is_err());
         assert_eq!(plugins.rebuild().unwrap().len(), 2);
         assert_eq!(names(&plugins), ["gravel 1", "stone 1"]);

@@ -1,11 +1,11 @@
-//! The random bytes of a plugin: a stream for each plugin and subject, and why a request gets none.
+//! Provides random bytes to plugins, with a separate stream for each plugin and subject.
 
 use sha2::{Digest, Sha256};
 
-/// Most bytes of one request; the next one goes on where it ended.
+/// The maximum number of bytes per request. The next request continues the stream.
 const MAX_REQUEST: u32 = 1 << 20;
 
-/// A stream of random bytes: SHA-256 in counter mode over a seed of 32 bytes that the host drew.
+/// A stream of random bytes: SHA-256 in counter mode over a 32-byte seed from the host.
 #[derive(Clone)]
 pub struct Entropy {
     seed: [u8; 32],
@@ -13,16 +13,16 @@ pub struct Entropy {
     rest: Vec<u8>,
 }
 
-/// Why a plugin gets no random bytes. Its call fails: whoever went on without them would make a key that everybody knows.
+/// Why a request for random bytes was refused. The call then fails, because a plugin that continued would generate predictable keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum EntropyRefusal {
-    /// The call makes no secrets.
+    /// The request was made outside `provision`.
     #[error(
         "it requested {0} random bytes, but randomness is only available in `provision`\nhint: this is a bug in the \
          plugin: generate random values in `provision` and keep them; in an operation, use the `seed` of the request"
     )]
     Phase(u32),
-    /// More than a request may ask for.
+    /// The request exceeds the size limit.
     #[error(
         "it requested {0} random bytes in one call, but the limit is {MAX_REQUEST}\nhint: this is a bug in the plugin: \
          split the request into several calls, which each return different bytes"
@@ -31,7 +31,7 @@ pub enum EntropyRefusal {
 }
 
 impl Entropy {
-    /// The stream of one plugin about one subject, from the run's own seed.
+    /// Derives the stream for one plugin instance and subject from the run's seed.
     pub fn stream(run: &[u8; 32], plugin: &str, instance: &str, subject: &str) -> Self {
         let mut hash = Sha256::new();
         hash.update(run);
@@ -46,7 +46,7 @@ impl Entropy {
         }
     }
 
-    /// The next bytes.
+    /// Returns the next `length` bytes.
     pub fn take(&mut self, length: usize) -> Vec<u8> {
         while self.rest.len() < length {
             let mut hash = Sha256::new();
@@ -60,7 +60,7 @@ impl Entropy {
     }
 }
 
-/// The next bytes of a guest's stream, which it has in `provision` alone.
+/// Returns the next bytes of a guest's stream. `stream` is `None` outside `provision`.
 pub(super) fn draw(stream: Option<&mut Entropy>, length: u32) -> Result<Vec<u8>, EntropyRefusal> {
     match stream {
         Some(stream) if length <= MAX_REQUEST => Ok(stream.take(length as usize)),

@@ -1,4 +1,4 @@
-//! Says in plain words why a call of a plugin failed.
+//! Explains in plain language why a plugin call failed.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::address_space;
 use crate::error::PluginError;
 use crate::limits::MAX_OUTPUT_BYTES;
 
-/// The error of a call that ended with `source`.
+/// Converts the wasmtime error of a failed call to a [`PluginError`].
 pub(super) fn failed(
     store: &Store<StoreData>,
     plugin: &str,
@@ -42,7 +42,7 @@ pub(super) fn failed(
     }
 }
 
-/// A mistake in the plugin's code, in words that its author can use.
+/// Returns a message for the plugin's author if the cause is a panic or a refused entropy request.
 fn mistake(data: &StoreData, source: &wasmtime::Error) -> Option<String> {
     if let Some(refusal) = source.downcast_ref::<EntropyRefusal>() {
         return Some(refusal.to_string());
@@ -68,7 +68,7 @@ fn explanation(data: &StoreData, time: Duration, source: &wasmtime::Error) -> St
         Some(trap) => format!("it trapped: {trap}"),
         None => {
             let cause = source.root_cause().to_string();
-            // wasmtime has no error type for this; a test checks that the message is still the same.
+            // wasmtime has no error type for this case. A test checks that the message has not changed.
             if cause.contains("fuel allocated for hostcalls") {
                 format!(
                     "it exceeded the output limit of {} MiB per call",

@@ -35,7 +35,7 @@ impl Connect {
         keys: &BTreeMap<String, Key>,
     ) -> Result<Option<Operation>, (&'static str, String)> {
         for Endpoint { port, .. } in self.endpoints.values() {
-            if ports.iter().all(|it| it.name != *port) {
+            if ports.iter().all(|declared| declared.name != *port) {
                 return Err(("endpoints", format!("`{port:.80}` is not in `ports`")));
             }
         }

@@ -98,7 +98,7 @@ pub fn read_templates(root: &Path) -> Result<Templates, PluginError> {
         }
         let is_yaml = path
             .extension()
-            .is_some_and(|it| it == "yaml" || it == "yml");
+            .is_some_and(|extension| extension == "yaml" || extension == "yml");
         if name.starts_with("templates/") && !is_yaml {
             return Err(invalid(
                 &path,

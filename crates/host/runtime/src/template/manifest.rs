@@ -166,7 +166,9 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
     for kind in provisioned {
         add_kind(&mut on, Phase::Provision, &kind);
     }
-    let variables = root.get("connect").and_then(|it| it.get("variables"));
+    let variables = root
+        .get("connect")
+        .and_then(|connect| connect.get("variables"));
     for entry in variables.map(Node::entries).unwrap_or_default() {
         let value = extract_templates(&entry.value, &mut inline_templates);
         fields.connect.variables.insert(entry.key.clone(), value);
@@ -174,8 +176,8 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
     let hook = fields.connect.operation(&fields.ports, &fields.keys);
     let hook = hook.map_err(|(field, message)| error_at(&root, "connect", field, &message))?;
     if fields.container.is_empty() {
-        let first = root.get("images").and_then(|it| it.entries().first());
-        fields.container = first.map(|it| it.key.clone()).unwrap_or_default();
+        let first = root.get("images").and_then(|node| node.entries().first());
+        fields.container = first.map(|entry| entry.key.clone()).unwrap_or_default();
     }
     let images = fields.images.into_iter();
     let mut descriptor = Descriptor {
@@ -300,7 +302,8 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
             });
         }
     }
-    if is_stack && (fields.facts.get("chain")).is_some_and(|it| it.contains_key("validators")) {
+    if is_stack && (fields.facts.get("chain")).is_some_and(|facts| facts.contains_key("validators"))
+    {
         let message = "the fact `validators` is reserved for the IDs of the initial nodes";
         return Err(error_at(root, "facts", "chain", message));
     }
@@ -319,7 +322,7 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
     if let Some(kind) = fields
         .facts
         .iter()
-        .find_map(|(kind, it)| it.contains_key("publicKeys").then_some(kind))
+        .find_map(|(kind, facts)| facts.contains_key("publicKeys").then_some(kind))
     {
         return Err(error_at(
             root,
@@ -349,13 +352,14 @@ fn check_keys(root: &Node, fields: &Fields, templates: &Templates) -> Result<(),
         let keyword = fields
             .options
             .get(option)
-            .and_then(|it| it.get("x-chain-secret"));
+            .and_then(|schema| schema.get("x-chain-secret"));
         keyword == Some(&Value::Bool(true))
     };
     for (name, key) in &fields.keys {
         let message = if !name.split('/').all(is_valid_name) {
             "a name can contain only letters, digits, `.`, `_`, `-`, `@`, `+` and `/`"
-        } else if has_file(templates, name) || names_in(templates, "once").any(|it| it == name) {
+        } else if has_file(templates, name) || names_in(templates, "once").any(|file| file == name)
+        {
             "a file has the same name"
         } else if key.is_replaceable_pair() && names_in(templates, "once").next().is_some() {
             "a key pair cannot be `replaceable`, because the files in once/ may keep the old public key"
@@ -370,12 +374,12 @@ fn check_keys(root: &Node, fields: &Fields, templates: &Templates) -> Result<(),
         fields
             .keys
             .values()
-            .any(|it| it.option.as_ref() == Some(option))
+            .any(|key| key.option.as_ref() == Some(option))
     };
     if let Some(name) = fields
         .options
         .keys()
-        .find(|it| is_secret(it) && !is_used(it))
+        .find(|option| is_secret(option) && !is_used(option))
     {
         let message =
             "a secret option is stored only as a key; add an entry with `option` to `keys`";

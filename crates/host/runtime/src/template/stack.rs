@@ -55,7 +55,7 @@ pub struct Declared {
 }
 
 impl Declared {
-    /// Turns `descriptor` into that of a stack, and returns the engine's settings.
+    /// Turns `descriptor` into a stack's descriptor, and returns the engine's settings.
     pub fn complete(
         &self,
         root: &Node,
