@@ -8,50 +8,50 @@ use url::Url;
 use chain_runtime::PluginError;
 use chain_signature::{SignatureError, Signer};
 
-/// An error of an HTTP library.
+/// A type-erased error from an HTTP library.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Why a source cannot be used.
+/// An error while fetching or publishing a plugin.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum RegistryError {
-    /// What the user named is none of the known kinds of sources.
+    /// The user's argument is not a valid plugin source.
     #[error(
         "invalid plugin source `{given}`: {why}\nhint: {}",
         super::source::KINDS
     )]
     Source { given: String, why: String },
-    /// Plain HTTP to another machine.
+    /// The URL uses plain HTTP for a remote host.
     #[error(
         "{url}: plain HTTP is insecure and only allowed for localhost\nhint: use https, or pass --plain-http for a registry without TLS"
     )]
     PlainHttp { url: Url },
-    /// This machine cannot speak TLS.
+    /// TLS cannot be initialized.
     #[error("cannot initialize TLS: {0}")]
     Tls(String),
-    /// Nobody answers there, or not in terms of HTTP.
+    /// The connection failed, or the server does not speak HTTP.
     #[error("cannot reach {host}")]
     Unreachable {
-        /// Host and port.
+        /// The host and port.
         host: String,
         #[source]
         source: BoxError,
     },
-    /// The server took the request, and says nothing.
+    /// The server accepted the request but did not respond in time.
     #[error("timed out waiting for {host}\nhint: run the same command again")]
     Silent {
-        /// Host and port.
+        /// The host and port.
         host: String,
     },
-    /// The server refuses, or does not have it.
+    /// The server responded with an error status.
     #[error("{what}: {host} returned {status}{said}")]
     Status {
         what: String,
-        /// Host and port.
+        /// The host and port.
         host: String,
-        /// Its status, such as `404 Not Found`.
+        /// The HTTP status, such as `404 Not Found`.
         status: http::StatusCode,
-        /// `: ` and its own words, if it has some.
+        /// `: ` and the server's message, or empty.
         said: String,
     },
     /// The server still responds with 429 after the retries, or asks for a long delay.
@@ -60,7 +60,7 @@ pub enum RegistryError {
         retry_after.map_or("later".to_owned(), |delay| format!("in {} seconds", delay.as_secs()))
     )]
     RateLimited {
-        /// Host and port.
+        /// The host and port.
         host: String,
         /// `: ` and the server's message, or empty.
         message: String,
@@ -72,12 +72,12 @@ pub enum RegistryError {
     Denied {
         registry: String,
         repository: String,
-        /// `: ` and its own words, if it has some.
+        /// `: ` and the server's message, or empty.
         said: String,
-        /// How the user logs in.
+        /// How to log in.
         hint: String,
     },
-    /// There is nothing by that tag or digest.
+    /// The repository has no such tag or digest.
     #[error("`{reference}` not found in repository `{repository}` of {registry}")]
     Missing {
         registry: String,
@@ -85,74 +85,74 @@ pub enum RegistryError {
         /// The tag or digest.
         reference: String,
     },
-    /// It is larger than such a thing may be.
+    /// The download exceeds its size limit.
     #[error("{what} is larger than the limit of {} MiB", most >> 20)]
     TooLarge {
         what: String,
-        /// Most bytes.
+        /// The size limit in bytes.
         most: u64,
     },
-    /// The connection ended in the middle.
+    /// The connection closed during the download.
     #[error(
         "the download of {what} was interrupted after {got} bytes\nhint: run the same command again"
     )]
     BrokeOff {
         what: String,
-        /// How much came.
+        /// The number of bytes received.
         got: usize,
     },
-    /// The bytes are not those that were asked for.
+    /// The downloaded bytes do not match the expected digest.
     #[error("digest mismatch for {what}: expected {expected}, got {is}")]
     Digest {
         what: String,
         is: String,
-        /// The one that it should have.
+        /// The expected digest.
         expected: String,
     },
-    /// The answer makes no sense.
+    /// The content of a response or file is invalid.
     #[error("{what}: {why}")]
     Content { what: String, why: String },
-    /// The user's logins cannot be read.
+    /// The user's registry credentials cannot be read.
     #[error("cannot get credentials for {registry} from {what}: {why}")]
     Login {
-        /// The file or program.
+        /// The configuration file or credential helper.
         what: String,
         registry: String,
         why: String,
     },
-    /// An index of plugins.
+    /// An operation on a plugin index failed.
     #[error("{0}")]
     Index(String),
-    /// A folder or file of an index.
+    /// A folder or file of an index is inaccessible.
     #[error("cannot access {path}")]
     File {
         path: std::path::PathBuf,
         #[source]
         source: std::io::Error,
     },
-    /// A component that must be signed is not.
+    /// A component that must be signed has no signature.
     #[error(
         "{what} is not signed: found no {place}\nhint: it must be signed by {key}; to install it without a signature, \
          pass --unsigned to the `plugin install` command"
     )]
     Unsigned {
         what: String,
-        /// Where its signature should be.
+        /// Where the signature was expected.
         place: String,
-        /// Who should have signed it.
+        /// The required signer.
         key: Signer,
     },
-    /// A component is signed, and not by the key that is asked for.
+    /// A component has a signature, but no valid signature by the required signer.
     #[error("{what} is not signed by {key}")]
     Signature {
         what: String,
-        /// Who should have signed it.
+        /// The required signer.
         key: Signer,
-        /// What is wrong with its signature.
+        /// Why the signature was rejected.
         #[source]
         source: SignatureError,
     },
-    /// What was read is no plugin.
+    /// The fetched file is not a valid plugin.
     #[error(transparent)]
     Plugin(#[from] PluginError),
 }
@@ -168,7 +168,9 @@ pub(super) fn server_message(body: &[u8]) -> String {
         message: String,
     }
     let errors = serde_json::from_slice::<Errors>(body);
-    let first = errors.ok().and_then(|it| it.errors.into_iter().next());
+    let first = errors
+        .ok()
+        .and_then(|parsed| parsed.errors.into_iter().next());
     match first {
         Some(error) => said(&error.message),
         None if body.starts_with(b"<") => String::new(),

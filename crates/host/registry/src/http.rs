@@ -42,7 +42,7 @@ pub(super) const MAX_MESSAGE_BYTES: u64 = 64 << 10;
 /// The variables that name a proxy for HTTPS, by precedence. Plain HTTP never uses a proxy.
 const PROXY_VARIABLES: [&str; 4] = ["HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"];
 
-/// A client for all requests of a command.
+/// The HTTP client for all requests of a command.
 pub struct HttpClient {
     tls: ClientConfig,
     /// One connection pool for each proxy URL. The key `None` is for direct connections.
@@ -58,10 +58,7 @@ impl std::fmt::Debug for HttpClient {
 }
 
 impl HttpClient {
-    /// Creates a client. `plain_http` allows plain HTTP for remote hosts.
-    ///
-    /// # Errors
-    /// TLS cannot be initialized.
+    /// Creates a client. `plain_http` allows plain HTTP for remote hosts. Fails if TLS cannot be initialized.
     pub fn new(plain_http: bool) -> Result<Self, RegistryError> {
         Ok(Self {
             tls: tls_config()?,
@@ -90,9 +87,8 @@ impl HttpClient {
 
     /// Sends a GET request and follows redirects. The `Authorization` header is dropped when the origin changes.
     ///
-    /// # Errors
-    /// The URL is not allowed, the server is unreachable or keeps responding with 429, there are too many redirects, or a
-    /// redirect leads from HTTPS to plain HTTP.
+    /// Fails if the URL is not allowed, or if the server is unreachable or keeps responding with 429. Also fails on too many redirects,
+    /// and on a redirect from HTTPS to plain HTTP.
     pub async fn get(&self, url: &Url, headers: &HeaderMap) -> Result<Response, RegistryError> {
         let (mut url, mut headers) = (url.clone(), headers.clone());
         for _ in 0..=MAX_REDIRECTS {
@@ -305,8 +301,7 @@ fn retry_after(headers: &HeaderMap, now: Timestamp) -> Option<Duration> {
 
 /// Reads a response body. `what` names the body in error messages.
 ///
-/// # Errors
-/// The body is larger than `limit` bytes, or the download is interrupted.
+/// Fails if the body is larger than `limit` bytes, or if the download is interrupted.
 pub(super) async fn read(
     mut response: Response,
     what: &str,

@@ -35,8 +35,7 @@ struct Platform {
 impl ImageIndex {
     /// Returns the component layer of the only plugin in the index.
     ///
-    /// # Errors
-    /// The index has no plugin or several plugins, or one of its manifests is missing or does not match its digest.
+    /// Fails unless the index has exactly one plugin, or if a manifest is missing or does not match its digest.
     pub async fn plugin_layer(&self, session: &mut Session<'_>) -> Result<Blob, RegistryError> {
         let reference = session.reference;
         let invalid = |why: String| RegistryError::Content {

@@ -1,7 +1,7 @@
-//! Indexes of plugins: folders with one TOML file for each plugin, most of them clones of git repositories.
+//! Plugin indexes. An index is a folder with one TOML file per plugin, and usually a clone of a Git repository.
 //!
-//! An index says where each version of a plugin is and which digest it has. Its texts are somebody else's: they are printed, and
-//! never name a file. So a component that lies in the index itself has its digest as its name.
+//! An index lists the location and digest of each plugin version. Its content is untrusted, and is never used as a file path. A
+//! component that is stored in the index itself is therefore named by its digest.
 
 mod add_entry;
 
@@ -25,20 +25,20 @@ use chain_signature::MAX_SIGNATURE_BYTES;
 
 pub use add_entry::add_entry;
 
-/// Most bytes of one file of an index.
+/// The maximum size of an index entry, in bytes.
 const MAX_ENTRY: u64 = 1 << 20;
 
-/// What an index says about a plugin.
+/// A plugin's entry in an index.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct IndexEntry {
-    /// One line about it.
+    /// A one-line description of the plugin.
     pub summary: String,
-    /// The stack that it belongs to.
+    /// The stack that the plugin belongs to.
     pub stack: String,
-    /// The role that it fills.
+    /// The role that the plugin fills.
     pub role: String,
-    /// All versions, the newest last.
+    /// All versions, oldest first.
     pub versions: Vec<IndexVersion>,
 }
 
@@ -46,39 +46,39 @@ pub struct IndexEntry {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct IndexVersion {
-    /// Its name.
+    /// The version string.
     pub version: String,
-    /// `sha256:` and 64 hex digits of the component.
+    /// The component's digest: `sha256:` and 64 hex digits.
     pub digest: String,
-    /// Where it is to be had; without it, in the index itself.
+    /// Where to download the component. If empty, the component is stored in the index.
     pub source: String,
-    /// URL of its signature. Without it the signature lies beside the component.
+    /// The URL of the signature. If empty, the signature is stored next to the component.
     pub signature: String,
 }
 
 /// An index that the user has added.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PluginIndex {
-    /// What the user calls it.
+    /// The name that the user gave the index.
     pub name: String,
     path: PathBuf,
 }
 
-/// The indexes of a user.
+/// A user's plugin indexes.
 #[derive(Debug, Clone)]
 pub struct PluginIndexes {
     path: PathBuf,
 }
 
 impl PluginIndexes {
-    /// Those of this user. None for one without a home.
+    /// Returns the current user's indexes, or `None` if the user has no home directory.
     pub fn of_user() -> Option<Self> {
         own_folder::data_of_user(|name| std::env::var_os(name)).map(|data| Self {
             path: data.join("indexes"),
         })
     }
 
-    /// All indexes, by name.
+    /// Lists the indexes, sorted by name.
     pub fn all(&self) -> Vec<PluginIndex> {
         let folder = std::fs::read_dir(&self.path).into_iter().flatten();
         let names = folder.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
@@ -97,15 +97,12 @@ impl PluginIndexes {
         }
     }
 
-    /// The index of that name.
-    ///
-    /// # Errors
-    /// There is none.
+    /// Returns the index with this name. Fails if it does not exist.
     pub fn find(&self, name: &str) -> Result<PluginIndex, RegistryError> {
         let all = self.all();
-        let near = nearest(name, all.iter().map(|it| it.name.as_str()));
+        let near = nearest(name, all.iter().map(|index| index.name.as_str()));
         let mut all = all.into_iter();
-        all.find(|it| it.name == name).ok_or_else(|| {
+        all.find(|index| index.name == name).ok_or_else(|| {
             let hint = near.map_or_else(
                 || {
                     format!(
@@ -119,10 +116,8 @@ impl PluginIndexes {
         })
     }
 
-    /// Adds an index: a folder of this machine, which is read where it is, or a git repository, which is cloned.
-    ///
-    /// # Errors
-    /// The name is taken, or git cannot clone the repository.
+    /// Adds an index. A local folder is linked, and a Git repository is cloned. Fails if the name is invalid or taken, or if the clone
+    /// fails.
     pub fn add(&self, name: &str, place: &str) -> Result<PluginIndex, RegistryError> {
         if !is_name(name) {
             let why = "an index name may contain only lowercase letters, digits, `_` and `-`";
@@ -156,7 +151,7 @@ impl PluginIndexes {
         {
             return Err(RegistryError::PlainHttp { url });
         }
-        // A name that no index has, so that nobody sees half a clone.
+        // Clone to a name that is invalid for an index, so that other processes never see a partial clone.
         let half = self
             .path
             .join(format!(".{name}.{}.tmp", std::process::id()));
@@ -169,10 +164,7 @@ impl PluginIndexes {
         cloned.map(|()| index)
     }
 
-    /// Removes an index. A folder that is read where it is stays there.
-    ///
-    /// # Errors
-    /// There is none of that name, or it cannot be removed.
+    /// Removes an index. A linked local folder is left in place. Fails if the index does not exist.
     pub fn remove(&self, name: &str) -> Result<(), RegistryError> {
         let path = self.find(name)?.path;
         // This call removes a symbolic link without following it.
@@ -195,10 +187,7 @@ impl PluginIndexes {
         found
     }
 
-    /// The entry that a reference means, with its index.
-    ///
-    /// # Errors
-    /// No index has it, or several do.
+    /// Returns the entry that a reference names, together with its index. Fails unless exactly one index has the entry.
     pub fn entry(
         &self,
         reference: &IndexReference,
@@ -229,7 +218,7 @@ impl PluginIndexes {
     }
 }
 
-/// The error for a plugin that no index has.
+/// Returns the error for a plugin that is in no index.
 fn unknown(name: &str, indexes: &[PluginIndex]) -> RegistryError {
     let known: Vec<String> = indexes.iter().flat_map(PluginIndex::plugins).collect();
     let hint = match nearest(name, known.iter().map(String::as_str)) {
@@ -252,12 +241,12 @@ fn unknown(name: &str, indexes: &[PluginIndex]) -> RegistryError {
 }
 
 impl PluginIndex {
-    /// The name under which a key for all its plugins is kept.
+    /// Returns the publisher name under which the trusted key for this index is stored.
     pub fn publisher(&self) -> String {
         format!("index/{}", self.name)
     }
 
-    /// Where it comes from: a folder, or the URL of a repository.
+    /// Returns the index's origin: a folder or a repository URL.
     pub fn place(&self) -> String {
         if let Ok(folder) = std::fs::read_link(&self.path) {
             return folder.display().to_string();
@@ -267,10 +256,8 @@ impl PluginIndex {
         url.trim().to_owned()
     }
 
-    /// Reads the repository again; a folder is always as it is. Returns whether anything changed.
-    ///
-    /// # Errors
-    /// git cannot reach the repository.
+    /// Fetches the latest commit and returns whether anything changed. Does nothing for a linked folder. Fails if Git cannot reach the
+    /// repository.
     pub fn update(&self) -> Result<bool, RegistryError> {
         if self.path.is_symlink() {
             return Ok(false);
@@ -285,12 +272,12 @@ impl PluginIndex {
         Ok(before != run(&["rev-parse", "HEAD"])?)
     }
 
-    /// The words by which git works in this index.
+    /// Returns the arguments that make Git run in this index's folder.
     fn within(&self) -> [&OsStr; 2] {
         [OsStr::new("-C"), self.path.as_os_str()]
     }
 
-    /// The names of its plugins.
+    /// Lists the names of the index's plugins.
     pub fn plugins(&self) -> Vec<String> {
         let files = std::fs::read_dir(&self.path).into_iter().flatten();
         let files = files.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
@@ -300,10 +287,7 @@ impl PluginIndex {
         names
     }
 
-    /// What it says about a plugin; none if it does not have it.
-    ///
-    /// # Errors
-    /// The entry cannot be read.
+    /// Returns a plugin's entry, or `None` if the index does not list the plugin. Fails if the entry is unreadable or invalid.
     pub fn entry(&self, name: &str) -> Result<Option<IndexEntry>, RegistryError> {
         let file = format!("{name}.toml");
         let path = || self.path.join(&file);
@@ -319,7 +303,11 @@ impl PluginIndex {
         if entry.versions.is_empty() {
             return Err(refuse("the file has no `[[versions]]`"));
         }
-        if let Some(version) = entry.versions.iter().find(|it| !is_digest(&it.digest)) {
+        if let Some(version) = entry
+            .versions
+            .iter()
+            .find(|version| !is_digest(&version.digest))
+        {
             let why = format!(
                 "version `{}` has no valid `digest`: expected `sha256:` and 64 hex digits",
                 version.version
@@ -329,10 +317,7 @@ impl PluginIndex {
         Ok(Some(entry))
     }
 
-    /// A component that lies in the index, by its digest.
-    ///
-    /// # Errors
-    /// It is not there.
+    /// Reads a component that is stored in the index. Fails if it is missing or larger than `most` bytes.
     pub fn component(&self, digest: &str, most: u64) -> Result<Vec<u8>, RegistryError> {
         let file = component_file(digest);
         self.read(&file, most)?
@@ -342,16 +327,14 @@ impl PluginIndex {
             })
     }
 
-    /// The signature of a component that lies in the index; none if it has none. `ending` follows the name of the component.
-    ///
-    /// # Errors
-    /// It cannot be read.
+    /// Reads the signature of a component that is stored in the index, if it has one. `ending` is the suffix after the component's file
+    /// name.
     pub fn signature(&self, digest: &str, ending: &str) -> Result<Option<Vec<u8>>, RegistryError> {
         let file = format!("{}{ending}", component_file(digest));
         self.read(&file, MAX_SIGNATURE_BYTES)
     }
 
-    /// A file of the index. A link that leads out of it is not followed.
+    /// Reads a file of the index. Refuses symbolic links that point outside the index.
     fn read(&self, file: &str, most: u64) -> Result<Option<Vec<u8>>, RegistryError> {
         let path = || self.path.join(file);
         let refuse = |source| RegistryError::File {
@@ -377,24 +360,25 @@ impl PluginIndex {
     }
 }
 
-/// The name of a component's file in an index.
+/// Returns a component's file name in an index.
 fn component_file(digest: &str) -> String {
     let hex = digest.strip_prefix("sha256:").filter(|_| is_digest(digest));
     format!("{}.wasm", hex.unwrap_or_default())
 }
 
 impl IndexEntry {
-    /// The version that is wanted, or the newest.
-    ///
-    /// # Errors
-    /// There is none of that name.
+    /// Returns the `wanted` version, or by default the newest. Fails if that version is not listed.
     pub fn version(&self, wanted: Option<&str>) -> Result<&IndexVersion, RegistryError> {
         let found = match wanted {
-            Some(wanted) => self.versions.iter().find(|it| it.version == wanted),
+            Some(wanted) => self.versions.iter().find(|listed| listed.version == wanted),
             None => self.versions.last(),
         };
         found.ok_or_else(|| {
-            let known: Vec<&str> = self.versions.iter().map(|it| it.version.as_str()).collect();
+            let known: Vec<&str> = self
+                .versions
+                .iter()
+                .map(|listed| listed.version.as_str())
+                .collect();
             RegistryError::Index(format!(
                 "version `{}` not found\nhint: available versions: {}",
                 wanted.unwrap_or_default(),
@@ -404,10 +388,10 @@ impl IndexEntry {
     }
 }
 
-/// Runs git, and returns what it prints.
+/// Runs Git and returns its stdout.
 fn git(words: &[&OsStr]) -> Result<String, RegistryError> {
     let mut command = Command::new("git");
-    // A hook of git that runs this program would lead it into another repository.
+    // When this program runs in a Git hook, these variables would point Git to the wrong repository.
     for name in ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"] {
         command.env_remove(name);
     }

@@ -1,7 +1,6 @@
-//! Where plugins come from: files, web servers, OCI registries, and indexes that lead to these.
+//! Fetches plugins from files, web servers, OCI registries and plugin indexes.
 //!
-//! Nothing here is done unless the user asks for it by a command of `kubectl chain plugin`: no chain's record or file makes this
-//! program load anything.
+//! This code runs only for an explicit `kubectl chain plugin` command. A chain's records or chain file never trigger a download.
 
 mod challenge;
 mod docker_hub;
@@ -32,24 +31,23 @@ use chain_runtime::component::Plugin;
 use chain_runtime::limits::MAX_FILE_BYTES;
 use chain_signature::Signer;
 
-/// A plugin that was read from its source, and what is known about where it came from.
+/// A fetched plugin and its origin.
 #[derive(Debug)]
 pub struct FetchedPlugin {
-    /// The plugin, in memory.
+    /// The plugin, held in memory.
     pub plugin: Plugin,
-    /// A source that always means this build; "" when there is none that others can use.
+    /// A public source that always refers to this exact build. Empty if there is no such source.
     pub address: String,
-    /// Where its signature is.
+    /// The location of the plugin's signature.
     pub signature: SignaturePlace,
-    /// The index that named it, and who published it: what comes from there may have to be signed, by the key of the first that
-    /// has one.
+    /// The index that listed the plugin, and its publisher. The first of these that has a trusted key determines the required signer.
     pub publishers: Vec<String>,
-    /// Who has signed it. None until somebody has checked that, see [`signatures::verify`].
+    /// The verified signer. `None` until [`signatures::verify`] has succeeded.
     pub signed_by: Option<Signer>,
 }
 
 impl FetchedPlugin {
-    /// A plugin without a signature or publisher.
+    /// Creates a fetched plugin without a signature or publisher.
     pub fn new(plugin: Plugin, address: String) -> Self {
         Self {
             plugin,
@@ -65,10 +63,7 @@ impl FetchedPlugin {
     }
 }
 
-/// Reads a plugin from where the user says.
-///
-/// # Errors
-/// It cannot be had there, or is no plugin for this host.
+/// Fetches a plugin from a source. Fails if the download fails or the file is not a compatible plugin.
 pub async fn fetch(source: &Source, http: &HttpClient) -> Result<FetchedPlugin, RegistryError> {
     let mut fetched = match source {
         Source::File(path) => FetchedPlugin::new(Plugin::from_file(path)?, String::new())
@@ -111,7 +106,7 @@ async fn from_web(url: &Url, http: &HttpClient) -> Result<FetchedPlugin, Registr
         });
     }
     let component = read(response, url.as_str(), MAX_FILE_BYTES).await?;
-    // What stands behind `?` may be a key of this user.
+    // The query string may contain the user's credentials, so do not record such a URL.
     let address = if url.query().is_none() {
         url.to_string()
     } else {
@@ -121,7 +116,7 @@ async fn from_web(url: &Url, http: &HttpClient) -> Result<FetchedPlugin, Registr
     Ok(fetched.signed_at(SignaturePlace::BesideUrl(url.clone())))
 }
 
-/// A plugin of an index. Its digest must be the one that the index says.
+/// Fetches a plugin through an index, and verifies the digest that the index lists.
 async fn from_index(
     reference: &IndexReference,
     http: &HttpClient,
@@ -136,11 +131,11 @@ async fn from_index(
         let beside = SignaturePlace::Index(index.clone(), version.digest.clone());
         plugin(reference, component, String::new())?.signed_at(beside)
     } else {
-        // An index leads to servers, and to nothing of this machine.
+        // An index may point only to remote sources, never to local files.
         let source = Source::parse(&version.source)?;
         let mut fetched = match &source {
             Source::Web(url) => from_web(url, http).await?,
-            Source::Oci(artefact) => from_registry(artefact, http).await?,
+            Source::Oci(artifact) => from_registry(artifact, http).await?,
             Source::File(_) | Source::Index(_) => {
                 return Err(RegistryError::Content {
                     what: format!("index {}", index.name),
@@ -174,7 +169,7 @@ async fn from_index(
     Ok(fetched)
 }
 
-/// Whether a URL is of a web server. Whether it may be asked is decided when it is.
+/// Returns whether a URL uses HTTP or HTTPS. Whether plain HTTP is allowed is checked when the request is sent.
 fn is_web(url: &Url) -> bool {
     ["https", "http"].contains(&url.scheme())
 }

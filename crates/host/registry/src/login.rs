@@ -45,8 +45,7 @@ struct Config {
 
 /// Returns the credentials for a registry, or `None` if the user has not logged in.
 ///
-/// # Errors
-/// Docker's `config.json` is unreadable or invalid, or the credential helper fails.
+/// Fails if Docker's `config.json` is unreadable or invalid, or if the credential helper fails.
 pub fn find(registry: &str) -> Result<Option<Login>, RegistryError> {
     config_file().map_or(Ok(None), |path| find_in(&path, registry))
 }

@@ -1,7 +1,7 @@
-//! Plugins as artefacts of an OCI registry, in the layout of WebAssembly components that `wkg` and `oras` read and write: one
-//! layer with the component, and a configuration that names its interfaces.
+//! Pushes and pulls plugins as OCI artifacts, in the layout that `wkg` and `oras` use for WebAssembly components: one layer with the
+//! component, and a config that lists its interfaces.
 //!
-//! The same component always makes the same artefact, so that pushing it again changes nothing.
+//! The same component always produces the same artifact, so pushing is idempotent.
 
 use std::collections::BTreeMap;
 
@@ -18,20 +18,20 @@ use super::source::OciReference;
 use chain_runtime::component::{Interfaces, Plugin, digest_of};
 use chain_runtime::limits::MAX_FILE_BYTES;
 
-/// Type of the manifest.
+/// The media type of the manifest.
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 /// The `Accept` header for manifests. A registry responds with 404 if a tag has a type that the header does not list.
 const ACCEPTED_MANIFESTS: &str = "application/vnd.oci.image.manifest.v1+json, \
     application/vnd.oci.image.index.v1+json, \
     application/vnd.docker.distribution.manifest.v2+json, \
     application/vnd.docker.distribution.manifest.list.v2+json";
-/// Type of the configuration.
+/// The media type of the config.
 const CONFIG: &str = "application/vnd.wasm.config.v0+json";
-/// Type of the layer.
+/// The media type of the layer.
 const LAYER: &str = "application/wasm";
-/// The name that tools give the file of a layer.
+/// The annotation that holds a layer's file name.
 const TITLE: &str = "org.opencontainers.image.title";
-/// Most bytes of a manifest.
+/// The maximum size of a manifest, in bytes.
 const MAX_MANIFEST: u64 = 1 << 20;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -86,8 +86,7 @@ impl Blob {
 /// Downloads a component, and returns it with the reference pinned by digest. For an image index, this is the digest of the
 /// index, which is also what `cosign sign` signs.
 ///
-/// # Errors
-/// The artifact is missing, is not a plugin or does not match its digest, or the registry denies access.
+/// Fails if the artifact is missing, is not a plugin or does not match its digest, or if the registry denies access.
 pub async fn pull(
     http: &HttpClient,
     reference: &OciReference,
@@ -147,7 +146,7 @@ pub(super) async fn read_manifest_at(
     }
 }
 
-/// Reads a blob. Whether it has that digest is for the caller to check.
+/// Downloads a blob. The caller must verify its digest.
 pub(super) async fn read_blob(
     session: &mut Session<'_>,
     what: &str,
@@ -170,7 +169,7 @@ fn missing(reference: &OciReference) -> RegistryError {
     }
 }
 
-/// Refuses what has another digest than it should have.
+/// Fails if the digest `is` differs from `expected`.
 pub(super) fn check_digest(
     what: &str,
     is: &str,
@@ -186,7 +185,7 @@ pub(super) fn check_digest(
     }
 }
 
-/// The layer of a manifest that is the component.
+/// Returns the component layer of a manifest.
 pub(super) fn layer(manifest: &[u8]) -> Result<Blob, String> {
     let manifest: Manifest = serde_json::from_slice(manifest)
         .map_err(|fault| format!("not the manifest of a single plugin: {fault}"))?;
@@ -201,10 +200,7 @@ pub(super) fn layer(manifest: &[u8]) -> Result<Blob, String> {
     }
 }
 
-/// Writes a plugin into a registry, under the tag of the reference. Returns the reference by digest.
-///
-/// # Errors
-/// The registry does not take it.
+/// Pushes a plugin under the reference's tag, and returns a reference by digest.
 pub async fn push(
     http: &HttpClient,
     reference: &OciReference,
@@ -261,9 +257,11 @@ fn manifest(plugin: &Plugin, config: &[u8], component: &[u8]) -> Manifest {
         ("description", &about.summary),
         ("licenses", &about.license),
     ];
-    let annotations = annotations.into_iter().filter(|(_, it)| !it.is_empty());
     let annotations = annotations
-        .map(|(name, it)| (format!("org.opencontainers.image.{name}"), it.clone()))
+        .into_iter()
+        .filter(|(_, value)| !value.is_empty());
+    let annotations = annotations
+        .map(|(name, value)| (format!("org.opencontainers.image.{name}"), value.clone()))
         .collect();
     Manifest {
         schema_version: 2,
@@ -274,7 +272,7 @@ fn manifest(plugin: &Plugin, config: &[u8], component: &[u8]) -> Manifest {
     }
 }
 
-/// Writes a blob, unless the registry has it.
+/// Uploads a blob, unless the registry already has it.
 async fn upload(session: &mut Session<'_>, bytes: &[u8]) -> Result<(), RegistryError> {
     let (digest, none) = (digest_of(bytes), HeaderMap::new());
     let known = session.url(&format!("blobs/{digest}"))?;
@@ -292,7 +290,7 @@ async fn upload(session: &mut Session<'_>, bytes: &[u8]) -> Result<(), RegistryE
         return Err(session.refusal("blob upload", response).await);
     }
     let place = response.headers().get(LOCATION);
-    let place = place.and_then(|it| it.to_str().ok());
+    let place = place.and_then(|location| location.to_str().ok());
     let place = place.ok_or_else(|| RegistryError::Content {
         what: session.reference.registry.clone(),
         why: "the registry returned no upload location".to_owned(),
@@ -318,7 +316,7 @@ mod tests {
     use chain_runtime::builtin::Code;
 
     #[test]
-    fn an_artefact_has_the_layout_of_components() {
+    fn an_artifact_has_the_layout_of_components() {
         let about = r#"{"name": "stone", "version": "1.0", "stack": "brook", "role": "bed"}"#;
         let digest = digest_of(b"stone");
         let plugin = Plugin::built_in(about, &digest, Code::Ready(&[])).unwrap();
@@ -343,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn other_artefacts_are_told_from_plugins() {
+    fn other_artifacts_are_told_from_plugins() {
         let blob = |kind: &str| json!({"mediaType": kind, "digest": "sha256:0", "size": 1});
         let said = |layers: Value| {
             let manifest = json!({"schemaVersion": 2, "config": blob("x"), "layers": layers});

@@ -10,21 +10,18 @@ pub const OCI: &str = "oci://";
 /// `oci://REGISTRY/REPOSITORY:TAG@DIGEST`. Either the tag or the digest may be omitted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OciReference {
-    /// Host, and port if it has one.
+    /// The registry's host and optional port.
     pub registry: String,
-    /// Path of the repository.
+    /// The repository path.
     pub repository: String,
-    /// Tag.
+    /// The tag, if the reference has one.
     pub tag: Option<String>,
-    /// Digest of the manifest.
+    /// The manifest digest, if the reference has one.
     pub digest: Option<String>,
 }
 
 impl OciReference {
-    /// Parses `oci://REGISTRY/REPOSITORY:TAG@DIGEST`.
-    ///
-    /// # Errors
-    /// Returns the reason if a part is missing or contains invalid characters.
+    /// Parses `oci://REGISTRY/REPOSITORY:TAG@DIGEST`. Fails with the reason if a part is missing or contains invalid characters.
     pub fn parse_parts(text: &str) -> Result<Self, &'static str> {
         let rest = text.strip_prefix(OCI).unwrap_or(text);
         let (registry, rest) = rest.split_once('/').ok_or("the repository is missing")?;
@@ -36,7 +33,8 @@ impl OciReference {
             Some((repository, tag)) => (repository, Some(tag)),
             None => (rest, None),
         };
-        let is_host = |it: char| it.is_ascii_alphanumeric() || "-.:[]".contains(it);
+        let is_host =
+            |character: char| character.is_ascii_alphanumeric() || "-.:[]".contains(character);
         if registry.is_empty() || !registry.chars().all(is_host) {
             return Err("the registry is not a valid host name");
         }
@@ -85,20 +83,24 @@ impl fmt::Display for OciReference {
 /// Returns whether `text` is `sha256:` and 64 hex digits.
 pub fn is_digest(text: &str) -> bool {
     let digits = text.strip_prefix("sha256:");
-    let is_hex = |it: u8| it.is_ascii_digit() || (b'a'..=b'f').contains(&it);
-    digits.is_some_and(|it| it.len() == 64 && it.bytes().all(is_hex))
+    let is_hex = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
+    digits.is_some_and(|digits| digits.len() == 64 && digits.bytes().all(is_hex))
 }
 
 fn is_path_component(text: &str) -> bool {
-    let is_letter = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
+    let is_letter = |character: char| character.is_ascii_lowercase() || character.is_ascii_digit();
     text.starts_with(is_letter)
         && text.ends_with(is_letter)
-        && text.chars().all(|it| is_letter(it) || "._-".contains(it))
+        && text
+            .chars()
+            .all(|character| is_letter(character) || "._-".contains(character))
 }
 
 fn is_tag(text: &str) -> bool {
-    let is_word = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    let is_word = |character: char| character.is_ascii_alphanumeric() || character == '_';
     text.len() <= 128
         && text.starts_with(is_word)
-        && text.chars().all(|it| is_word(it) || ".-".contains(it))
+        && text
+            .chars()
+            .all(|character| is_word(character) || ".-".contains(character))
 }

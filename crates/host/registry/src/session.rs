@@ -24,7 +24,7 @@ pub struct Session<'c> {
     http: &'c HttpClient,
     /// The artifact to read or write.
     pub reference: &'c OciReference,
-    /// `https://REGISTRY/v2/REPOSITORY/`
+    /// The repository's base URL: `https://REGISTRY/v2/REPOSITORY/`.
     base: Url,
     /// The token scope to request if the challenge names none.
     scope: String,
@@ -34,10 +34,7 @@ pub struct Session<'c> {
 }
 
 impl<'c> Session<'c> {
-    /// Creates a session. `actions` is `pull` or `pull,push`.
-    ///
-    /// # Errors
-    /// The registry's name is not a valid host.
+    /// Creates a session. `actions` is `pull` or `pull,push`. Fails if the registry's name is not a valid host.
     pub async fn open(
         http: &'c HttpClient,
         reference: &'c OciReference,
@@ -66,9 +63,6 @@ impl<'c> Session<'c> {
     }
 
     /// Sends a GET request for a URL, or for a path below the repository, such as `manifests/1.0`.
-    ///
-    /// # Errors
-    /// The registry is unreachable or denies access.
     pub async fn get(
         &mut self,
         path: &str,
@@ -79,9 +73,6 @@ impl<'c> Session<'c> {
     }
 
     /// Resolves a path or URL relative to the repository.
-    ///
-    /// # Errors
-    /// The result is not a valid URL.
     pub fn url(&self, path: &str) -> Result<Url, RegistryError> {
         self.base
             .join(path)
@@ -93,8 +84,7 @@ impl<'c> Session<'c> {
 
     /// Sends a request, and repeats it with credentials if the registry responds with a challenge.
     ///
-    /// # Errors
-    /// The registry is unreachable or denies access.
+    /// Fails if the registry is unreachable or denies access.
     pub async fn request(
         &mut self,
         method: Method,
@@ -144,7 +134,7 @@ impl<'c> Session<'c> {
     /// Returns the `Authorization` header for the challenges in `headers`.
     async fn authenticate(&mut self, headers: &HeaderMap) -> Result<HeaderValue, RegistryError> {
         let challenges = headers.get_all(WWW_AUTHENTICATE).iter();
-        let challenges = challenges.filter_map(|it| Challenge::parse(it.to_str().ok()?));
+        let challenges = challenges.filter_map(|header| Challenge::parse(header.to_str().ok()?));
         let challenges: Vec<Challenge> = challenges.collect();
         let login = match login::find(&self.reference.registry) {
             Ok(login) => login,
@@ -153,7 +143,11 @@ impl<'c> Session<'c> {
                 None
             }
         };
-        let of_scheme = |scheme: &str| challenges.iter().find(|it| it.scheme == scheme);
+        let of_scheme = |scheme: &str| {
+            challenges
+                .iter()
+                .find(|challenge| challenge.scheme == scheme)
+        };
         let authorization = if let Some(challenge) = of_scheme("bearer") {
             format!("Bearer {}", self.token(challenge, login.as_ref()).await?)
         } else if let (Some(_), Some(Login::Password { user, password })) =

@@ -1,6 +1,7 @@
-//! Signatures of components, from beside the components: a file with a longer name, or what cosign puts into a registry.
+//! Fetches and verifies the signature of a component. A signature is either a file with an added suffix, or a cosign artifact in a
+//! registry.
 //!
-//! Nothing is read unless a signer is asked for, and then only the kind of signature that belongs to him.
+//! Signatures are fetched only if a signer is required, and only in that signer's format.
 
 mod artefact;
 pub(crate) mod link;
@@ -21,26 +22,26 @@ use super::source::OciReference;
 use chain_signature::sigstore::TrustedRoot;
 use chain_signature::{MAX_SIGNATURE_BYTES, SignatureError, Signer};
 
-/// Where the signature of a component is.
+/// The location of a component's signature.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum SignaturePlace {
-    /// Nowhere: the component came without a place.
+    /// The component has no location where a signature could be.
     #[default]
     Nowhere,
-    /// Beside a file of this machine.
+    /// Next to this local file.
     File(PathBuf),
-    /// Beside a file of a web server.
+    /// Next to the file at this URL.
     BesideUrl(Url),
-    /// At an address of its own, which an index names.
+    /// At this URL, which an index lists.
     Url(Url),
-    /// In a registry, by the digest of the artefact.
+    /// In a registry, attached to the artifact with this digest.
     Registry(OciReference),
-    /// In an index, beside the component with a digest.
+    /// In an index, next to the component with this digest.
     Index(PluginIndex, String),
 }
 
 impl SignaturePlace {
-    /// Where exactly it is for a signer, for messages.
+    /// Describes the exact location of `signer`'s signature, for messages.
     fn named(&self, signer: &Signer) -> String {
         let names = |name: &dyn Fn(&str) -> String| {
             let names: Vec<String> = signer.suffixes().iter().copied().map(name).collect();
@@ -52,7 +53,7 @@ impl SignaturePlace {
             Self::File(path) => file(&path.display()),
             Self::BesideUrl(url) => names(&|suffix| beside(url, suffix).to_string()),
             Self::Url(url) => url.to_string(),
-            Self::Registry(artefact) => format!("cosign signature for {artefact}"),
+            Self::Registry(artifact) => format!("cosign signature for {artifact}"),
             Self::Index(index, digest) => {
                 let component = file(&format!("{}.wasm", digest.trim_start_matches("sha256:")));
                 format!("{component} in index {}", index.name)
@@ -61,10 +62,8 @@ impl SignaturePlace {
     }
 }
 
-/// Checks that a plugin is signed by somebody. `root` is what [`Signer::trusted_root`] gives for him.
-///
-/// # Errors
-/// It has no signature, or another; or the signature cannot be had.
+/// Verifies that `signer` has signed a plugin. `root` is the result of [`Signer::trusted_root`]. Fails if the signature is missing,
+/// invalid or cannot be fetched.
 pub async fn verify(
     fetched: &FetchedPlugin,
     signer: &Signer,
@@ -73,13 +72,13 @@ pub async fn verify(
 ) -> Result<(), RegistryError> {
     let what = || format!("plugin {}", fetched.plugin.name());
     let checked = match (&fetched.signature, signer) {
-        // A registry has no place for other signatures.
+        // Registries do not store minisign signatures.
         (SignaturePlace::Registry(_), Signer::Minisign(_)) => Ok(None),
         (SignaturePlace::Registry(place), _) => artefact::verify(place, signer, root, http).await,
         (place, _) => {
             let component = fetched.plugin.component()?.unwrap_or_default();
             let signature = text(place, signer, http).await;
-            signature.map(|found| found.map(|it| signer.verify(&component, &it, root)))
+            signature.map(|found| found.map(|contents| signer.verify(&component, &contents, root)))
         }
     };
     let checked = match checked {
@@ -131,7 +130,7 @@ async fn text(
 fn from_file(path: PathBuf) -> Result<Option<Vec<u8>>, RegistryError> {
     let (mut bytes, most) = (Vec::new(), MAX_SIGNATURE_BYTES);
     let file = std::fs::File::open(&path);
-    match file.and_then(|it| it.take(most + 1).read_to_end(&mut bytes)) {
+    match file.and_then(|opened| opened.take(most + 1).read_to_end(&mut bytes)) {
         Ok(_) if bytes.len() as u64 > most => {
             let what = path.display().to_string();
             Err(RegistryError::TooLarge { what, most })
@@ -159,7 +158,7 @@ async fn from_web(url: &Url, http: &HttpClient) -> Result<Option<Vec<u8>>, Regis
     }
 }
 
-/// The URL of a file whose name is longer. What stands behind `?` stays there.
+/// Appends `ending` to the path of a URL, keeping the query string.
 fn beside(url: &Url, ending: &str) -> Url {
     let mut url = url.clone();
     let path = format!("{}{ending}", url.path());

@@ -1,4 +1,4 @@
-//! What `plugin install` takes: a file, a URL, an artefact of an OCI registry, or a name of an index.
+//! Parses the sources that `plugin install` accepts: a file, a URL, an OCI artifact or a plugin name in an index.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -10,38 +10,35 @@ use super::reference::OCI;
 pub use super::reference::{OciReference, is_digest};
 use chain_runtime::is_file_name;
 
-/// The kinds of sources, for hints.
+/// The hint that lists the kinds of sources.
 pub const KINDS: &str = "specify a .wasm file, https://…, oci://REGISTRY/REPOSITORY:TAG, or the name of a plugin in an index";
 
-/// Where a plugin is to be had.
+/// Where to get a plugin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
-    /// A file of this machine.
+    /// A local file.
     File(PathBuf),
-    /// A file of a web server.
+    /// A file on a web server.
     Web(Url),
-    /// An artefact of an OCI registry.
+    /// An artifact in an OCI registry.
     Oci(OciReference),
-    /// An entry of an index.
+    /// An entry in an index.
     Index(IndexReference),
 }
 
-/// `[INDEX/]NAME[@VERSION]`.
+/// A reference to an index entry, written as `[INDEX/]NAME[@VERSION]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IndexReference {
-    /// The index; any when absent.
+    /// The index's name, or `None` to search all indexes.
     pub index: Option<String>,
-    /// The plugin.
+    /// The plugin's name.
     pub name: String,
-    /// Its version; the newest when absent.
+    /// The version, or `None` for the newest.
     pub version: Option<String>,
 }
 
 impl Source {
-    /// Reads what the user typed, or what a record says.
-    ///
-    /// # Errors
-    /// It is no source.
+    /// Parses a source from the command line or from a stored record.
     pub fn parse(text: &str) -> Result<Self, RegistryError> {
         let refuse = |why: &str| RegistryError::Source {
             given: text.to_owned(),
@@ -70,14 +67,14 @@ impl Source {
             .ok_or_else(|| refuse("not a file, a URL or a plugin name"))
     }
 
-    /// Whose plugins are there: the server with the first folder, such as `oci://registry.example/team`. None for files, and for
-    /// entries of an index, which lead elsewhere.
+    /// Returns the source's publisher: the server and the first path segment, such as `oci://registry.example/team`. Returns `None` for
+    /// files, and for index entries, which point to other sources.
     pub fn publisher(&self) -> Option<String> {
         let (server, path) = match self {
             Self::Web(url) => (url.origin().ascii_serialization(), url.path()),
-            Self::Oci(artefact) => (
-                format!("{OCI}{}", artefact.registry),
-                artefact.repository.as_str(),
+            Self::Oci(artifact) => (
+                format!("{OCI}{}", artifact.registry),
+                artifact.repository.as_str(),
             ),
             Self::File(_) | Self::Index(_) => return None,
         };
@@ -89,10 +86,7 @@ impl Source {
 }
 
 impl OciReference {
-    /// Parses `oci://REGISTRY/REPOSITORY:TAG@DIGEST`.
-    ///
-    /// # Errors
-    /// A part is missing or contains invalid characters.
+    /// Parses `oci://REGISTRY/REPOSITORY:TAG@DIGEST`. Fails if a part is missing or contains invalid characters.
     pub fn parse(text: &str) -> Result<Self, RegistryError> {
         Self::parse_parts(text).map_err(|why| RegistryError::Source {
             given: text.to_owned(),
@@ -135,12 +129,14 @@ impl fmt::Display for IndexReference {
     }
 }
 
-/// Whether a text can be the name of a plugin or an index: it is also the name of a file.
+/// Returns whether `text` is a valid plugin or index name. These names are also used as file names.
 pub fn is_name(text: &str) -> bool {
-    let is_letter = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
+    let is_letter = |character: char| character.is_ascii_lowercase() || character.is_ascii_digit();
     text.len() <= 63
         && text.starts_with(is_letter)
-        && text.chars().all(|it| is_letter(it) || "_-".contains(it))
+        && text
+            .chars()
+            .all(|character| is_letter(character) || "_-".contains(character))
 }
 
 #[cfg(test)]

@@ -22,8 +22,7 @@ struct Page {
 /// Returns the reference with the highest version tag. A reference with a digest, or with a tag that is not a version, is
 /// returned unchanged.
 ///
-/// # Errors
-/// The list of tags cannot be read to its end.
+/// Fails if the list of tags cannot be read to its end.
 pub async fn newest(
     http: &HttpClient,
     reference: &OciReference,
@@ -68,7 +67,8 @@ pub async fn newest(
     Err(invalid(format!("the list has more than {MAX_PAGES} pages")))
 }
 
-/// Whether `tag` is a later release. Prereleases are not, and a plain number beside dotted versions is a date or a commit.
+/// Returns whether `tag` is a later release than `current`. Ignores prereleases. Also ignores a plain number if `current` has dots,
+/// because it is probably a date or a commit.
 fn is_update(current: &str, tag: &str) -> bool {
     !tag.contains(['-', '+'])
         && tag.contains('.') == current.contains('.')

@@ -22,8 +22,7 @@ const HEADER: &str = "[[versions]]";
 /// Writes the entry of a plugin, and returns the files that changed. A plugin from a local file is copied into the index,
 /// with its signatures. `signature` is the URL of a signature that is not beside the plugin.
 ///
-/// # Errors
-/// The entry has another build with the same version or belongs to another plugin, or a file cannot be written.
+/// Fails if the entry has another build with the same version, or belongs to another plugin.
 pub fn add_entry(
     folder: &Path,
     fetched: &FetchedPlugin,
@@ -76,7 +75,11 @@ pub fn add_entry(
             "{file} describes a plugin with another stack or role\nhint: give the new plugin another name"
         ));
     }
-    match entry.versions.iter().find(|it| it.version == *version) {
+    match entry
+        .versions
+        .iter()
+        .find(|listed| listed.version == *version)
+    {
         Some(listed) if listed.digest == plugin.digest => {}
         Some(listed) => {
             return refuse(format!(
@@ -119,10 +122,10 @@ fn lines(keys: &[(&str, &str)]) -> String {
 /// Inserts a version before the first higher version, because the last version is the default.
 fn with_version(text: &str, entry: &IndexEntry, version: &str, table: &str) -> String {
     let mut listed = entry.versions.iter();
-    let higher =
-        listed.position(|it| Direction::between(&it.version, version) == Direction::Downgrade);
+    let higher = listed
+        .position(|other| Direction::between(&other.version, version) == Direction::Downgrade);
     let is_line_start =
-        |at: &usize| *at == 0 || text.get(..*at).is_some_and(|it| it.ends_with('\n'));
+        |at: &usize| *at == 0 || text.get(..*at).is_some_and(|before| before.ends_with('\n'));
     let mut headers = text
         .match_indices(HEADER)
         .map(|(at, _)| at)
@@ -165,7 +168,11 @@ mod tests {
         let text = std::fs::read_to_string(&file).unwrap();
         assert!(text.starts_with("# Ask the platform team.\n"), "{text}");
         let entry: IndexEntry = toml::from_str(&text).unwrap();
-        let versions: Vec<&str> = entry.versions.iter().map(|it| &*it.version).collect();
+        let versions: Vec<&str> = entry
+            .versions
+            .iter()
+            .map(|listed| &*listed.version)
+            .collect();
         assert_eq!(versions, ["1.1.0", "1.2.0", "1.10.0"]);
         assert_eq!(entry.summary, "a \"b\"\nc");
         assert_eq!(

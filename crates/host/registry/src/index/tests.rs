@@ -1,4 +1,4 @@
-//! Tests of indexes: folders and git repositories, and what is wrong in them.
+//! Tests for indexes in folders and Git repositories, including invalid content.
 
 use super::*;
 
@@ -7,7 +7,7 @@ const DIGEST: &str = "sha256:2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e730
 fn entry(versions: &[&str]) -> String {
     let versions = versions
         .iter()
-        .map(|it| format!("[[versions]]\nversion = \"{it}\"\ndigest = \"{DIGEST}\"\n"));
+        .map(|version| format!("[[versions]]\nversion = \"{version}\"\ndigest = \"{DIGEST}\"\n"));
     format!("summary = \"A stone\"\n{}", versions.collect::<String>())
 }
 
@@ -78,7 +78,7 @@ fn an_entry_that_is_wrong_or_too_large_is_told_by_its_file() {
         let fault = told(text);
         assert!(fault.contains(why), "{fault}");
     }
-    // Nobody's files are read through an index.
+    // An index cannot be used to read files outside its folder.
     std::fs::write(base.path().join("secret"), "x").unwrap();
     let inner = base.path().join("inner");
     std::fs::create_dir(&inner).unwrap();

@@ -26,34 +26,34 @@ const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, applic
 /// The result of verification, or `None` if the artifact has no signatures.
 type Checked = Option<Result<(), SignatureError>>;
 
-/// Looks for a signature of an artefact by `signer`.
+/// Verifies an artifact's signature by `signer`. Returns `None` if the artifact has no signature.
 pub(super) async fn verify(
-    artefact: &OciReference,
+    artifact: &OciReference,
     signer: &Signer,
     root: &TrustedRoot,
     http: &HttpClient,
 ) -> Result<Checked, RegistryError> {
-    let tagged = under_tag(artefact, signer, root, http).await?;
+    let tagged = under_tag(artifact, signer, root, http).await?;
     if matches!(tagged, Some(Ok(()))) {
         return Ok(tagged);
     }
-    Ok(referring(artefact, signer, root, http).await?.or(tagged))
+    Ok(referring(artifact, signer, root, http).await?.or(tagged))
 }
 
-/// Looks through the signatures under the tag for one that is right.
+/// Searches the signatures under the `.sig` tag for a valid signature.
 async fn under_tag(
-    artefact: &OciReference,
+    artifact: &OciReference,
     signer: &Signer,
     root: &TrustedRoot,
     http: &HttpClient,
 ) -> Result<Checked, RegistryError> {
-    let artefact_digest = artefact.digest.clone().unwrap_or_default();
+    let artifact_digest = artifact.digest.clone().unwrap_or_default();
     let place = OciReference {
-        tag: Some(signature_tag(&artefact_digest)),
+        tag: Some(signature_tag(&artifact_digest)),
         digest: None,
-        ..artefact.clone()
+        ..artifact.clone()
     };
-    let what = format!("the signature of {artefact}");
+    let what = format!("the signature of {artifact}");
     let mut session = Session::open(http, &place, "pull").await?;
     let Some(manifest) = read_manifest(&mut session, &what).await? else {
         return Ok(None);
@@ -71,9 +71,9 @@ async fn under_tag(
                 .map_err(SignatureError::from),
             key => key.verify(&text, &signature.signature, root),
         };
-        // A signature of another artefact, which somebody copied here, is right and proves nothing.
+        // A valid signature may have been copied from another artifact, so also check the signed digest.
         let is_signed = is_signed.and_then(|()| {
-            let is_meant = signed_digest(&text).is_some_and(|it| it == artefact_digest);
+            let is_meant = signed_digest(&text).is_some_and(|digest| digest == artifact_digest);
             is_meant.then_some(()).ok_or(SignatureError::Changed)
         });
         if is_signed.is_ok() {
@@ -84,16 +84,16 @@ async fn under_tag(
     Ok(checked)
 }
 
-/// Looks through the bundles that refer to the artefact for one that is right.
+/// Searches the bundles among the artifact's referrers for a valid bundle.
 async fn referring(
-    artefact: &OciReference,
+    artifact: &OciReference,
     signer: &Signer,
     root: &TrustedRoot,
     http: &HttpClient,
 ) -> Result<Checked, RegistryError> {
-    let what = format!("the signature of {artefact}");
-    let mut session = Session::open(http, artefact, "pull").await?;
-    let digest = artefact.digest.clone().unwrap_or_default();
+    let what = format!("the signature of {artifact}");
+    let mut session = Session::open(http, artifact, "pull").await?;
+    let digest = artifact.digest.clone().unwrap_or_default();
     let referrers = referrers::bundles(&mut session, &what, &digest, MAX_SIGNATURES).await?;
     if referrers.is_empty() {
         return Ok(None);
@@ -116,7 +116,7 @@ async fn referring(
     Ok(checked)
 }
 
-/// A manifest with this digest.
+/// Downloads a manifest and verifies its digest.
 async fn manifest(
     session: &mut Session<'_>,
     what: &str,
@@ -134,7 +134,7 @@ async fn manifest(
     Ok(bytes)
 }
 
-/// A blob with this digest.
+/// Downloads a blob and verifies its digest.
 async fn blob(
     session: &mut Session<'_>,
     what: &str,
@@ -145,7 +145,7 @@ async fn blob(
     Ok(bytes)
 }
 
-/// The digest of the bundle that a manifest has as its layer. None if it has something else.
+/// Returns the digest of the Sigstore bundle in a manifest, or `None` if the manifest holds something else.
 fn bundle_of(manifest: &[u8]) -> Option<String> {
     #[derive(Deserialize)]
     struct Manifest {

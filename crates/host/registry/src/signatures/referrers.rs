@@ -33,8 +33,7 @@ struct Referrer {
 
 /// Returns the manifest digests of up to `limit` referrers that can be bundles.
 ///
-/// # Errors
-/// The list cannot be read to its end. A partial list could make a signed artifact look unsigned.
+/// Fails if the list cannot be read to its end, because a partial list could make a signed artifact look unsigned.
 pub(super) async fn bundles(
     session: &mut Session<'_>,
     what: &str,
