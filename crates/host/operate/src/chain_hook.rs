@@ -1,4 +1,4 @@
-//! Calls hooks that are about the chain as a whole and answer with a table: who votes, and what the nodes say.
+//! Calls the chain-wide hooks that return a table, such as the list of voters or the nodes' observed state.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -11,21 +11,21 @@ use crate::service::ResolvedService;
 use chain_runtime::contract::Diagnostic;
 use chain_runtime::{PluginError, Runtime};
 
-/// What one plugin answered.
+/// One plugin's answer to a hook.
 #[derive(Debug)]
 pub struct HookAnswer<T> {
-    /// Name of the plugin.
+    /// The plugin's name.
     pub plugin: String,
-    /// The table of its report.
+    /// The table in the plugin's report.
     pub table: T,
-    /// Its remarks.
+    /// The plugin's diagnostics.
     pub notes: Vec<Diagnostic>,
 }
 
 /// Returns a new seed for one call of a hook. Plugins derive request IDs from the seed, and nodes reject duplicate IDs.
 ///
 /// # Panics
-/// The operating system provides no random bytes.
+/// Panics if the operating system provides no random bytes.
 #[expect(clippy::expect_used, reason = "every HashMap has the same requirement")]
 pub fn random_seed() -> [u8; 32] {
     let mut seed = [0; 32];
@@ -33,10 +33,8 @@ pub fn random_seed() -> [u8; 32] {
     seed
 }
 
-/// Calls `hook` of all plugins that have it, one after the other. They get no secret.
-///
-/// # Errors
-/// A plugin failed, or its table has another form.
+/// Calls `hook` in each plugin that implements it, sequentially and without secrets. Fails if a plugin fails or returns an invalid
+/// table.
 pub async fn call<T: DeserializeOwned, A: StepExecutor>(
     hook: &str,
     args: &Value,
@@ -49,9 +47,6 @@ pub async fn call<T: DeserializeOwned, A: StepExecutor>(
 }
 
 /// Like [`call`], with the secrets of each operation in the order of [`hooks`].
-///
-/// # Errors
-/// A plugin failed, or its table has another form.
 pub async fn call_with_secrets<T: DeserializeOwned, A: StepExecutor>(
     hook: &str,
     args: &Value,
@@ -65,7 +60,7 @@ pub async fn call_with_secrets<T: DeserializeOwned, A: StepExecutor>(
     for (service, operation) in hooks(services, hook) {
         let (kind, secrets) = (about(operation), secrets.next().unwrap_or_default());
         let mut subjects = scope.topology.subjects.iter();
-        let Some(subject) = subjects.find(|it| it.kind == kind) else {
+        let Some(subject) = subjects.find(|subject| subject.kind == kind) else {
             continue;
         };
         let start = OperationCall {

@@ -1,4 +1,4 @@
-//! What services inherit from their stack, and what a chain loses with a plugin that provides too little.
+//! Determines what services inherit from their stack, and which features a chain loses if a plugin does not provide them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -87,7 +87,8 @@ pub fn is_overridden<'a>(
         .any(|own| !own.hook.is_empty() && own.hook == operation.hook)
 }
 
-/// Returns whether users can run an operation. A default leaves its name to any other plugin, but its hook still runs.
+/// Returns whether users can run an operation by name. A default operation is hidden if another plugin overrides it or uses the same
+/// name. After a name clash, its hook still runs.
 pub fn is_listed(
     owner: &ResolvedService,
     operation: &Operation,
@@ -134,8 +135,13 @@ pub fn lost_features(
         .unwrap_or_default();
     features.retain(|feature| !feature.requires.iter().any(is_met));
     if service.plugin.base().is_some() {
-        // A plugin declares all that its base declares, so only another value of a fact loses a feature.
-        features.retain(|feature| feature.requires.iter().any(|it| it.contains('=')));
+        // A derived plugin inherits all declarations of its base, so it can lose a feature only by changing the value of a fact.
+        features.retain(|feature| {
+            feature
+                .requires
+                .iter()
+                .any(|requirement| requirement.contains('='))
+        });
     }
     features
 }

@@ -1,4 +1,4 @@
-//! Where the pods of a chain serve metrics, and what they mean: the hook `metrics` of plugins. No node is asked.
+//! Calls the `metrics` hook, which describes the metrics that a chain's pods serve. No node is contacted.
 
 use chain_plugin_sdk::metrics::Answer;
 use serde_json::json;
@@ -10,13 +10,10 @@ use crate::service::ResolvedService;
 use chain_runtime::Runtime;
 use chain_runtime::contract::Diagnostic;
 
-/// The remarks of plugins, each with the plugin's name.
+/// Plugin diagnostics, each with the plugin's name.
 pub type Notes = Vec<(String, Diagnostic)>;
 
-/// Calls all `metrics` hooks. Empty when the chain has none.
-///
-/// # Errors
-/// A plugin failed, or its answer is none.
+/// Calls all `metrics` hooks and merges their answers. Fails if a plugin fails or returns an invalid answer.
 pub async fn metrics(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,

@@ -1,5 +1,5 @@
-//! What the nodes of a chain say about their blocks and about each other: the hook `observe` of plugins. The host knows neither a
-//! protocol nor a consensus; it merges what the plugins found out.
+//! Calls the `observe` hook, which asks a chain's nodes about their blocks and peers. The host knows no protocol or consensus, and only
+//! merges the plugins' answers.
 
 use chain_plugin_sdk::observe::{Answer, Arguments};
 use chain_plugin_sdk::transactions;
@@ -10,15 +10,12 @@ use super::operate::{OBSERVE, OperateError, OperationScope, StepExecutor, hooks,
 use crate::service::ResolvedService;
 use chain_runtime::Runtime;
 
-/// Whether a plugin can ask subjects of this kind.
+/// Returns whether any plugin can observe subjects of this kind.
 pub fn is_observed(services: &[ResolvedService], kind: &str) -> bool {
     hooks(services, OBSERVE).any(|(_, operation)| serves(operation, kind))
 }
 
-/// Calls all `observe` hooks. Empty when the chain has none.
-///
-/// # Errors
-/// A plugin failed, or its answer is none.
+/// Calls all `observe` hooks and merges their answers. Fails if a plugin fails or returns an invalid answer.
 pub async fn observe<A: StepExecutor>(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,
@@ -35,9 +32,6 @@ pub async fn observe<A: StepExecutor>(
 }
 
 /// Like [`observe`], but also returns the transactions after the cursors in `asked`.
-///
-/// # Errors
-/// A plugin failed, or its answer is invalid.
 pub async fn observe_with_transactions<A: StepExecutor>(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,

@@ -1,8 +1,7 @@
-//! Runs operations of plugins. In each turn the plugin returns steps, the host carries them out, and passes the outcomes to the
-//! next turn.
+//! Runs plugin operations. In each turn, the plugin returns steps. The host executes them and passes the outcomes to the next turn.
 //!
-//! Steps run in parallel. Exec, logs and http reach the plugin's own containers and ports (and ports that are
-//! open to clients); what a step may not do comes back as the outcome `forbidden`, and the plugin goes on from there.
+//! Steps run in parallel. `exec`, `logs` and `http` steps can reach the plugin's own containers and ports, and ports that are open to
+//! clients. A disallowed step gets the outcome `forbidden`, and the operation continues.
 
 mod access;
 mod addon_steps;
@@ -39,28 +38,28 @@ use chain_runtime::{Runtime, Sandbox};
 
 pub use error::OperateError;
 
-/// Most turns of one operation, so that an endless one fails. Asking hundreds of nodes once a second for as long as an operation
-/// may wait takes some ten thousand.
+/// The maximum number of turns per operation, which stops endless loops. Polling hundreds of nodes once per second for the longest
+/// allowed wait takes tens of thousands of turns.
 pub const MOST_TURNS: usize = 100_000;
-/// The hook that is called between two restarts in a disruption group; the next one waits until it succeeds.
+/// The hook for the health check between restarts in a disruption group. The next restart waits until it succeeds.
 pub const GATE: &str = "gate";
 /// The hook that updates the ledger before subjects change, or refuses the change.
 pub const BEFORE_APPLY: &str = "before-apply";
-/// The hook that tells whether changed options can hold for a chain that runs.
+/// The hook that checks whether an option change is allowed on a running chain.
 pub const BEFORE_CHANGE: &str = "before-change";
 /// The hook that sets options whose values depend on the running chain.
 pub const CHOOSE_OPTIONS: &str = "choose-options";
-/// The hook that tells whether a node should be restarted after the others of its group.
+/// The hook that decides whether a node should restart after the other nodes of its group.
 pub const BEFORE_RESTART: &str = "before-restart";
 /// The hook that is called before a chain is reported as ready.
 pub const READY: &str = "ready";
 /// The hook that `status` calls.
 pub const STATUS: &str = "status";
-/// The hook that tells who votes, and how many of them must run.
+/// The hook that lists the voters and how many of them must run.
 pub const QUORUM: &str = "quorum";
-/// The hook that tells where metrics are served, and what they mean.
+/// The hook that describes the metrics and where they are served.
 pub const METRICS: &str = "metrics";
-/// The hook that tells heights, leaders and connections, to people who look.
+/// The hook that reports block heights, leaders and connections, for monitoring.
 pub const OBSERVE: &str = "observe";
 /// The hook that checks whether the network as a whole can commit transactions.
 pub const HEALTH: &str = "health";
@@ -76,7 +75,7 @@ pub const TEST: &str = "test";
 pub const ROTATE: &str = chain_plugin_sdk::rotate::HOOK;
 /// The hook for a node that is added to a running chain. It does not wait for any pod to be ready.
 pub const AFTER_START: &str = "after-start";
-/// The hooks: when the host calls an operation by itself. [`AFTER_START`] is one too, but the length of this array is released.
+/// The hooks, which are operations that the host calls by itself. [`AFTER_START`] is omitted because this array's length is public API.
 pub const HOOKS: [&str; 19] = [
     "before-add",
     "after-ready",
@@ -98,10 +97,10 @@ pub const HOOKS: [&str; 19] = [
     STATUS,
     TEST,
 ];
-/// Longest time that one step may take.
+/// The maximum duration of one step.
 pub const LONGEST_STEP: Duration = Duration::from_hours(1);
 
-/// Carries out the steps of operations. One implementation talks to a cluster; tests simulate nodes.
+/// Executes the steps of operations. The real implementation talks to a cluster, and tests simulate nodes.
 pub trait StepExecutor {
     /// Runs a program in a container of the subject's pod.
     fn exec(
@@ -142,7 +141,7 @@ pub trait StepExecutor {
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, Failure>>;
 
-    /// Remembers this plugin's state about the subject, durably.
+    /// Persists this plugin's state for the subject.
     fn remember(
         &self,
         on: &Subject,
@@ -150,10 +149,10 @@ pub trait StepExecutor {
         state: Value,
     ) -> impl Future<Output = Result<Response, Failure>>;
 
-    /// Merges a patch into the user's spec and runs the whole pipeline for what changed.
+    /// Merges a patch into the user's spec and applies the resulting changes.
     fn amend(&self, patch: Value) -> impl Future<Output = Result<Response, Failure>>;
 
-    /// Makes items of a subject again, and runs the whole pipeline for what changed.
+    /// Regenerates items of a subject and applies the resulting changes.
     fn renew(
         &self,
         on: &Subject,
@@ -178,48 +177,48 @@ pub trait StepExecutor {
     /// Receives the warnings that the plugin logged, including the reads that the host refused, when the operation has ended.
     fn warned(&self, _warnings: Vec<String>) {}
 
-    /// Now, in milliseconds since 1970.
+    /// Returns the current time, in milliseconds since the Unix epoch.
     fn now_ms(&self) -> u64;
 
-    /// Tells the user what a step does.
+    /// Shows a step's description to the user.
     fn says(&self, on: &Subject, text: &str);
 }
 
-/// What an operation is started with.
+/// The input for starting an operation.
 pub struct OperationCall<'a> {
-    /// The service whose plugin it is.
+    /// The service whose plugin implements the operation.
     pub service: &'a ResolvedService,
-    /// All services, for their ports.
+    /// All services of the chain, for looking up their ports.
     pub services: &'a [ResolvedService],
-    /// The operation, as the descriptor has it.
+    /// The operation's declaration in the descriptor.
     pub operation: &'a Operation,
-    /// The subject that it is about.
+    /// The ID of the subject to operate on.
     pub subject: &'a str,
-    /// Arguments as JSON.
+    /// The arguments as JSON.
     pub args: Value,
-    /// Files that the user named.
+    /// The files that the user passed.
     pub files: Vec<chain_runtime::contract::Blob>,
-    /// 32 fresh bytes.
+    /// A fresh random seed.
     pub seed: [u8; 32],
-    /// The secrets that it may use.
+    /// The secrets that the operation may use.
     pub secrets: Secrets,
 }
 
-/// What is known of the chain while an operation runs.
+/// The chain data that is available to an operation.
 pub struct OperationScope<'a> {
-    /// The topology.
+    /// The chain's topology.
     pub topology: &'a Topology,
-    /// Facts and results of the current revision.
+    /// The public data of the current revision.
     pub public: &'a PublicData,
-    /// The head, for remembered state.
+    /// The chain's state, which holds the stored state of operations.
     pub head: Option<&'a Head>,
     /// Permissions that the user granted, by plugin.
     pub granted: &'a BTreeMap<String, BTreeSet<String>>,
-    /// Secrets that a plugin may take from another, see [`Consents`].
+    /// The secrets that plugins may read from other roles. See [`Consents`].
     pub consents: &'a Consents,
 }
 
-/// Runs an operation to its end.
+/// Runs an operation to completion.
 pub async fn run_operation<A: StepExecutor>(
     start: OperationCall<'_>,
     scope: &OperationScope<'_>,
@@ -288,7 +287,7 @@ async fn run_in_sandbox<A: StepExecutor>(
                     });
                 };
                 outcomes = vec![first];
-                // Pass on all other steps that have ended by now, too.
+                // Also collect all other steps that have already finished.
                 while let Some(Some(more)) = under_way.next().now_or_never() {
                     outcomes.push(more);
                 }
@@ -304,7 +303,7 @@ async fn run_in_sandbox<A: StepExecutor>(
                 diagnostics,
             }),
         };
-        // Let steps that are under way end before the operation does.
+        // Wait for the running steps before ending the operation.
         while let Some((number, outcome)) = under_way.next().await {
             log.finish(number, &outcome, &mut run);
         }
@@ -317,7 +316,7 @@ async fn run_in_sandbox<A: StepExecutor>(
     })
 }
 
-/// What the plugin may read while its operation runs: the records, and the secrets that it may use.
+/// Builds the view that the plugin reads during an operation: the chain's records and the permitted secrets.
 fn operation_view(
     service: &ResolvedService,
     operation: &Operation,
@@ -331,7 +330,7 @@ fn operation_view(
     ));
     restore_public_data(&run_state, scope.public);
     for (subject, services) in &scope.public.facts {
-        // They were checked against each other when they were given.
+        // The facts were already checked for conflicts when they were produced.
         let _ = restore_facts(&run_state, subject, services);
     }
     let view = ServiceView::new(run_state, service, Phase::Operate, scope.consents);
@@ -351,7 +350,7 @@ pub fn unknown_act(kind: &str) -> Failure {
     failure("unsupported", format!("this host knows no act `{kind}`"))
 }
 
-/// An answer without a body.
+/// Returns an empty successful response.
 pub fn done() -> Response {
     Response {
         code: 0,
@@ -360,7 +359,7 @@ pub fn done() -> Response {
     }
 }
 
-/// The operations for `hook`, each with its service.
+/// Returns the operations that implement `hook`, each with its service.
 pub fn hooks<'a>(
     services: &'a [ResolvedService],
     hook: &'a str,
@@ -371,12 +370,14 @@ pub fn hooks<'a>(
             .descriptor
             .operations
             .iter()
-            .filter(move |it| it.hook == hook && !is_overridden(service, it, services))
-            .map(move |it| (service, it))
+            .filter(move |operation| {
+                operation.hook == hook && !is_overridden(service, operation, services)
+            })
+            .map(move |operation| (service, operation))
     })
 }
 
-/// The kind of subject that an operation is about.
+/// Returns the subject kind that an operation targets.
 pub fn about(operation: &Operation) -> &str {
     if operation.kind.is_empty() {
         "chain"
@@ -385,12 +386,12 @@ pub fn about(operation: &Operation) -> &str {
     }
 }
 
-/// Whether a hook is due for subjects of `kind`: it is about them, or covers them.
+/// Returns whether a hook applies to subjects of `kind`, because it targets or covers that kind.
 pub fn serves(operation: &Operation, kind: &str) -> bool {
-    about(operation) == kind || operation.covers.iter().any(|it| it == kind)
+    about(operation) == kind || operation.covers.iter().any(|covered| covered == kind)
 }
 
-/// The response for a program that ended, with its exit code, stdout and stderr.
+/// Builds the response for a finished program from its exit code, stdout and stderr.
 pub fn streams(code: i32, stdout: Vec<u8>, stderr: &[u8]) -> Response {
     Response {
         code,

@@ -1,4 +1,4 @@
-//! What stands in for the steps of operations where nobody is asked: while a chain is rendered, and where there is no cluster.
+//! A step executor for calls that must not contact the chain: during rendering, or without a cluster.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use chain_model::tls::TlsSettings;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Response};
 
-/// Refuses all steps.
+/// A step executor that refuses all steps.
 pub struct Refusing {
-    /// Why, for the message.
+    /// The reason given in the failure message.
     pub why: &'static str,
-    /// The time that operations are told.
+    /// The current time as reported to operations.
     pub now_ms: u64,
 }
 
-/// For a chain that does not run, or is not asked.
+/// The executor for a chain that is not running or should not be contacted.
 pub const NOT_ASKED: Refusing = Refusing {
     why: "requests to the chain are not available in this call",
     now_ms: 0,

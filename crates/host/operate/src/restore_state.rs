@@ -1,5 +1,5 @@
-//! Fills the state of a run from the records of a chain: facts, public items and configured files of its revision, the state
-//! that operations stored, and the vaults that an interrupted run left.
+//! Restores the state of a run from a chain's records: the revision's facts, public items and configured files, the stored state of
+//! operations, and the vaults that an interrupted run left.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -12,7 +12,7 @@ use super::run_state::{FactConflict, Item, RunState};
 use crate::service::split_key;
 use chain_model::state::{Head, ItemAddress, PublicData};
 
-/// The state that operations stored, as [`RunState::new`] takes it: (subject, service key) -> JSON.
+/// Returns the stored state of operations for [`RunState::new`], keyed by subject and service key.
 pub fn operation_states(head: Option<&Head>) -> HashMap<(String, String), Value> {
     let mut state = HashMap::new();
     for (id, record) in head.iter().flat_map(|head| &head.subjects) {
@@ -23,10 +23,7 @@ pub fn operation_states(head: Option<&Head>) -> HashMap<(String, String), Value>
     state
 }
 
-/// Adds the facts about a subject, by `role` or `role/instance`.
-///
-/// # Errors
-/// They contradict facts that are there already.
+/// Adds the facts about a subject. `services` is keyed by `role` or `role/instance`. Fails if they contradict existing facts.
 pub fn restore_facts(
     run_state: &RunState,
     subject: &str,

@@ -1,6 +1,6 @@
-//! What plugins have made so far in a run: facts, kept items and configured files, and which plugin may read which.
+//! Holds what plugins have produced so far in a run (facts, kept items and configured files), and controls which plugin may read what.
 //!
-//! Every read of a guest goes through [`ServiceView`]: the one place where visibility is enforced.
+//! All guest reads go through [`ServiceView`], so visibility is enforced in one place.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -13,7 +13,7 @@ use chain_model::state::ItemAddress;
 use chain_runtime::GuestView;
 use chain_runtime::contract::{Ref, Subject, host};
 
-/// The address that a plugin's reference means.
+/// Converts a plugin's reference to an item address.
 pub fn address_of(from: &Ref) -> ItemAddress {
     ItemAddress::new(&from.subject, &from.role, &from.instance, &from.name)
 }
@@ -21,9 +21,9 @@ pub fn address_of(from: &Ref) -> ItemAddress {
 /// A kept item as the pipeline holds it.
 #[derive(Clone)]
 pub struct Item {
-    /// The bytes; absent for a secret that lies in a vault and was not read.
+    /// The item's content. `None` for a stored secret that has not been read.
     pub bytes: Option<Vec<u8>>,
-    /// Whether it is a secret.
+    /// Whether the item is secret.
     pub secret: bool,
 }
 
@@ -33,16 +33,16 @@ impl std::fmt::Debug for Item {
     }
 }
 
-/// Reads a secret item from its vault, when a guest that may see it asks for it.
+/// Reads a secret item from its vault when a permitted guest requests it.
 pub trait SecretReader: Send + Sync {
-    /// The bytes, or why they cannot be had.
+    /// Returns the item's bytes, or the reason why they are unavailable.
     fn read(&self, place: &ItemAddress) -> Result<Option<Vec<u8>>, String>;
 }
 
 /// The facts of each instance of a role about one subject.
 type Instances = BTreeMap<String, Facts>;
 
-/// Facts, also as the JSON text that plugins get: it is made once, since each node reads the facts of all its peers.
+/// Facts together with their JSON text. The text is cached because each node reads the facts of all its peers.
 #[derive(Default)]
 struct Facts {
     values: Map<String, Value>,
@@ -61,7 +61,7 @@ pub struct RunState {
     logged: Mutex<Vec<String>>,
 }
 
-/// A plugin gave another value for a fact that it had given before.
+/// A plugin changed the value of a fact that it had already produced.
 #[derive(Debug, thiserror::Error)]
 #[error("fact `{key}` of {role}/{instance} about {subject} changed from {old} to {new}")]
 pub struct FactConflict {
@@ -78,7 +78,7 @@ fn lock<T>(result: Result<T, PoisonError<T>>) -> T {
 }
 
 impl RunState {
-    /// Starts with these subjects, and with the state that operations stored: (subject, service key) -> JSON.
+    /// Creates the state for a run. `state` holds the stored state of operations, keyed by subject and service key.
     pub fn new(
         subjects: &[Subject],
         state: HashMap<(String, String), Value>,
@@ -87,11 +87,11 @@ impl RunState {
         Self {
             parents: subjects
                 .iter()
-                .map(|it| (it.id.clone(), it.parent.clone()))
+                .map(|subject| (subject.id.clone(), subject.parent.clone()))
                 .collect(),
             kinds: subjects
                 .iter()
-                .map(|it| (it.id.clone(), it.kind.clone()))
+                .map(|subject| (subject.id.clone(), subject.kind.clone()))
                 .collect(),
             facts: RwLock::default(),
             items: RwLock::default(),
@@ -102,7 +102,7 @@ impl RunState {
         }
     }
 
-    /// Adds facts; those of a later phase join those of an earlier one, and may not contradict them.
+    /// Adds facts to the facts from earlier phases. Fails if a fact would change its value.
     pub fn add_facts(
         &self,
         subject: &str,
@@ -145,7 +145,7 @@ impl RunState {
         lock(self.items.write()).insert(place, item);
     }
 
-    /// Whether an item exists.
+    /// Returns whether an item exists.
     pub fn has_item(&self, place: &ItemAddress) -> bool {
         lock(self.items.read()).contains_key(place)
     }
@@ -164,7 +164,7 @@ impl RunState {
         lock(self.configured.write()).insert(place, bytes);
     }
 
-    /// All facts, by subject and `role` or `role/instance`.
+    /// Returns all facts, by subject and then by `role` or `role/instance`.
     pub fn all_facts(&self) -> BTreeMap<String, BTreeMap<String, Value>> {
         let mut out: BTreeMap<String, BTreeMap<String, Value>> = BTreeMap::new();
         for (subject, roles) in lock(self.facts.read()).iter() {
@@ -189,17 +189,17 @@ impl RunState {
         }
     }
 
-    /// All kept items; none are left. For when the run is over.
+    /// Removes and returns all kept items. Call this when the run is over.
     pub fn take_items(&self) -> HashMap<ItemAddress, Item> {
         std::mem::take(&mut *lock(self.items.write()))
     }
 
-    /// All configured files; none are left. For when the run is over.
+    /// Removes and returns all configured files. Call this when the run is over.
     pub fn take_configured(&self) -> HashMap<ItemAddress, Vec<u8>> {
         std::mem::take(&mut *lock(self.configured.write()))
     }
 
-    /// Warnings that guests logged, once each.
+    /// Returns the warnings that guests logged, without duplicates.
     pub fn warnings(&self) -> Vec<String> {
         let logged: BTreeSet<String> = lock(self.logged.lock()).iter().cloned().collect();
         logged.into_iter().collect()
@@ -218,7 +218,7 @@ impl RunState {
     }
 }
 
-/// What one service may see in one phase, about the subject of the call at hand.
+/// The data that one service may read in one phase, relative to the subject of the current call.
 pub struct ServiceView {
     run_state: Arc<RunState>,
     role: String,
@@ -235,7 +235,7 @@ pub struct ServiceView {
 }
 
 impl ServiceView {
-    /// The same view, for an operation that may use the secrets of every subject of the chain.
+    /// Sets whether the view may read the secrets of every subject in the chain.
     #[must_use]
     pub fn for_whole_chain(self, whole_chain: bool) -> Self {
         Self {
@@ -244,7 +244,8 @@ impl ServiceView {
         }
     }
 
-    /// The view of `service` in `phase`. `consents` are (maker, taker, item) on which both descriptors and the user agree.
+    /// Creates the view of `service` in `phase`. `consents` holds the (owner role, reader role, item) triples that both descriptors and
+    /// the user allow.
     pub fn new(
         run_state: Arc<RunState>,
         service: &ResolvedService,
@@ -379,7 +380,7 @@ impl GuestView for ServiceView {
         }
         match (item.bytes, &self.run_state.secrets) {
             (Some(bytes), _) => Ok(Some(bytes)),
-            // The subject's own secrets are not read again just to derive facts.
+            // Do not load the subject's own secrets just to derive facts.
             (None, _)
                 if self.phase == Phase::Provision && *lock(self.current.lock()) == from.subject =>
             {
@@ -409,14 +410,14 @@ impl GuestView for ServiceView {
     }
 }
 
-/// Whether a name in a descriptor is that of the item, or of a folder (with `/` at its end) that contains it.
+/// Returns whether a name in a descriptor matches an item, either exactly or as a folder prefix that ends with `/`.
 pub fn covers(named: &str, item: &str) -> bool {
     named == item || (named.ends_with('/') && item.starts_with(named))
 }
 
-/// The declaration of a kept item in a descriptor: by its own name, or by a folder that contains it.
+/// Returns the declaration that covers a kept item of a subject kind, by exact name or by folder.
 pub fn kept_spec<'a>(specs: &'a [KeptSpec], name: &str, kind: &str) -> Option<&'a KeptSpec> {
     specs
         .iter()
-        .find(|spec| covers(&spec.name, name) && spec.kinds.iter().any(|it| it == kind))
+        .find(|spec| covers(&spec.name, name) && spec.kinds.iter().any(|listed| listed == kind))
 }

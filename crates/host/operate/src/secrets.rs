@@ -1,8 +1,9 @@
-//! Reads the secrets that an operation may use from the vaults, before it starts.
+//! Loads the secrets that an operation may use, before the operation starts.
 //!
-//! An operation's own secrets are those of its role that stand in its `secrets`; others' are those that its plugin takes
-//! in the phase `operate`, by everybody's consent. They are of the subject of the operation, of its ancestors and of its
-//! descendants, unless the operation says that it works for the whole chain. An operation that names none reads no vault.
+//! An operation may use the secrets of its own role that it lists under `secrets`. Another role's secret also requires an entry in
+//! `takes` for the `operate` phase, and the consent of that role and the user. Only the secrets of the operation's subject, its
+//! ancestors and its descendants are loaded, unless the operation declares the whole chain. An operation without `secrets` reads no
+//! vault.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,22 +15,22 @@ use crate::service::{ResolvedService, split_key};
 use chain_model::state::{Head, ItemAddress, PublicData, Store, StoreError, Vault};
 use chain_runtime::contract::Subject;
 
-/// (maker role, taker role, item) on which both descriptors and the user agree.
+/// The (owner role, reader role, item) triples that both descriptors and the user allow.
 pub type Consents = BTreeSet<(String, String, String)>;
 
 /// The value of `secretsOf` for an operation that uses the secrets of every subject of the chain.
 pub const WHOLE_CHAIN: &str = "chain";
 
-/// The operation that is going to use secrets.
+/// The operation for which secrets are loaded.
 #[derive(Clone, Copy)]
 pub struct SecretsUser<'a> {
-    /// The service whose operation it is.
+    /// The service that implements the operation.
     pub service: &'a ResolvedService,
-    /// The operation, as the descriptor has it.
+    /// The operation's declaration in the descriptor.
     pub operation: &'a Operation,
-    /// The subject that it is about.
+    /// The ID of the operation's subject.
     pub subject: &'a str,
-    /// Secrets that a plugin may take from another.
+    /// The secrets that plugins may read from other roles.
     pub consents: &'a Consents,
 }
 
@@ -38,13 +39,14 @@ impl SecretsUser<'_> {
     pub fn may_read(&self, role: &str, instance: &str, name: &str) -> bool {
         let (service, declared) = (self.service, &self.operation.secrets);
         if role == service.role && instance == service.instance {
-            return declared.iter().any(|it| covers(it, name));
+            return declared.iter().any(|pattern| covers(pattern, name));
         }
         let mut takes = service.plugin.descriptor.takes.iter();
         let consent = (role.to_owned(), service.role.clone(), name.to_owned());
-        declared.iter().any(|it| it == name)
-            && takes
-                .any(|it| it.role == role && it.item == name && it.phases.contains(&Phase::Operate))
+        declared.iter().any(|listed| listed == name)
+            && takes.any(|take| {
+                take.role == role && take.item == name && take.phases.contains(&Phase::Operate)
+            })
             && self.consents.contains(&consent)
     }
 }
@@ -96,10 +98,8 @@ impl Secrets {
         }
     }
 
-    /// Reads what an operation may use.
-    ///
-    /// # Errors
-    /// A vault is missing, may not be read, or is not the one that the head lists.
+    /// Loads the secrets that an operation may use. Fails if a vault is missing or unreadable, or differs from the record in the
+    /// chain's state.
     pub async fn of_operation<S: Store>(
         store: &S,
         head: &Head,
@@ -118,7 +118,7 @@ impl Secrets {
         {
             head.subjects.keys().map(String::as_str).collect()
         } else if operation.secrets_of == WHOLE_CHAIN {
-            subjects.iter().map(|it| it.id.as_str()).collect()
+            subjects.iter().map(|member| member.id.as_str()).collect()
         } else {
             related_subjects(subjects, subject)
         };
@@ -140,7 +140,7 @@ impl Secrets {
             for listed in record
                 .vaults
                 .iter()
-                .filter(|it| vaults.contains(it.name.as_str()))
+                .filter(|vault| vaults.contains(vault.name.as_str()))
             {
                 match store.read_vault(record.location(), id, listed).await {
                     // The user may have deleted the namespace of a removed subject.
@@ -165,23 +165,23 @@ impl SecretReader for Secrets {
     }
 }
 
-/// A subject, its ancestors and its descendants.
+/// Returns the IDs of a subject, its ancestors and its descendants.
 fn related_subjects<'a>(subjects: &'a [Subject], subject: &str) -> Vec<&'a str> {
     let parents: BTreeMap<&str, Option<&str>> = subjects
         .iter()
-        .map(|it| (it.id.as_str(), it.parent.as_deref()))
+        .map(|member| (member.id.as_str(), member.parent.as_deref()))
         .collect();
     let line = |id: &'a str| {
         std::iter::successors(Some(id), |id| parents.get(id).copied().flatten()).take(16)
     };
     let own: BTreeSet<&str> = subjects
         .iter()
-        .find(|it| it.id == subject)
-        .map(|it| line(&it.id).collect())
+        .find(|member| member.id == subject)
+        .map(|member| line(&member.id).collect())
         .unwrap_or_default();
     subjects
         .iter()
-        .map(|it| it.id.as_str())
+        .map(|member| member.id.as_str())
         .filter(|id| own.contains(id) || line(id).any(|above| above == subject))
         .collect()
 }

@@ -11,17 +11,17 @@ use serde_json::{Map, Value};
 /// A role with its plugin, options and images.
 #[derive(Debug, Clone)]
 pub struct ResolvedService {
-    /// Role; `stack` for the stack plugin itself.
+    /// The role, or `stack` for the stack plugin.
     pub role: String,
-    /// Instance: the role's name when it is the only one.
+    /// The instance name. Equals the role's name if the role has one instance.
     pub instance: String,
-    /// The plugin.
+    /// The plugin that fills the role.
     pub plugin: SharedPlugin,
-    /// Its options.
+    /// The plugin's options.
     pub options: Options,
-    /// Image references by the names in its descriptor.
+    /// The image references, by their names in the descriptor.
     pub images: Vec<(String, String)>,
-    /// Kubernetes `resources` of its main container; null for the descriptor's.
+    /// The Kubernetes `resources` of the main container. Null selects the descriptor's defaults.
     pub resources: Value,
     /// Whether the entry is in `spec.addons`. A stack may also name one of its roles `addon`.
     pub is_addon: bool,
@@ -33,13 +33,13 @@ impl ResolvedService {
         self.is_addon
     }
 
-    /// `role`, or `role/instance` when the instance has a name of its own.
+    /// Returns the service's key: `role`, or `role/instance` for a named instance.
     pub fn key(&self) -> String {
         service_key(&self.role, &self.instance)
     }
 }
 
-/// `role`, or `role/instance` when the instance has a name of its own.
+/// Returns a service key: `role`, or `role/instance` for a named instance.
 pub fn service_key(role: &str, instance: &str) -> String {
     if role == instance {
         role.to_owned()
@@ -48,7 +48,7 @@ pub fn service_key(role: &str, instance: &str) -> String {
     }
 }
 
-/// Role and instance of a key that [`service_key`] made.
+/// Splits a key from [`service_key`] into role and instance.
 pub fn split_key(key: &str) -> (&str, &str) {
     key.split_once('/').unwrap_or((key, key))
 }
@@ -65,7 +65,7 @@ pub fn service_spec(service: &ResolvedService) -> ServiceSpec {
     }
 }
 
-/// Text that is never shown.
+/// A secret string. `Debug` redacts the value.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(pub String);
 
@@ -75,14 +75,14 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Options that fit their schema.
+/// A plugin's options, validated against its schema.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Options {
-    /// What may be shown and stored; defaults filled in.
+    /// The options that may be shown and stored, with defaults filled in.
     pub public: Map<String, Value>,
     /// Large files without the keys that `x-chain-bulk` lists, by property.
     pub abridged: Map<String, Value>,
-    /// What must not be shown or stored, by property.
+    /// The options that must not be shown or stored, by property.
     pub secret: BTreeMap<String, Secret>,
     /// The names of the options that the user set.
     pub given: BTreeSet<String>,

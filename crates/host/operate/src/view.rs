@@ -26,7 +26,7 @@ pub fn kind_for<'a>(service: &ResolvedService, subject: &'a Subject) -> Option<&
     };
     let lists = |kind: &str| {
         let mut listed = service.plugin.descriptor.on.values().flatten();
-        listed.any(|it| it == kind)
+        listed.any(|name| name == kind)
     };
     let is_node = service.is_addon() && subject.workload.is_some() && lists(NODE) && !lists(kind);
     Some(if is_node { NODE } else { kind })
@@ -42,7 +42,12 @@ pub fn topology_for<'a>(
     all: &'a Topology,
     connect: Option<&Value>,
 ) -> Cow<'a, Topology> {
-    if !service.is_addon() && !all.subjects.iter().any(|it| addon_of(it).is_some()) {
+    if !service.is_addon()
+        && !all
+            .subjects
+            .iter()
+            .any(|subject| addon_of(subject).is_some())
+    {
         return Cow::Borrowed(all);
     }
     let mut seen = all.clone();

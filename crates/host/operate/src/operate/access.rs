@@ -12,23 +12,23 @@ use chain_runtime::GuestView as _;
 use chain_runtime::contract::Ref;
 use chain_runtime::contract::operate::Failure;
 
-/// Which containers and ports the steps of an operation may use.
+/// The containers and ports that the steps of an operation may use.
 pub(super) struct AllowedTargets {
     pub containers: BTreeSet<String>,
     pub ports: BTreeMap<String, u16>,
 }
 
 impl AllowedTargets {
-    /// A container is reached if it is the plugin's main one and nobody else's, or if the user granted `exec:<container>`;
-    /// a port if the plugin alone declares its number, if it is open to clients, or if its own plugin names the role among its
-    /// operators.
+    /// Computes the allowed targets. A container is allowed if it is the main container of this plugin alone, or if the user granted
+    /// `exec:<container>`. A port is allowed if only this plugin declares its number, if it is open to clients, or if it lists this
+    /// plugin's role among its operators.
     pub(super) fn new(
         service: &ResolvedService,
         services: &[ResolvedService],
         operation: &Operation,
         granted: &BTreeSet<String>,
     ) -> Self {
-        // The ports and containers of an add-on must not hide those of the stack, or of another add-on.
+        // An add-on's ports and containers must not shadow the ports and containers of the stack or of another add-on.
         let visible = || {
             let all = services.iter();
             all.filter(|other| !other.is_addon() || other.key() == service.key())
@@ -60,8 +60,8 @@ impl AllowedTargets {
     }
 }
 
-/// The TLS settings of a request. The plugin only refers to the client's key: it goes from the vault to the connection, and no
-/// plugin sees it.
+/// Resolves the TLS settings of a request. The plugin passes only a reference to the client key, and the host loads the key, so the
+/// plugin never sees it.
 pub(super) fn settings(
     tls: &chain_runtime::contract::operate::Tls,
     view: &ServiceView,

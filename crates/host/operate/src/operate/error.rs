@@ -1,4 +1,4 @@
-//! Why an operation fails.
+//! Errors from plugin operations.
 
 use super::MOST_TURNS;
 use chain_model::state::StoreError;
@@ -9,33 +9,33 @@ use chain_runtime::contract::Diagnostic;
 /// Why an operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum OperateError {
-    /// The plugin.
+    /// The plugin could not be loaded or called.
     #[error(transparent)]
     Plugin(#[from] PluginError),
-    /// A secret that it may use cannot be read.
+    /// A secret that the operation may use cannot be read.
     #[error(transparent)]
     Secrets(#[from] StoreError),
-    /// The plugin gave up.
+    /// The plugin reported a failure.
     #[error("operation {operation} of {plugin} failed: {}", lines(diagnostics))]
     Failed {
-        /// The operation.
+        /// The operation's name.
         operation: String,
-        /// The plugin.
+        /// The plugin's name.
         plugin: String,
-        /// Its words.
+        /// The plugin's diagnostics.
         diagnostics: Vec<Diagnostic>,
     },
-    /// It returned no step, and none is under way, so it would wait for ever.
+    /// The plugin returned no step while no step was running, so the operation would wait forever.
     #[error(
         "operation {operation} of {plugin} neither finished nor requested another step; this is a bug in the plugin"
     )]
     Idle {
-        /// The operation.
+        /// The operation's name.
         operation: String,
-        /// The plugin.
+        /// The plugin's name.
         plugin: String,
     },
-    /// It took longer than the user wants to wait.
+    /// The operation exceeded the user's timeout.
     #[error(
         "operation {operation} of {plugin} for {subject} timed out after {} s\n\
          hint: run the same command again to resume; without --timeout, the plugin's own time limit applies\n\
@@ -44,21 +44,21 @@ pub enum OperateError {
         complete("kubectl chain status --probe")
     )]
     Timeout {
-        /// The operation.
+        /// The operation's name.
         operation: String,
-        /// The plugin.
+        /// The plugin's name.
         plugin: String,
-        /// What it is about.
+        /// The operation's subject.
         subject: String,
-        /// How long was waited.
+        /// The timeout that elapsed.
         after: std::time::Duration,
     },
-    /// It never ends.
+    /// The operation exceeded the maximum number of turns.
     #[error("operation {operation} of {plugin} did not finish within {MOST_TURNS} turns")]
     Endless {
-        /// The operation.
+        /// The operation's name.
         operation: String,
-        /// The plugin.
+        /// The plugin's name.
         plugin: String,
     },
 }

@@ -30,7 +30,7 @@ pub(super) async fn run_step<A: StepExecutor>(
     }
 }
 
-/// Checks that the plugin may do what a step asks for, and does it.
+/// Checks that the plugin may perform a step, and executes it.
 async fn carry_out<A: StepExecutor>(
     step: Step,
     scope: &OperationScope<'_>,
