@@ -16,44 +16,44 @@ use sigstore_verify::types::DsseEnvelope;
 use super::sigstore::statement;
 use super::{SignatureError, decode};
 
-/// What stands before the point in the DER of a public key: its algorithm and curve.
+/// The DER prefix of a public key, which encodes the algorithm and curve. The point follows it.
 const DER_BEGIN: [u8; 26] = [
     0x30, 0x59, 0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a,
     0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07, 0x03, 0x42, 0x00,
 ];
-/// Type of a layer with a signed text.
+/// The media type of a layer with a signed payload.
 const SIGNED_TEXT: &str = "application/vnd.dev.cosign.simplesigning.v1+json";
-/// The annotation with the signature of a layer.
+/// The annotation that holds a layer's signature.
 const SIGNATURE: &str = "dev.cosignproject.cosign/signature";
-/// The annotation with the certificate.
+/// The annotation that holds the certificate.
 const CERTIFICATE: &str = "dev.sigstore.cosign/certificate";
-/// The annotation with the log entry.
+/// The annotation that holds the transparency log entry.
 const LOG_ENTRY: &str = "dev.sigstore.cosign/bundle";
-/// What the signed text says that it is.
+/// The required value of the payload's `critical.type`.
 const KIND: &str = "cosign container image signature";
 
-/// A public key for ECDSA on the curve P-256.
+/// An ECDSA P-256 public key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CosignKey {
     /// The uncompressed point.
     point: [u8; 65],
 }
 
-/// A signature that a registry has for an artefact.
+/// A cosign signature that a registry stores for an artifact.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ArtefactSignature {
-    /// Digest of the blob with the signed text.
+    /// The digest of the blob with the signed payload.
     pub text: String,
     /// The signature, in base64.
     pub signature: String,
-    /// The certificate of who has signed without a key of his own, in PEM.
+    /// The PEM certificate of a keyless signature.
     pub certificate: Option<String>,
-    /// The entry of the log that has taken the signature, in JSON.
+    /// The signature's transparency log entry, as JSON.
     pub log_entry: Option<String>,
 }
 
 impl CosignKey {
-    /// Reads the DER of a key. None if it is none, or one for something else.
+    /// Parses a DER-encoded public key. Returns `None` unless it is a P-256 key.
     pub(super) fn from_der(der: &[u8]) -> Option<Self> {
         let point = der.strip_prefix(&DER_BEGIN)?;
         Some(Self {
@@ -61,15 +61,14 @@ impl CosignKey {
         })
     }
 
-    /// The DER that [`from_der`](Self::from_der) reads.
+    /// Encodes the key as DER. The inverse of [`from_der`](Self::from_der).
     pub(super) fn to_der(&self) -> Vec<u8> {
         [&DER_BEGIN[..], &self.point[..]].concat()
     }
 
     /// Verifies a signature of `bytes`: plain base64, a Sigstore bundle, or a legacy bundle of cosign 2.
     ///
-    /// # Errors
-    /// The signature is malformed, is for other bytes, or was made with another key.
+    /// Fails if the signature is malformed, is for other bytes, or was made with another key.
     pub fn verify(&self, bytes: &[u8], signature: &str) -> Result<(), SignatureError> {
         let malformed = SignatureError::Malformed { tool: "cosign" };
         let encoded = match serde_json::from_str::<Bundle>(signature) {
@@ -106,12 +105,12 @@ struct MessageSignature {
     signature: String,
 }
 
-/// The tag under which a registry has the signatures of an artefact, by the digest of its manifest.
+/// Returns the tag under which a registry stores an artifact's signatures, given the artifact's manifest digest.
 pub fn signature_tag(digest: &str) -> String {
     format!("{}.sig", digest.replace(':', "-"))
 }
 
-/// The signatures that a manifest under such a tag lists. None if it is no manifest.
+/// Returns the signatures in the manifest under a signature tag, or `None` if the manifest is invalid.
 pub fn signatures(manifest: &[u8]) -> Option<Vec<ArtefactSignature>> {
     #[derive(Deserialize)]
     struct Manifest {
@@ -139,7 +138,7 @@ pub fn signatures(manifest: &[u8]) -> Option<Vec<ArtefactSignature>> {
     Some(signatures.collect())
 }
 
-/// The digest of the artefact that a signed text is about. None if the text is about something else.
+/// Returns the artifact digest in a signed payload, or `None` if the payload is not a cosign image signature.
 pub fn signed_digest(text: &[u8]) -> Option<String> {
     #[derive(Deserialize)]
     struct Text {
@@ -167,8 +166,8 @@ pub(super) mod tests {
     use super::*;
     use crate::Signer;
 
-    // A key, a text that cosign has signed with it, and the signature, from the tests of https://github.com/sigstore/sigstore-rs
-    // (Apache-2.0, Copyright The Sigstore Authors).
+    // A key, a payload and its cosign signature, from the tests of https://github.com/sigstore/sigstore-rs (Apache-2.0, Copyright The
+    // Sigstore Authors).
     pub const KEY: &str = "-----BEGIN PUBLIC KEY-----
 MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAENptdY/l3nB0yqkXLBWkZWQwo6+cu
 OSWS1X9vPavpiQOoTTGC0xX57OojUadxF1cdQmrsiReWg2Wn4FneJfa8xw==
@@ -216,7 +215,7 @@ OSWS1X9vPavpiQOoTTGC0xX57OojUadxF1cdQmrsiReWg2Wn4FneJfa8xw==
 
     #[test]
     fn a_registry_has_signatures_as_layers() {
-        // The example of cosign's specification.
+        // The example from cosign's specification.
         let digest = "sha256:97fc222cee7991b5b061d4d4afdb5f3428fcb0c9054e1690313786befa1e4e36";
         assert_eq!(
             signature_tag(digest),

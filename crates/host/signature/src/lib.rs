@@ -22,46 +22,46 @@ use self::cosign::CosignKey;
 use self::minisign::MinisignKey;
 use self::sigstore::{Bundle, CertificateIdentity, SigstoreError, TrustedRoot};
 
-/// Most bytes of a file with a key or a signature. Statements of builders can be long.
+/// The maximum size of a key or signature file, in bytes. Provenance statements can be large.
 pub const MAX_SIGNATURE_BYTES: u64 = 1 << 20;
 
-/// Why a key cannot be used, or a component is not signed by it.
+/// An error while reading a key or verifying a signature.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum SignatureError {
-    /// What the user gave is no public key.
+    /// The user's argument is not a valid public key.
     #[error(
         "invalid public key `{given}`: {why}\nhint: specify a file such as minisign.pub or cosign.pub, or the key that minisign prints"
     )]
     Key { given: String, why: String },
-    /// The text is no signature of the kind that belongs to the key.
+    /// The signature is not in the format that the key requires.
     #[error("the signature is not a valid {tool} signature")]
     Malformed {
-        /// The program that makes such signatures.
+        /// The tool that produces the expected format.
         tool: &'static str,
     },
-    /// The signature names another key of minisign.
+    /// The signature was made with a different minisign key.
     #[error("it is signed by the minisign key {is}")]
     OtherKey {
-        /// The id of that key, as minisign writes it.
+        /// That key's ID, as minisign prints it.
         is: String,
     },
-    /// The signature names the key, and is of other bytes.
+    /// The signature is from the right key, but for different bytes.
     #[error("the signature does not match the file")]
     Changed,
-    /// The signature does not fit the key and the bytes; such a signature names no key.
+    /// Verification failed. The format has no key ID, so either the key or the bytes may differ.
     #[error("the signature was made with another key or for another file")]
     Unfit,
-    /// What should be the signature is something else, and large.
+    /// The file is too large to be a signature.
     #[error(
         "{what} is larger than {} MiB, which is too large for a signature\nhint: get the signature from the publisher again",
         MAX_SIGNATURE_BYTES >> 20
     )]
     TooLarge { what: String },
-    /// A signature by certificate does not count.
+    /// A keyless signature was rejected.
     #[error(transparent)]
     Sigstore(#[from] SigstoreError),
-    /// The keys that the user gave cannot be read or written.
+    /// The user's trusted keys cannot be read or written.
     #[error("cannot access the trusted publisher keys at {path}")]
     Store {
         path: PathBuf,
@@ -70,22 +70,19 @@ pub enum SignatureError {
     },
 }
 
-/// Who signs components, as far as a signature can tell.
+/// The key or identity that signs components.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Signer {
-    /// Of minisign: Ed25519.
+    /// A minisign key (Ed25519).
     Minisign(MinisignKey),
-    /// Of cosign and openssl: ECDSA on the curve P-256.
+    /// A cosign or OpenSSL key (ECDSA P-256).
     Cosign(CosignKey),
-    /// Whoever a certificate of Sigstore names so. His keys live for minutes.
+    /// The identity in a Sigstore certificate. Its signing keys are valid for only minutes.
     Certificate(CertificateIdentity),
 }
 
 impl Signer {
-    /// The owner of the key that the user means: its text, or a file that has it.
-    ///
-    /// # Errors
-    /// It is neither.
+    /// Parses a key argument, which is either the key's text or the path of a key file.
     pub fn named(given: &str) -> Result<Self, SignatureError> {
         let refuse = |why: String| SignatureError::Key {
             given: given.to_owned(),
@@ -97,9 +94,9 @@ impl Signer {
         };
         let mut text = String::new();
         let file = std::fs::File::open(given);
-        match file.and_then(|it| it.take(MAX_SIGNATURE_BYTES).read_to_string(&mut text)) {
+        match file.and_then(|opened| opened.take(MAX_SIGNATURE_BYTES).read_to_string(&mut text)) {
             Ok(_) => Self::read(&text).map_err(refuse),
-            // Whoever typed a key wants to know what is wrong with it, and not that there is no such file.
+            // The argument may be a mistyped key, so also report why it is not a valid key.
             Err(fault) if fault.kind() == std::io::ErrorKind::NotFound => {
                 Err(refuse(format!("no such file, and {why}")))
             }
@@ -107,10 +104,7 @@ impl Signer {
         }
     }
 
-    /// Reads a key or an identity as it is stored.
-    ///
-    /// # Errors
-    /// It is neither.
+    /// Parses a key or an identity in its stored form.
     pub fn parse(text: &str) -> Result<Self, SignatureError> {
         if let Some(identity) = CertificateIdentity::parse(text) {
             return Ok(Self::Certificate(identity));
@@ -132,7 +126,7 @@ impl Signer {
             return Self::from_base64(base64);
         }
         let mut lines = text.lines().map(str::trim);
-        let line = lines.find(|it| !it.is_empty() && !it.starts_with(minisign::COMMENT));
+        let line = lines.find(|line| !line.is_empty() && !line.starts_with(minisign::COMMENT));
         Self::from_base64(line.unwrap_or_default())
     }
 
@@ -147,11 +141,8 @@ impl Signer {
         }
     }
 
-    /// Checks a signature of some bytes: the text of the file that minisign or cosign wrote. `root` is what
-    /// [`trusted_root`](Self::trusted_root) gives.
-    ///
-    /// # Errors
-    /// It is no signature of these bytes by this signer.
+    /// Verifies that this signer has signed `bytes`. `signature` is the content of the file that minisign or cosign wrote, and `root`
+    /// is the result of [`trusted_root`](Self::trusted_root).
     pub fn verify(
         &self,
         bytes: &[u8],
@@ -167,10 +158,8 @@ impl Signer {
         }
     }
 
-    /// Whom his signatures rely on, from the file that the user names or the usual one. A key relies on nobody, and reads none.
-    ///
-    /// # Errors
-    /// There is no such file, or it is damaged.
+    /// Reads the Sigstore trusted root from `file` or from the default location. Plain keys need no trusted root, and get an empty
+    /// root. Fails if the file is missing or invalid.
     pub fn trusted_root(&self, file: Option<&Path>) -> Result<TrustedRoot, SigstoreError> {
         match self {
             Self::Minisign(_) | Self::Cosign(_) => Ok(TrustedRoot::default()),
@@ -198,7 +187,7 @@ impl fmt::Display for Signer {
     }
 }
 
-/// The bytes of a text in base64, which may be broken into lines.
+/// Decodes base64, ignoring whitespace and line breaks.
 fn decode(text: &str) -> Option<Vec<u8>> {
     let text: String = text.split_whitespace().collect();
     STANDARD.decode(text).ok()
@@ -216,7 +205,7 @@ mod tests {
         let of_minisign = minisign::tests::KEY.to_owned();
         let minisign = format!("{} public key\n{of_minisign}\n", minisign::COMMENT);
         let cosign = cosign::tests::KEY;
-        let lines = cosign.lines().filter(|it| !it.starts_with('-'));
+        let lines = cosign.lines().filter(|line| !line.starts_with('-'));
         let of_cosign: String = lines.collect();
         for (file, line) in [(minisign.as_str(), of_minisign), (cosign, of_cosign)] {
             std::fs::write(&path, file).unwrap();

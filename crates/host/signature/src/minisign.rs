@@ -58,7 +58,7 @@ pub(super) mod tests {
     use super::*;
     use crate::Signer;
 
-    // The key of minisign's author, and his signatures of the text `test`, from the tests of
+    // The key of minisign's author and signatures of the text `test`, from the tests of
     // https://github.com/jedisct1/rust-minisign-verify (MIT, Copyright Frank Denis).
     pub const KEY: &str = "RWQf6LRCGA9i53mlYecO4IzT51TGPpvWucNSCh1CBM0QTaLn73Y7GFO3";
     const HASHED_TEST: &str = "untrusted comment: signature from minisign secret key
@@ -99,7 +99,7 @@ QtKMXWyYcwdpZAlPF7tE2ENJkRd1ujvKjlj1m9RtHTBnZPa5WKU5uWRs5GoP5M/VqE81QFuMKI5k/SfN
             let fault = key.verify(b"test", &comment).unwrap_err();
             assert!(matches!(fault, SignatureError::Changed), "{fault}");
         }
-        // Another kind of signature than it is.
+        // A prehashed signature that claims to be a legacy signature.
         let kind = HASHED_TEST.replace("RUQf", "RWQf");
         assert!(key.verify(b"test", &kind).is_err());
         for cut in [

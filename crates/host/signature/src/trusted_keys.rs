@@ -1,7 +1,7 @@
-//! The keys that the user gave for indexes and publishers: what comes from there must be signed by them.
+//! The keys that the user trusts for indexes and publishers. Plugins from these sources must be signed with the matching key.
 //!
-//! They lie in a folder that nobody else can write to. When the file is damaged nothing is taken for unsigned: the commands that
-//! need it fail.
+//! The keys are stored in a folder that other users cannot write to. If the file is damaged, the commands that need it fail instead of
+//! accepting unsigned plugins.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,42 +10,36 @@ use std::path::{Path, PathBuf};
 use super::{SignatureError, Signer};
 use chain_process::own_folder;
 
-/// The file with the keys, by publisher.
+/// The file that maps publishers to keys.
 const NAME: &str = "publishers.json";
 
-/// The keys of a user.
+/// A user's trusted keys.
 #[derive(Debug, Clone)]
 pub struct TrustedKeys {
     path: PathBuf,
 }
 
 impl TrustedKeys {
-    /// Those of this user. None for one without a home.
+    /// Returns the current user's keys, or `None` if the user has no home directory.
     pub fn of_user() -> Option<Self> {
         own_folder::data_of_user(|name| std::env::var_os(name)).map(|data| Self::at(&data))
     }
 
-    /// Those below the folder `data`.
+    /// Returns the keys that are stored under the folder `data`.
     fn at(data: &Path) -> Self {
         Self {
             path: data.join("keys"),
         }
     }
 
-    /// The key of the first of these publishers that has one.
-    ///
-    /// # Errors
-    /// The keys cannot be read.
+    /// Returns the key of the first publisher in `publishers` that has a key. Fails if the keys cannot be read.
     pub fn find(&self, publishers: &[String]) -> Result<Option<Signer>, SignatureError> {
         let all = self.read().map_err(|fault| self.refuse(fault))?;
-        let key = publishers.iter().find_map(|it| all.get(it));
+        let key = publishers.iter().find_map(|publisher| all.get(publisher));
         key.map(|key| Signer::parse(key)).transpose()
     }
 
-    /// Gives a publisher a key in the place of the one that it has, or none.
-    ///
-    /// # Errors
-    /// The keys cannot be read or written.
+    /// Sets a publisher's key, or removes it if `key` is `None`.
     pub fn set(&self, publisher: &str, key: Option<&Signer>) -> Result<(), SignatureError> {
         let key = key.map(ToString::to_string);
         let changed = || -> io::Result<()> {
@@ -54,7 +48,7 @@ impl TrustedKeys {
             }
             let folder = own_folder::open_or_create(&self.path)?;
             let _alone = own_folder::lock(&self.path);
-            // Somebody else may have changed them since.
+            // Read again under the lock, because another process may have changed the keys.
             let mut all = self.read()?;
             match key {
                 Some(key) => all.insert(publisher.to_owned(), key),
@@ -66,7 +60,7 @@ impl TrustedKeys {
     }
 
     fn read(&self) -> io::Result<BTreeMap<String, String>> {
-        let read = own_folder::open(&self.path).and_then(|it| own_folder::read(&it, NAME));
+        let read = own_folder::open(&self.path).and_then(|folder| own_folder::read(&folder, NAME));
         match read {
             Ok(bytes) => Ok(serde_json::from_slice(&bytes)?),
             Err(fault) if fault.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
@@ -93,7 +87,10 @@ mod tests {
         let key = Signer::parse(super::super::minisign::tests::KEY).unwrap();
         let other = Signer::parse(super::super::cosign::tests::KEY).unwrap();
         let of = |publishers: &[&str]| {
-            let publishers: Vec<String> = publishers.iter().map(|it| (*it).to_owned()).collect();
+            let publishers: Vec<String> = publishers
+                .iter()
+                .map(|publisher| (*publisher).to_owned())
+                .collect();
             keys.find(&publishers).unwrap()
         };
         keys.set("index/acme", None).unwrap();

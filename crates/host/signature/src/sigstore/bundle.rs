@@ -63,8 +63,7 @@ struct LegacyPayload {
 impl Bundle {
     /// Parses the output of `cosign sign-blob --bundle`, or a bundle from a registry.
     ///
-    /// # Errors
-    /// The bundle is malformed, or was signed with a key.
+    /// Fails if the bundle is malformed or was signed with a key.
     pub fn parse(json: &str) -> Result<Self, SigstoreError> {
         let document: Value = serde_json::from_str(json).map_err(SigstoreError::bundle)?;
         let has = |field: &str| document.get(field).is_some_and(|value| !value.is_null());
@@ -92,8 +91,7 @@ impl Bundle {
 
     /// Converts the annotations of a signature under cosign's `.sig` tag.
     ///
-    /// # Errors
-    /// The annotations are malformed, or the signature was made with a key.
+    /// Fails if the annotations are malformed or the signature was made with a key.
     pub fn of_artefact(signature: &ArtefactSignature) -> Result<Self, SigstoreError> {
         let entry = signature.log_entry.as_deref().map(serde_json::from_str);
         let entry = entry.transpose().map_err(SigstoreError::bundle)?;
@@ -158,8 +156,7 @@ impl Bundle {
 
     /// Verifies that `identity` signed `bytes`. One valid log entry is enough. A Rekor 2 entry also needs one valid timestamp.
     ///
-    /// # Errors
-    /// The bundle is invalid, is for other bytes, or has another signer.
+    /// Fails if the bundle is invalid, is for other bytes, or has another signer.
     pub fn verify(
         &self,
         bytes: &[u8],

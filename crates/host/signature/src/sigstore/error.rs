@@ -9,17 +9,17 @@ use sigstore_verify::{CertificateError, Error, TimestampError, TransparencyLogEr
 
 use super::timestamp;
 
-/// Why a component is not signed by whom the user names.
+/// Why a keyless signature could not be verified.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum SigstoreError {
-    /// What the user typed names nobody.
+    /// The identity or issuer that the user specified is invalid.
     #[error(
         "{why}\nhint: --certificate-identity is the signer, such as ann@acme.example, and --certificate-oidc-issuer is \
          the signer's OIDC provider, such as https://accounts.example"
     )]
     Identity { why: String },
-    /// The user has no trusted root.
+    /// The trusted root file does not exist.
     #[error(
         "cannot verify keyless signatures: the Sigstore trusted root {path} is missing\nhint: pass another file with \
          --trusted-root, or create it with cosign 3.0.4 or later: {}{}",
@@ -27,48 +27,48 @@ pub enum SigstoreError {
         renewal(path)
     )]
     NoTrustedRoot {
-        /// Where it should be.
+        /// The expected path.
         path: PathBuf,
     },
-    /// The user has no folder for a trusted root.
+    /// The directory for the trusted root cannot be determined.
     #[error(
         "cannot determine the directory for the Sigstore trusted root\nhint: set HOME or XDG_CONFIG_HOME, or pass a \
          file with --trusted-root"
     )]
     NoFolder,
-    /// The trusted root cannot be read.
+    /// The trusted root is unreadable or invalid.
     #[error(
         "invalid Sigstore trusted root {path}: {why}\nhint: to recreate it, run: {}",
         renewal(path)
     )]
     TrustedRoot { path: PathBuf, why: String },
-    /// The text is no bundle.
+    /// The signature is not a valid Sigstore bundle.
     #[error(
         "invalid Sigstore bundle: {why}\nhint: get the bundle from the publisher again; it must be created with \
          `cosign sign-blob --bundle`"
     )]
     Bundle { why: String },
-    /// The signature is by a key, so it names nobody.
+    /// The signature was made with a key, so it has no certificate identity.
     #[error(
         "the signature was made with a key and has no certificate identity\nhint: pass the publisher's public key with --key FILE"
     )]
     ByKey,
-    /// The signature is of other bytes.
+    /// The signature is for different bytes.
     #[error(
         "the signature does not match the file\nhint: the plugin and the signature must be from the same release; get \
          both from the publisher again"
     )]
     Changed,
-    /// The envelope says something else about the component than that it is signed.
+    /// The envelope holds an attestation that does not count as a signature.
     #[error(
         "the bundle contains an attestation of type `{kind}`, not a signature\nhint: ask the publisher to sign with \
          `cosign sign-blob`, or with `cosign sign` in a registry; SLSA provenance is also accepted"
     )]
     Statement {
-        /// The type of the predicate.
+        /// The predicate type.
         kind: String,
     },
-    /// No log says that and when it was signed.
+    /// The bundle has no transparency log entry.
     #[error(
         "the bundle has no transparency log entry to prove the signing time\nhint: ask the publisher to sign again \
          with cosign, with the transparency log enabled"
@@ -97,18 +97,18 @@ pub enum SigstoreError {
         why: String,
         root: PathBuf,
     },
-    /// The trusted root does not have the log.
+    /// The trusted root does not include the transparency log.
     #[error(
         "the log entry is from transparency log {log}, which {root} does not trust at the signing time\nhint: the \
          trusted root may be outdated; to update it, run: {}",
         renewal(root)
     )]
     UnknownLog {
-        /// The id of the log.
+        /// The log's ID.
         log: String,
         root: PathBuf,
     },
-    /// The log did not sign the time of the entry.
+    /// The signed entry timestamp is invalid.
     #[error(
         "the signed entry timestamp of the log entry is invalid\nhint: the bundle was modified; get it from the publisher again"
     )]
@@ -125,37 +125,37 @@ pub enum SigstoreError {
          publisher again. For Rekor 2, also check the `baseUrl` of the log in the trusted root"
     )]
     Checkpoint,
-    /// The proof leads elsewhere.
+    /// The inclusion proof does not match the checkpoint.
     #[error(
         "the inclusion proof of the log entry does not match the root hash in the checkpoint\nhint: the bundle was \
          modified; get it from the publisher again"
     )]
     Proof,
-    /// The bundle must have a proof, and has none.
+    /// The bundle lacks a required inclusion proof.
     #[error(
         "the bundle has no inclusion proof with a checkpoint, which is required since bundle version 0.2\nhint: get \
          the bundle from the publisher again"
     )]
     NoProof,
-    /// The log entry is about something else.
+    /// The log entry is for a different signature or file.
     #[error(
         "the log entry is for another signature or another file\nhint: the bundle mixes parts of several bundles; get \
          the original from the publisher"
     )]
     OtherEntry,
-    /// The certificate was not valid when it was used.
+    /// The certificate was not valid at the signing time.
     #[error(
         "the certificate was valid from {from} to {to}, but was used at {used}\nhint: ask the publisher to sign the plugin again"
     )]
     Expired {
-        /// From when the certificate was valid.
+        /// The start of the certificate's validity period.
         from: Timestamp,
-        /// Until when.
+        /// The end of the certificate's validity period.
         to: Timestamp,
         /// The signing time.
         used: Timestamp,
     },
-    /// Nobody whom the trusted root has issued the certificate.
+    /// The certificate's issuer is not in the trusted root.
     #[error(
         "the certificate was not issued by an authority that {root} trusts at the signing time{}\nhint: for a \
          private Sigstore instance, pass --trusted-root; to update an outdated trusted root, run: {}",
@@ -167,29 +167,29 @@ pub enum SigstoreError {
         used: Option<Timestamp>,
         root: PathBuf,
     },
-    /// No certificate log has seen the certificate.
+    /// The certificate has no timestamp from a trusted certificate transparency log.
     #[error(
         "the certificate has no timestamp from a certificate transparency log that {root} trusts\nhint: the publisher \
          may need to sign again; to update an outdated trusted root, run: {}",
         renewal(root)
     )]
     HiddenCertificate { root: PathBuf },
-    /// Somebody else has signed it.
+    /// The certificate has a different identity.
     #[error(
         "it is signed by {is}\nhint: ask the publisher which identity signs the plugin; if it changes with each \
          release, use --certificate-identity-regexp"
     )]
     OtherIdentity {
-        /// Who, and who says so.
+        /// The actual identity and its OIDC issuer.
         is: String,
     },
-    /// Somebody of that name has signed it, as another server says.
+    /// The identity matches, but its OIDC issuer differs.
     #[error(
         "the signer has a different OIDC issuer: {is}\nhint: ask the publisher for the OIDC issuer, and pass it with \
          --certificate-oidc-issuer"
     )]
     OtherIssuer {
-        /// Who, and who says so.
+        /// The actual identity and its OIDC issuer.
         is: String,
     },
 }
@@ -262,13 +262,13 @@ impl SigstoreError {
     }
 }
 
-/// The command that writes a trusted root of the public Sigstore.
+/// Returns the command that writes the trusted root of the public Sigstore instance.
 fn renewal(path: &Path) -> String {
     let path = path.display();
     format!("cosign trusted-root create --with-default-services --out {path}")
 }
 
-/// What makes the folder of a file, if it is missing.
+/// Returns a `mkdir -p` command prefix if the file's folder is missing.
 fn folder_first(path: &Path) -> String {
     match path.parent() {
         Some(folder) if !folder.as_os_str().is_empty() && !folder.exists() => {

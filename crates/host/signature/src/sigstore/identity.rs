@@ -10,31 +10,25 @@ use sigstore_verify::crypto::CertificateInfo;
 
 use super::error::SigstoreError;
 
-/// Marks a pattern where an identity is stored.
+/// The prefix that marks a stored identity as a regular expression.
 const PATTERN: &str = "regexp:";
 
-/// Somebody who signs without a key of his own, as cosign names him.
+/// The identity of a keyless signer, as cosign specifies it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateIdentity {
     name: String,
-    /// Whether `name` is a regular expression, which may fit anywhere in a name.
+    /// Whether `name` is an unanchored regular expression.
     is_pattern: bool,
     issuer: String,
 }
 
 impl CertificateIdentity {
-    /// Somebody with exactly this name.
-    ///
-    /// # Errors
-    /// It is empty, or the issuer is no address.
+    /// Creates an identity that matches exactly this name. Fails if the name is empty or the issuer is invalid.
     pub fn named(name: &str, issuer: &str) -> Result<Self, SigstoreError> {
         Self::new(name, false, issuer)
     }
 
-    /// Whoever has a name that fits a regular expression.
-    ///
-    /// # Errors
-    /// It is none, or the issuer is no address.
+    /// Creates an identity that matches names by regular expression. Fails if the pattern or the issuer is invalid.
     pub fn like(pattern: &str, issuer: &str) -> Result<Self, SigstoreError> {
         Self::new(pattern, true, issuer)
     }
@@ -57,7 +51,7 @@ impl CertificateIdentity {
         })
     }
 
-    /// Reads what [`Display`](fmt::Display) writes. None if it is something else.
+    /// Parses the output of [`Display`](fmt::Display). Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         let (name, issuer) = text.strip_suffix(')')?.rsplit_once(" (")?;
         let identity = match name.strip_prefix(PATTERN) {

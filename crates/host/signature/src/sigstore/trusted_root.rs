@@ -78,14 +78,12 @@ struct Validity {
 }
 
 impl TrustedRoot {
-    /// Reads the given file, or the file in the configuration directory.
-    ///
-    /// # Errors
-    /// The file is missing or invalid.
+    /// Reads the given file, or the file in the configuration directory. Fails if the file is missing or invalid.
     pub fn read(given: Option<&Path>) -> Result<Self, SigstoreError> {
         let default_path = || {
             let variable = |name: &str| std::env::var_os(name);
-            own_folder::of_user(variable, "XDG_CONFIG_HOME", ".config").map(|it| it.join(NAME))
+            own_folder::of_user(variable, "XDG_CONFIG_HOME", ".config")
+                .map(|folder| folder.join(NAME))
         };
         let path = given.map(Path::to_path_buf).or_else(default_path);
         let path = path.ok_or(SigstoreError::NoFolder)?;
