@@ -1,4 +1,4 @@
-//! Readable messages for rejected TLS certificates. Those of `rustls` contain debug output, such as `DnsName("a")`.
+//! Readable messages for rejected TLS certificates. The messages of `rustls` contain debug output, such as `DnsName("a")`.
 
 use std::error::Error;
 use std::io;

@@ -50,7 +50,8 @@ pub fn observe(server: &str, sent_ms: u64, date_ms: i64) {
     }
 }
 
-/// Returns the nearest offset that explains a date. The server read its clock during the request, and dropped the milliseconds.
+/// Returns the offset closest to `offset` that is consistent with `date_ms`. The server read its clock during the request, and dropped
+/// the milliseconds.
 fn adjusted(offset: i64, request: RangeInclusive<i64>, date_ms: i64) -> i64 {
     let most = date_ms
         .saturating_sub(*request.start())

@@ -15,12 +15,12 @@ use std::fmt;
 pub const IS_TEST_BUILD: bool = cfg!(feature = "crash-points")
     || (cfg!(debug_assertions) && option_env!("CHAIN_CLONE").is_some());
 
-/// Exit code of a process that stopped at a crash point; nothing else in `kubectl chain` uses it.
+/// The exit code of a process that stopped at a crash point. `kubectl chain` uses it for nothing else.
 pub const EXIT_CODE: i32 = 86;
 
-/// Passes one crash point. `name` says what is about to happen or has just happened, e.g. `before POST secrets/x`.
+/// Passes a crash point. `name` describes the adjacent write, such as `before POST secrets/x`.
 ///
-/// Call it as `crash::point(format_args!("before {what}"))`: the arguments are formatted in a test build only.
+/// Call it as `crash::point(format_args!("before {what}"))`, so that the arguments are formatted only in test builds.
 pub fn point(name: fmt::Arguments<'_>) {
     use std::io::Write as _;
     use std::sync::atomic::{AtomicU64, Ordering};
@@ -40,12 +40,12 @@ pub fn point(name: fmt::Arguments<'_>) {
             .append(true)
             .open(path);
         if let Ok(mut file) = file {
-            // One write call a line, so that lines of several processes never mix.
+            // Write each line with one call, so that the lines of concurrent processes never interleave.
             let _ = file.write_all(line.as_bytes());
         }
     }
     if is_selected("CHAIN_CRASH_AT", &CRASH_MATCHES, &name.to_string()) {
-        // No unwinding and no destructors: as a kill would have it.
+        // Exit without unwinding or running destructors, to simulate a kill.
         std::process::exit(EXIT_CODE);
     }
     if is_selected("CHAIN_HOLD_AT", &HOLD_MATCHES, &name.to_string())

@@ -31,9 +31,6 @@ impl Batch {
     }
 
     /// Adds a file that has all its content. Several threads may call this.
-    ///
-    /// # Errors
-    /// The file cannot be written to the disk.
     pub fn add(&self, file: &File) -> io::Result<()> {
         match &self.deferred {
             Some((_, device)) if system::device(file) == Some(*device) => system::add(file),
@@ -42,9 +39,6 @@ impl Batch {
     }
 
     /// Waits until all added files are on the disk.
-    ///
-    /// # Errors
-    /// A file cannot be written to the disk.
     pub fn sync(self) -> io::Result<()> {
         self.deferred
             .map_or(Ok(()), |(directory, _)| system::sync(&directory))

@@ -1,7 +1,7 @@
-//! Folders that belong to this user alone: that of compiled components, which are native code, and that of installed plugins.
+//! Private per-user folders, such as the folders for compiled components (native code) and installed plugins.
 //!
-//! Such a folder and its files must belong to this user or to root, and nobody else may be able to write to them. Files are
-//! reached through the folder that was checked, wherever its path leads a moment later. A file gets its name when it is whole.
+//! Such a folder and its files must belong to this user or to root, and must not be writable by other users. Files are accessed through
+//! a handle to the checked folder, so a later change of the path has no effect. Files are written atomically.
 //!
 //! This module also locates all XDG base directories. The `etcetera` crate (0.11) would find other folders. If `HOME` is unset,
 //! it uses the home from the user database. If that has no entry either, as in a container with an arbitrary user ID, it fails
@@ -21,12 +21,14 @@ const PROGRAM: &str = "kubectl-chain";
 /// The environment variable that names the user's home directory.
 pub const HOME: &str = if cfg!(windows) { "USERPROFILE" } else { "HOME" };
 
-/// The folder for data of this program: in `$XDG_DATA_HOME`, else in `$HOME/.local/share`. None for a user without a home.
+/// Returns this program's data folder, under `$XDG_DATA_HOME` or else `$HOME/.local/share`. Returns `None` if the user has no home
+/// directory.
 pub fn data_of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
     of_user(variable, "XDG_DATA_HOME", ".local/share")
 }
 
-/// The folder of this program in the one that the variable `base` names, else in `in_home`. None for a user without a home.
+/// Returns this program's folder under the path in the environment variable `base`, or else under `$HOME/in_home`. Returns `None` if
+/// the user has no home directory.
 pub fn of_user(
     variable: impl Fn(&str) -> Option<OsString>,
     base: &str,
@@ -37,7 +39,7 @@ pub fn of_user(
             .map(PathBuf::from)
             .filter(|path| path.is_absolute())
     };
-    // For users without a home, such as those of containers, HOME is `/` or a folder that does not exist.
+    // For users without a home directory, as in containers, `HOME` is `/` or a folder that does not exist.
     let home = || absolute(HOME).filter(|home| home.parent().is_some() && home.is_dir());
     absolute(base)
         .or_else(|| home().map(|home| home.join(in_home)))
@@ -56,20 +58,14 @@ pub fn grants_of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<Pat
     Some(base.join(PROGRAM))
 }
 
-/// Opens a folder.
-///
-/// # Errors
-/// It is not there, or somebody else can write to it.
+/// Opens a folder. Fails if it does not exist or if other users can write to it.
 pub fn open(path: &Path) -> io::Result<Dir> {
     let folder = Dir::open_ambient_dir(path, ambient_authority())?;
     check_writers(&folder.dir_metadata()?)?;
     Ok(folder)
 }
 
-/// Opens a folder, which is made if it is missing.
-///
-/// # Errors
-/// It cannot be made, or somebody else can write to it.
+/// Opens a folder, creating it if it is missing. Fails if other users can write to it.
 pub fn open_or_create(path: &Path) -> io::Result<Dir> {
     match open(path) {
         Err(fault) if fault.kind() == io::ErrorKind::NotFound => {
@@ -80,10 +76,7 @@ pub fn open_or_create(path: &Path) -> io::Result<Dir> {
     }
 }
 
-/// Makes a folder, and those above it, for this user alone.
-///
-/// # Errors
-/// It cannot be made.
+/// Creates a folder and its parents, accessible only to this user.
 pub fn create(path: &Path) -> io::Result<()> {
     let mut builder = std::fs::DirBuilder::new();
     builder.recursive(true);
@@ -92,10 +85,7 @@ pub fn create(path: &Path) -> io::Result<()> {
     builder.create(path)
 }
 
-/// Refuses what somebody else can write to, except for root, who can write to everything.
-///
-/// # Errors
-/// Who else can.
+/// Fails if any user other than this user and root can write to the file or folder.
 #[cfg(unix)]
 pub fn check_writers(meta: &Metadata) -> io::Result<()> {
     use cap_std::fs::MetadataExt as _;
@@ -113,19 +103,13 @@ pub fn check_writers(meta: &Metadata) -> io::Result<()> {
     Ok(())
 }
 
-/// Elsewhere there are no such bits.
-///
-/// # Errors
-/// None.
+/// Always succeeds, because this platform has no Unix permission bits.
 #[cfg(not(unix))]
 pub fn check_writers(_meta: &Metadata) -> io::Result<()> {
     Ok(())
 }
 
-/// Reads a file that nobody else could have written.
-///
-/// # Errors
-/// It is not there, or somebody else can write to it.
+/// Reads a file. Fails if it does not exist or if other users can write to it.
 pub fn read(folder: &Dir, name: &str) -> io::Result<Vec<u8>> {
     let mut file = folder.open(name)?;
     check_writers(&file.metadata()?)?;
@@ -134,12 +118,9 @@ pub fn read(folder: &Dir, name: &str) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Writes a file, whole or not at all. `parts` are its content, one after the other.
-///
-/// # Errors
-/// There is no space, or something else has that name.
+/// Writes a file atomically. Its content is the concatenation of `parts`.
 pub fn replace(folder: &Dir, name: &str, parts: &[&[u8]]) -> io::Result<()> {
-    // In a home that containers share, two processes may have the same number.
+    // Containers that share a home directory may have the same process ID, so add the time.
     let nanos = UNIX_EPOCH.elapsed().unwrap_or_default().subsec_nanos();
     let temporary = format!("{name}.{}-{nanos}.tmp", std::process::id());
     let mut options = OpenOptions::new();
@@ -158,12 +139,14 @@ fn fill(mut file: File, parts: &[&[u8]]) -> io::Result<()> {
     for part in parts {
         file.write_all(part)?;
     }
-    // Some file systems say only now that there is no space.
+    // Some file systems report a full disk only on sync.
     file.sync_all()
 }
 
-/// Waits until no other process holds a folder, and holds it until the value is dropped. None where the file system has no
-/// locks: files stay whole there, too, but of two changes at the same moment one may be lost.
+/// Takes an exclusive lock on a folder, waiting if necessary. The lock is released on drop.
+///
+/// Returns `None` if the file system does not support locks. Files are then still written atomically, but one of two concurrent changes
+/// may be lost.
 pub fn lock(path: &Path) -> Option<std::fs::File> {
     let file = if cfg!(windows) {
         // Windows cannot lock a directory.

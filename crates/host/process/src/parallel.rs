@@ -11,14 +11,14 @@ use std::thread::{available_parallelism, scope};
 use rayon::prelude::*;
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
-/// More threads gain nothing here, and each has sandboxes and a heap of its own.
+/// More threads bring no speedup, and each thread needs its own sandboxes and heap.
 const MAX_THREADS: usize = 8;
 
 /// rayon's global pool has a thread for every core, and panics if the system cannot start them.
 static POOL: LazyLock<Option<ThreadPool>> =
     LazyLock::new(|| ThreadPoolBuilder::new().num_threads(threads()).build().ok());
 
-/// How many threads work side by side. The system is asked once: it reads several files for the answer.
+/// Returns the number of worker threads. The result is cached, because computing it reads several files.
 pub fn threads() -> usize {
     static THREADS: LazyLock<usize> = LazyLock::new(|| {
         available_parallelism()
@@ -73,8 +73,8 @@ mod tests {
     #[test]
     fn results_are_in_the_order_of_the_entries() {
         for length in [0, 1, 7, 8, 16, 1000] {
-            let doubled: Vec<usize> = (0..length).map(|it| it * 2).collect();
-            assert_eq!(map(0..length, 8, |it| it * 2), doubled);
+            let doubled: Vec<usize> = (0..length).map(|number| number * 2).collect();
+            assert_eq!(map(0..length, 8, |number| number * 2), doubled);
         }
     }
 }

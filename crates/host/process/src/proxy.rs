@@ -44,7 +44,7 @@ pub enum ProxyError {
     Connect {
         /// The proxy and the setting that names it.
         proxy: String,
-        /// The cause.
+        /// The underlying error.
         #[source]
         source: BoxError,
     },

@@ -31,7 +31,7 @@ pub struct Scope {
     pub server: Vec<String>,
     /// The kubeconfig context, if it is not the current one.
     pub context: Option<String>,
-    /// The namespace.
+    /// The namespace that the command works in.
     pub namespace: Option<String>,
     /// The chain that the command works on.
     pub chain: Option<String>,

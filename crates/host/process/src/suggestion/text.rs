@@ -43,7 +43,7 @@ fn complete_in(text: &str, scope: &Scope) -> String {
         let flags = flags_for(own, is_chain, scope);
         let flags = flags.iter().map(String::as_str);
         let (own, passed_on) = (own.iter().copied(), passed_on.iter().copied());
-        // Where the end of the command is not certain, the flags follow the subcommand: that is correct wherever it ends.
+        // If the end of the command is unclear, insert the flags directly after the subcommand, where they are always valid.
         let is_prose = !is_quoted && own.clone().any(|word| is_in(PROSE, word));
         let position = if is_prose { 1 } else { words.len() };
         let start = own.clone().take(position).chain(flags);
