@@ -32,7 +32,7 @@ pub struct Commit<'a> {
     pub found: Vec<NewVault<'a>>,
     /// The values that no other chain may have.
     pub claims: &'a BTreeSet<String>,
-    /// The claims to compare with those of other chains.
+    /// The claims to check against other chains.
     pub contested: BTreeSet<String>,
     /// The objects of earlier revisions that may still exist.
     pub previous: &'a Inventory,
@@ -99,7 +99,7 @@ impl Commit<'_> {
             .ok_or_else(|| self.conflict())
     }
 
-    /// Stores the revision as applied, in a transaction of its own. This suits a chain that has no cluster.
+    /// Stores the revision as applied, in a separate transaction. Meant for a chain that has no cluster.
     pub async fn store<S: Store>(
         &self,
         store: &S,

@@ -1,13 +1,13 @@
-//! The holder of a chain's lock: a process, with an id by which others on the same machine can tell that it has ended.
+//! Identifies the process that holds a chain's lock, so that other processes on the same computer can detect that it has exited.
 //!
-//! A holder is `<machine>/<process id>/<start time>/<random>`. Where the system does not tell these, the parts are empty
-//! and the lock simply expires.
+//! A holder ID has the form `<machine>/<process id>/<start time>/<random>`. If the system does not provide a part, that part is empty,
+//! and the lock is released only by expiring.
 
 use std::fs;
 
 use chain_model::state::Head;
 
-/// The holder's name for this process.
+/// Returns the holder ID of this process.
 pub fn current_process(random: &str) -> String {
     let pid = std::process::id();
     format!(
@@ -17,7 +17,7 @@ pub fn current_process(random: &str) -> String {
     )
 }
 
-/// Whether the process that `holder` names ran on this machine and is gone.
+/// Returns whether the process that `holder` names ran on this computer and has exited.
 pub fn is_gone(holder: &str) -> bool {
     let mut parts = holder.split('/');
     let (Some(there), Some(pid), Some(start)) = (parts.next(), parts.next(), parts.next()) else {
@@ -32,18 +32,18 @@ pub fn is_gone(holder: &str) -> bool {
         && started(pid).as_deref() != Some(start)
 }
 
-/// Lets the lock of a head expire at once when its process is known to be gone.
+/// Expires a chain's lock immediately if its holder is known to have exited.
 pub fn expire(head: &mut Head) {
     if let Some(lock) = head.lock.as_mut().filter(|lock| is_gone(&lock.holder)) {
         lock.expires_ms = 0;
     }
 }
 
-/// This boot of this machine and this namespace of process ids; "" when it cannot be told.
+/// Returns an ID for the current boot and PID namespace, or "" if they cannot be determined.
 fn machine() -> String {
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     let namespace = fs::read_link("/proc/self/ns/pid")
-        .map(|it| it.display().to_string())
+        .map(|link| link.display().to_string())
         .unwrap_or_default();
     let number: String = namespace.chars().filter(char::is_ascii_digit).collect();
     if boot.trim().is_empty() || number.is_empty() {
@@ -53,10 +53,10 @@ fn machine() -> String {
     }
 }
 
-/// When a process started, in ticks since boot; none if there is no such process.
+/// Returns a process's start time in clock ticks since boot, or `None` if the process does not exist.
 fn started(pid: u32) -> Option<String> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name of the program, in brackets, may hold anything.
+    // The program name in parentheses may contain any character, so split at the last `)`.
     let (_, rest) = stat.rsplit_once(')')?;
     rest.split_whitespace().nth(19).map(ToOwned::to_owned)
 }

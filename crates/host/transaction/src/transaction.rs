@@ -18,7 +18,7 @@ use chain_process::clock::test_override;
 
 /// How long a lock lasts after its last renewal, in milliseconds.
 pub const LOCK_MS: u64 = 60_000;
-/// How long a holder trusts its last look at the lock. A takeover waits for twice as long before it writes.
+/// How long a holder relies on its last read of the lock. A takeover waits twice as long before it writes.
 const TRUSTED_FOR: Duration = Duration::from_secs(1);
 /// How often a write is tried. It competes with the renewal, and with operations that [`remember`].
 const ATTEMPTS: u32 = 64;
@@ -150,7 +150,7 @@ impl Transaction {
         self.renew(store, lifetime_ms() / 2).await
     }
 
-    /// Renews the lock until it is lost. Run this in a task of its own.
+    /// Renews the lock until it is lost. Run this in a dedicated task.
     pub async fn keep_alive<S: Store>(&self, store: &S) {
         while self.0.loss.borrow().is_none() {
             tokio::time::sleep(Duration::from_millis(lifetime_ms() / 4)).await;
