@@ -8,7 +8,7 @@ pub const ADDON: &str = "addon";
 /// Label of an add-on's pods: the name of the add-on.
 pub const LABEL: &str = "chain.dev/addon";
 
-/// Annotation of an add-on's Deployment: its replicas while it runs, if these are not one.
+/// The annotation with the replica count of an add-on's Deployment while it runs. It is omitted for one replica.
 pub const REPLICAS: &str = "chain.dev/replicas";
 /// The mark in the record of a stack's own subject whose kind is named `addon`.
 pub const STACK_MARK: &str = "chain.dev/of-stack";

@@ -206,7 +206,7 @@ pub struct Finding {
     pub severity: Severity,
     /// The kind of problem.
     pub code: Code,
-    /// What is wrong.
+    /// A description of the problem.
     pub message: String,
     /// The remedy as text, which may have several lines.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-/// The node ports of a Service, each with its protocol and its path.
+/// Returns the node ports of a Service, each with its protocol and field path.
 pub fn ports_of(service: &Value) -> Vec<(u16, String, String)> {
     let number = |value: Option<&Value>| {
         let port = value.and_then(Value::as_u64).filter(|port| *port != 0)?;
@@ -28,12 +28,12 @@ pub fn ports_of(service: &Value) -> Vec<(u16, String, String)> {
     all
 }
 
-/// The node ports that an object names; none if it is no Service.
+/// Returns the node ports that a Service sets explicitly. Other kinds of objects have no node ports.
 pub fn fixed_node_ports(object: &Value) -> BTreeSet<u16> {
     if !is_service(object) {
         return BTreeSet::new();
     }
-    ports_of(object).into_iter().map(|it| it.0).collect()
+    ports_of(object).into_iter().map(|port| port.0).collect()
 }
 
 /// Whether an object is a Service.

@@ -1,22 +1,22 @@
-//! A Kubernetes object as ordered JSON, and its identity.
+//! Represents Kubernetes objects as JSON, with helpers to identify, sort and edit them.
 //!
-//! Maps are sorted (`serde_json` without `preserve_order`), so equal objects have equal bytes.
+//! Map keys are sorted (`serde_json` without `preserve_order`), so equal objects serialize to the same bytes.
 
 use serde_json::{Map, Value};
 
 use crate::state::ObjectId;
 
-/// One object for one cluster.
+/// A Kubernetes object and the cluster that it belongs in.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Object {
-    /// Cluster by its name in the spec, "" for home.
+    /// The cluster's name in the spec, or "" for the primary cluster.
     pub cluster: String,
-    /// The object, with `apiVersion`, `kind` and `metadata.name`.
+    /// The manifest, including `apiVersion`, `kind` and `metadata.name`.
     pub value: Value,
 }
 
 impl Object {
-    /// Group, kind, namespace, name and cluster.
+    /// Returns the object's group, kind, namespace, name and cluster.
     pub fn id(&self) -> ObjectId {
         let (group, _) = split_api_version(text(&self.value, &["apiVersion"]));
         ObjectId {
@@ -28,28 +28,28 @@ impl Object {
         }
     }
 
-    /// `kind`, "" when there is none.
+    /// Returns `kind`, or "" if it is missing.
     pub fn kind(&self) -> &str {
         text(&self.value, &["kind"])
     }
 
-    /// `metadata.name`, "" when there is none.
+    /// Returns `metadata.name`, or "" if it is missing.
     pub fn name(&self) -> &str {
         text(&self.value, &["metadata", "name"])
     }
 
-    /// `metadata.namespace`, "" when there is none.
+    /// Returns `metadata.namespace`, or "" if it is missing.
     pub fn namespace(&self) -> &str {
         text(&self.value, &["metadata", "namespace"])
     }
 
-    /// As kubectl says it: `statefulset.apps/test-chain-0`, `service/test-chain-0`.
+    /// Formats the kind and name as kubectl does: `statefulset.apps/test-chain-0`, `service/test-chain-0`.
     pub fn display(&self) -> String {
         self.id().to_string()
     }
 }
 
-/// How messages name an object of which only this is known; see [`ObjectId`].
+/// Formats an object's kind and name for messages, in the same way as [`ObjectId`].
 pub fn display(api_version: &str, kind: &str, name: &str) -> String {
     let (group, _) = split_api_version(api_version);
     let id = ObjectId {
@@ -62,12 +62,13 @@ pub fn display(api_version: &str, kind: &str, name: &str) -> String {
     id.to_string()
 }
 
-/// `apps/v1` is (`apps`, `v1`), `v1` is ("", `v1`).
+/// Splits an `apiVersion` into group and version: `apps/v1` becomes (`apps`, `v1`), and `v1` becomes ("", `v1`).
 pub fn split_api_version(api_version: &str) -> (&str, &str) {
     api_version.split_once('/').unwrap_or(("", api_version))
 }
 
-/// In which wave an object is applied: accounts and rights, then what workloads use, then workloads, then Ingress.
+/// Returns the wave in which objects of this kind are applied: service accounts and RBAC first, then the dependencies of workloads, then
+/// workloads, and routes last.
 pub fn apply_wave(kind: &str) -> u8 {
     match kind {
         "ServiceAccount" => 0,
@@ -80,8 +81,8 @@ pub fn apply_wave(kind: &str) -> u8 {
     }
 }
 
-/// The key for the order of output and of apply: cluster, wave, namespace, kind, name. Digits at the end of a name compare as
-/// a number: `node-2` is before `node-10`.
+/// Returns the sort key for printing and applying objects: cluster, wave, namespace, kind, name. Trailing digits in a name compare as a
+/// number, so `node-2` comes before `node-10`.
 pub fn apply_order(object: &Object) -> impl Ord + use<> {
     let name = object.name();
     let (head, digits) = name.split_at(name.trim_end_matches(|c: char| c.is_ascii_digit()).len());
@@ -94,17 +95,17 @@ pub fn apply_order(object: &Object) -> impl Ord + use<> {
     )
 }
 
-/// The value at a path of map keys.
+/// Returns the value at a path of map keys.
 pub fn get<'a>(value: &'a Value, path: &[&str]) -> Option<&'a Value> {
     path.iter().try_fold(value, |at, key| at.get(key))
 }
 
-/// The text at a path, "" when there is none.
+/// Returns the string at `path`, or "" if there is no string.
 pub fn text<'a>(value: &'a Value, path: &[&str]) -> &'a str {
     get(value, path).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// The list at a path, empty when there is none.
+/// Returns the list at `path`, or an empty slice if there is no list.
 pub fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
     get(value, path)
         .and_then(Value::as_array)
@@ -138,7 +139,7 @@ pub fn is_sidecar(init_container: &Value) -> bool {
     text(init_container, &["restartPolicy"]) == "Always"
 }
 
-/// The map at a path; made, with its parents, where something else or nothing stands. It is always there.
+/// Returns the map at `path`. Any missing or non-map value along the path becomes an empty map, so the result is never `None`.
 pub fn map_mut<'a>(value: &'a mut Value, path: &[&str]) -> Option<&'a mut Map<String, Value>> {
     if !value.is_object() {
         *value = Value::Object(Map::new());
@@ -150,14 +151,14 @@ pub fn map_mut<'a>(value: &'a mut Value, path: &[&str]) -> Option<&'a mut Map<St
     }
 }
 
-/// Sets one field, making its parents.
+/// Sets `key` in the map at `path`, creating parent maps as needed.
 pub fn set(value: &mut Value, path: &[&str], key: &str, new: Value) {
     if let Some(map) = map_mut(value, path) {
         map.insert(key.to_owned(), new);
     }
 }
 
-/// Appends to the list `key` in the map at `path`, making both.
+/// Appends to the list `key` in the map at `path`, creating the list and the map as needed.
 pub fn push(value: &mut Value, path: &[&str], key: &str, new: Value) {
     if let Some(map) = map_mut(value, path) {
         let slot = map.entry(key).or_insert_with(|| Value::Array(Vec::new()));
@@ -168,7 +169,7 @@ pub fn push(value: &mut Value, path: &[&str], key: &str, new: Value) {
     }
 }
 
-/// Sets what is missing in `target` from `defaults`, map by map; never changes what is there, nor merges lists.
+/// Recursively copies missing fields from `defaults` into `target`. Existing values are kept, and lists are not merged.
 pub fn fill_missing(target: &mut Value, defaults: Value) {
     match (target, defaults) {
         (Value::Object(target), Value::Object(defaults)) => {
@@ -186,7 +187,7 @@ pub fn fill_missing(target: &mut Value, defaults: Value) {
     }
 }
 
-/// Sets everything of `over` in `target`, map by map; lists and scalars are replaced, null in `over` changes nothing.
+/// Recursively merges `over` into `target`. Lists and scalars are replaced, and nulls in `over` are ignored.
 pub fn override_with(target: &mut Value, over: &Value) {
     match (target, over) {
         (_, Value::Null) => {}

@@ -1,22 +1,22 @@
-//! Reasons why nodes are not ready, grouped so that each is printed once for all nodes that share it.
+//! Groups the reasons why nodes are not ready, so that a shared reason is printed only once.
 //!
-//! The messages for a hundred nodes with a missing image differ in the names of the nodes only.
+//! For example, if a hundred nodes cannot pull an image, their messages differ only in the node name.
 
 use std::fmt;
 
-/// Names that a list shows before it counts the rest.
+/// The maximum number of names to list. The rest are only counted.
 const MAX_NAMES: usize = 6;
 
-/// A reason as the cluster reports it.
+/// The reason why a node is not ready, as reported by the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reason {
     text: String,
-    /// The same with `*` for names, addresses and UIDs: equal for all nodes with the same problem.
+    /// The text with names, addresses and UIDs replaced by `*`. Nodes with the same problem have the same pattern.
     pattern: String,
 }
 
 impl Reason {
-    /// A reason of one node. `own` are its names and addresses, which may occur in the text.
+    /// Creates the reason for one node. `own` lists the node's names and addresses, which are masked in the pattern.
     pub fn new(text: impl Into<String>, own: &[&str]) -> Self {
         let text: String = text.into();
         let mut pattern = own
@@ -28,7 +28,7 @@ impl Reason {
                 pattern = pattern.replace(word, "*");
             }
         }
-        // The name of the pod is printed before the reason.
+        // Strip the pod name that precedes the reason.
         if let Some((_, why)) = pattern
             .split_once(": ")
             .filter(|(pod, _)| pod.starts_with("pod *"))
@@ -38,12 +38,12 @@ impl Reason {
         Self { text, pattern }
     }
 
-    /// The text for one node.
+    /// Returns the original message.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The text that is equal for all nodes with the same problem.
+    /// Returns the masked message, which is equal for all nodes with the same problem.
     pub fn pattern(&self) -> &str {
         &self.pattern
     }
@@ -61,7 +61,7 @@ impl From<&str> for Reason {
     }
 }
 
-/// Replaces a name by `*`, wherever it is a word or the beginning of one.
+/// Replaces `name` with `*` where it is a whole word or the first segment of a longer name, such as `NAME-0`.
 fn mask_name(text: &str, name: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
@@ -77,14 +77,14 @@ fn mask_name(text: &str, name: &str) -> String {
     out
 }
 
-/// Whether a word is a UID: 8, 4, 4, 4 and 12 hex digits.
+/// Returns whether `word` is a UID: groups of 8, 4, 4, 4 and 12 hex digits.
 fn is_uid(word: &str) -> bool {
     let parts: Vec<&str> = word.split('-').collect();
     let lengths: Vec<usize> = parts.iter().map(|part| part.len()).collect();
     lengths == [8, 4, 4, 4, 12] && word.chars().all(|c| c == '-' || c.is_ascii_hexdigit())
 }
 
-/// Groups names by their reason: `node0, node1: why`, in the order of their first names.
+/// Returns one line per distinct reason, such as `node0, node1: why`, in order of first appearance.
 pub fn group_by_reason<'a>(all: impl IntoIterator<Item = (&'a str, &'a Reason)>) -> Vec<String> {
     groups(all).into_iter().map(|(_, line)| line).collect()
 }
@@ -97,7 +97,7 @@ pub fn groups<'a>(
     for (name, reason) in all {
         match groups
             .iter_mut()
-            .find(|(_, it)| it.pattern == reason.pattern)
+            .find(|(_, known)| known.pattern == reason.pattern)
         {
             Some((names, _)) => names.push(name),
             None => groups.push((vec![name], reason)),
@@ -114,7 +114,7 @@ pub fn groups<'a>(
     lines.collect()
 }
 
-/// `a, b, c`, and how many more there are when there are many.
+/// Joins names as `a, b, c`. A long list is truncated and ends with `and N more`.
 pub fn list(names: &[&str]) -> String {
     let shown: Vec<&str> = names.iter().take(MAX_NAMES).copied().collect();
     match names.len().saturating_sub(MAX_NAMES) {
@@ -137,7 +137,7 @@ mod tests {
         let all: Vec<(String, Reason)> = (0..9)
             .map(|at| (format!("node{at}"), quota(&format!("c-{at}"))))
             .collect();
-        let all = all.iter().map(|(name, it)| (name.as_str(), it));
+        let all = all.iter().map(|(name, reason)| (name.as_str(), reason));
         let one = ("kv", &other);
         assert_eq!(
             group_by_reason(std::iter::once(one).chain(all.clone())),

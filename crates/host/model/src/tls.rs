@@ -2,23 +2,23 @@
 
 use std::fmt;
 
-/// How to speak TLS.
+/// The TLS settings of a client connection.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct TlsSettings {
     /// The name that the server's certificate must have; sent as SNI.
     pub server_name: String,
-    /// PEM of the roots that the server's certificate must come from. There is no other trust: not even this machine's.
+    /// The trusted root certificates in PEM. No other roots are trusted, including the system's roots.
     pub roots: Vec<u8>,
-    /// For mutual TLS.
+    /// The client identity for mutual TLS.
     pub identity: Option<Identity>,
 }
 
 /// A client certificate with its key. `Debug` does not show the key.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Identity {
-    /// PEM of the certificate, then of those between it and its root.
+    /// The client certificate followed by its intermediates, in PEM.
     pub certificates: Vec<u8>,
-    /// PEM of the key: PKCS#8, SEC1 or PKCS#1.
+    /// The private key in PEM: PKCS#8, SEC1 or PKCS#1.
     pub key: Vec<u8>,
 }
 

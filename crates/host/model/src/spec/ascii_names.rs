@@ -1,4 +1,4 @@
-//! Turns names in other scripts (`上海`, `Mühle`) into ASCII labels, since Kubernetes accepts no others.
+//! Converts non-ASCII names (`上海`, `Mühle`) to ASCII labels, because Kubernetes accepts only ASCII names.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::chain_spec::{ChainSpec, Nodes, Stopped};
 
-/// Turns names into labels for each kind whose names the stack declares to be labels: where a name is given, and where
-/// others refer to it by the kind's name or key. Returns the labels by the names that the user wrote.
+/// Converts non-ASCII names to labels for each kind that the stack lists in `labels`. Both definitions and references (under the kind's
+/// name or key) are converted. Returns a map from the original names to their labels.
 pub fn names_to_ascii(spec: &mut ChainSpec, stack: &Descriptor) -> BTreeMap<String, String> {
     let mut made = BTreeMap::new();
     let mut write = |name: &mut String| {
@@ -17,13 +17,13 @@ pub fn names_to_ascii(spec: &mut ChainSpec, stack: &Descriptor) -> BTreeMap<Stri
             made.insert(std::mem::replace(name, label.clone()), label);
         }
     };
-    let labelled = |name: &str| stack.labels.iter().any(|kind| kind == name);
-    if let (true, Some(Nodes::List(entries))) = (labelled("node"), &mut spec.nodes) {
+    let is_labeled = |name: &str| stack.labels.iter().any(|kind| kind == name);
+    if let (true, Some(Nodes::List(entries))) = (is_labeled("node"), &mut spec.nodes) {
         for entry in entries {
             entry.name.iter_mut().for_each(&mut write);
         }
     }
-    let kinds = stack.kinds.iter().filter(|kind| labelled(&kind.name));
+    let kinds = stack.kinds.iter().filter(|kind| is_labeled(&kind.name));
     let keys: Vec<&str> = kinds
         .flat_map(|kind| [kind.key.as_str(), kind.name.as_str()])
         .collect();
@@ -35,19 +35,19 @@ pub fn names_to_ascii(spec: &mut ChainSpec, stack: &Descriptor) -> BTreeMap<Stri
     for (key, value) in &mut spec.kinds {
         rename_in(key, value, &keys, &mut write);
     }
-    // `stopped` refers to subjects of any kind: only names that became labels above are replaced.
+    // `stopped` can name subjects of any kind, so replace only the names that were converted above.
     if let Some(Stopped::Some(names)) = &mut spec.stopped {
         let all = std::mem::take(names).into_iter();
         names.extend(all.map(|name| {
             let label = plugin_names::label(&name);
-            let same = made.values().find(|it| **it == label);
+            let same = made.values().find(|converted| **converted == label);
             same.cloned().unwrap_or(name)
         }));
     }
     made
 }
 
-/// Replaces the names under a key: those of its entries, and those that the entries refer to.
+/// Renames the entries under `key`, and the references inside those entries.
 fn rename_in(key: &str, value: &mut Value, keys: &[&str], write: &mut impl FnMut(&mut String)) {
     let names = keys.contains(&key);
     match value {

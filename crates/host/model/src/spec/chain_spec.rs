@@ -1,4 +1,4 @@
-//! The tree of chain.yaml. Every field has a default; the whole file could be `kubectl chain create`.
+//! The structure of chain.yaml. Every field has a default, so an empty spec is equivalent to a plain `kubectl chain create`.
 
 // The comments of the fields are the descriptions in the schema.
 #![allow(clippy::doc_markdown)]
@@ -14,12 +14,12 @@ pub use super::placement::{Placement, Spread};
 use super::platform::{Platform, Routes};
 use super::schema::{NameOr, by_kind};
 
-/// `apiVersion` of the file.
+/// The `apiVersion` of chain.yaml.
 pub const API_VERSION: &str = "chain.dev/v1alpha1";
-/// Most nodes that one chain may have.
+/// The maximum number of nodes in a chain.
 pub const MAX_NODES: usize = 10_000;
 
-/// The file: `apiVersion`, `kind`, `metadata`, `spec`.
+/// The top level of chain.yaml.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ChainFile {
@@ -60,7 +60,7 @@ impl Default for ChainFile {
     }
 }
 
-/// Name and namespace.
+/// The `metadata` section of chain.yaml.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Metadata {
@@ -82,7 +82,7 @@ pub struct Metadata {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// What the user wants.
+/// The desired state of a chain.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", remote = "Self")]
 #[schemars(rename = "ChainSpec")]
@@ -170,7 +170,7 @@ pub struct ChainSpec {
     /// The newer settings, and which keys belong to the stack although the host has them too.
     #[serde(skip)]
     pub shared: super::shared_keys::SharedKeys,
-    /// What the stack's kinds declare, each under its key.
+    /// The values of the keys that the stack's kinds declare, such as `orgs`.
     #[serde(flatten)]
     #[schemars(skip)]
     pub kinds: BTreeMap<String, Value>,
@@ -180,14 +180,14 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// `true` for the whole chain, or a list of subjects by id (`node/node0`) or name (`node0`), each with what is below
-/// it.
+/// The stopped subjects: `true` for the whole chain, or a list of IDs (`node/node0`) or names (`node0`). Stopping a subject also stops
+/// its descendants.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Stopped {
-    /// All of it, or nothing.
+    /// Whether the whole chain is stopped.
     All(bool),
-    /// These.
+    /// The IDs or names of the stopped subjects.
     Some(#[schemars(with = "Vec<String>")] BTreeSet<String>),
 }
 
@@ -211,13 +211,13 @@ pub struct ConnectSecret {
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Nodes {
-    /// That many, all alike.
+    /// A number of identically configured nodes.
     Count(#[schemars(range(min = 1, max = MAX_NODES))] u64),
-    /// One entry each.
+    /// One entry per node.
     List(#[schemars(with = "Vec<NameOr<NodeEntry>>")] Vec<NodeEntry>),
 }
 
-/// Another cluster in which nodes of the chain live.
+/// An additional cluster that runs nodes of the chain.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ClusterEntry {
@@ -242,7 +242,7 @@ pub struct ClusterEntry {
     pub options: Map<String, Value>,
 }
 
-/// One node.
+/// The settings of one node.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct NodeEntry {
@@ -282,19 +282,19 @@ pub struct NodeEntry {
     pub storage: Storage,
 }
 
-/// One plugin for a role, or several instances.
+/// The service or services that fill a role.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Services {
-    /// `kms: kms_sm`
+    /// Only a plugin name: `kms: kms_sm`.
     Name(String),
-    /// `kms: {plugin: kms_sm, options: {...}}`
+    /// A plugin with settings: `kms: {plugin: kms_sm, options: {...}}`.
     One(Box<Service>),
-    /// Several, each with a name of its own.
+    /// Several instances, each with a unique name.
     Many(Vec<Service>),
 }
 
-/// A service: the plugin that fills a role, and what the user says about it.
+/// A plugin that fills a role, and the user's settings for that plugin.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     rename_all = "camelCase",
@@ -357,7 +357,7 @@ pub struct OutsidePlugin {
     pub signed_by: Option<String>,
 }
 
-/// Volumes.
+/// The settings for persistent volumes.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Storage {
@@ -382,13 +382,13 @@ pub struct Storage {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(example = json!({"example.com/backup": "daily"}))]
     pub annotations: BTreeMap<String, String>,
-    /// What differs for subjects of a kind: `{"orderer": {"class": …}}`. Said for the whole chain only.
+    /// Overrides by subject kind: `{"orderer": {"class": …}}`. Allowed only at the chain level.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(skip)]
     pub by_kind: BTreeMap<String, Storage>,
 }
 
-/// How the chain is reached from outside.
+/// The settings for access from outside the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Expose {
@@ -406,7 +406,7 @@ pub struct Expose {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// Where images come from.
+/// The settings for pulling images.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Images {
@@ -428,7 +428,7 @@ pub struct Images {
     pub seed: Option<String>,
 }
 
-/// A patch: which objects, and what is merged into them by the API's own list keys; `null` deletes.
+/// A patch for rendered objects. Lists are merged by their Kubernetes merge keys, and `null` deletes a field.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Patch {
@@ -440,7 +440,7 @@ pub struct Patch {
     pub patch: Value,
 }
 
-/// Objects by kind, and by name if only one is meant.
+/// Selects objects by kind and, optionally, by name.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PatchTarget {
@@ -461,7 +461,7 @@ impl ChainSpec {
         addons.find(|addon| addon.name.as_deref() == Some(name))
     }
 
-    /// The nodes as a list: a count becomes that many entries without a name.
+    /// Returns the nodes as a list. A count expands to that many unnamed entries.
     pub fn node_entries(&self) -> Vec<NodeEntry> {
         match &self.nodes {
             None => vec![NodeEntry::default(); 3],
@@ -479,7 +479,7 @@ impl ChainSpec {
 }
 
 impl Services {
-    /// The instances, one or several.
+    /// Returns the service instances as a list.
     pub fn instances(&self) -> Vec<Service> {
         match self {
             Self::Name(name) => vec![Service {

@@ -1,25 +1,25 @@
-//! What differs between two trees of JSON, such as two specs of a chain or two templates of a pod, in words.
+//! Describes the differences between two JSON values, such as two chain specs or two pod templates.
 //!
-//! Entries of a list that have names are compared by them, so that one more node is one change and not a shift of all.
+//! Named list entries are matched by name, so inserting a node counts as one change and does not shift the other entries.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// Longest value that is shown whole, in characters.
+/// Values with more characters than this are truncated.
 const LONGEST: usize = 40;
 
 /// The number of equal characters that precede a difference in a long value.
 const CONTEXT: usize = 10;
 
-/// The differences, each by its path: `nodes: 3 -> 4`, `services.kms.image: a:v1 -> a:v2`, `expose added`.
+/// Lists the differences by path: `nodes: 3 -> 4`, `services.kms.image: a:v1 -> a:v2`, `expose added`.
 pub fn changes(before: &Value, after: &Value) -> Vec<String> {
     let mut all = Vec::new();
     compare("", before, after, &mut all);
     all
 }
 
-/// The first differences, and how many more there are: one line.
+/// Joins the first `most` differences into one line, followed by a count of the rest.
 pub fn summary(changes: &[String], most: usize) -> String {
     let shown: Vec<&str> = changes.iter().take(most).map(String::as_str).collect();
     match changes.len().saturating_sub(most) {
@@ -64,12 +64,18 @@ fn compare(path: &str, before: &Value, after: &Value, into: &mut Vec<String>) {
     });
 }
 
-/// The entries of a map, or of a list in which each has a name of its own.
+/// Returns the entries of a map by key, or the entries of a list by name if they all have unique names.
 fn entries(value: &Value) -> Option<BTreeMap<&str, &Value>> {
     match value {
-        Value::Object(map) => Some(map.iter().map(|(key, it)| (key.as_str(), it)).collect()),
+        Value::Object(map) => Some(
+            map.iter()
+                .map(|(key, entry)| (key.as_str(), entry))
+                .collect(),
+        ),
         Value::Array(list) => {
-            let named = list.iter().map(|it| Some((it.get("name")?.as_str()?, it)));
+            let named = list
+                .iter()
+                .map(|entry| Some((entry.get("name")?.as_str()?, entry)));
             let named: BTreeMap<&str, &Value> = named.collect::<Option<_>>()?;
             (named.len() == list.len()).then_some(named)
         }

@@ -1,5 +1,5 @@
-//! Deserializes fields of chain.yaml that may be written in several ways, such as a number or a list. An error inside
-//! such a field keeps its own message and line: serde's untagged enums would only say that no variant fits.
+//! Deserializes the fields of chain.yaml that accept several forms, such as a number or a list. This preserves the message and line
+//! number of an error inside such a field. Serde's untagged enums would report only that no variant matches.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -66,7 +66,7 @@ impl Serialize for Service {
     }
 }
 
-/// A service, or the name of its plugin.
+/// Accepts a full service, or only a plugin name.
 impl<'de> Deserialize<'de> for Service {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         struct ServiceVisitor;

@@ -128,7 +128,7 @@ impl Variable {
     }
 }
 
-/// Separates the field `resources` into the resources proper, which are null if there are none, and the variables.
+/// Splits the `resources` field into the actual resources (null if empty) and the variables.
 pub fn split(resources: &Value) -> (Value, &[Value]) {
     let mut own = resources.clone();
     if let Some(fields) = own.as_object_mut()
@@ -147,7 +147,8 @@ fn join(mut resources: Value, variables: Vec<Value>) -> Value {
     resources
 }
 
-/// Returns the field `resources` of one node. Its resources replace those of the `chain`, and its variables those of the same name.
+/// Returns the `resources` field of one node. The node's resources replace the chain's resources, and its variables override the
+/// chain's variables by name.
 pub fn merge(chain: &Value, node: &Value) -> Value {
     let ((resources, inherited), (own_resources, own)) = (split(chain), split(node));
     let is_kept = |variable: &&Value| {

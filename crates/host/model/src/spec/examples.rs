@@ -1,8 +1,8 @@
-//! Examples of the fields of chain.yaml, for hints.
+//! Example values for the fields of chain.yaml, shown in error hints.
 
 use plugin_yaml::DeserializeError;
 
-/// Fields of `spec` with an example of each.
+/// An example for each field of `spec`.
 const EXAMPLES: [(&str, &str); 20] = [
     ("stack", "stack: NAME"),
     ("release", "release: NAME"),
@@ -41,7 +41,7 @@ const EXAMPLES: [(&str, &str); 20] = [
     ("annotations", "annotations: {team: blue}"),
 ];
 
-/// An example of the field that a pointer leads into.
+/// Returns an example of the field that contains the value at `pointer`.
 pub(super) fn example(pointer: &str) -> Option<&'static str> {
     if pointer.split('/').any(|key| key == "env") {
         return Some("env: [{name: NAME, value: VALUE}]");
@@ -58,7 +58,7 @@ pub(super) fn example(pointer: &str) -> Option<&'static str> {
     all.find(|(name, _)| *name == field).map(|(_, like)| like)
 }
 
-/// The hint for a field of `spec` that was written at the top level of the file.
+/// Returns a hint if a field of `spec` was written at the top level of the file.
 pub(super) fn belongs_under_spec(fault: &DeserializeError) -> Option<String> {
     let mut quoted = fault.message.split('`');
     let field = quoted.nth(1)?;
@@ -67,7 +67,7 @@ pub(super) fn belongs_under_spec(fault: &DeserializeError) -> Option<String> {
     (fault.pointer.is_empty() && known).then(|| format!("`{field}` belongs under `spec`"))
 }
 
-/// The hint for a field of a pod or container that was written under a service, or a field of a Service under `expose`.
+/// Returns a hint if the user wrote a pod or container field under a service, or a Service field under `expose`.
 pub(super) fn needs_patch(fault: &DeserializeError) -> Option<String> {
     let field = fault.message.split('`').nth(1)?;
     let of_service = match field {

@@ -1,24 +1,24 @@
-//! Which flag set which value of the spec, so that errors name the flag that was typed and not a key of chain.yaml.
+//! Maps values in the spec to the flags that set them, so that errors name the user's flag instead of a key of chain.yaml.
 
 use super::LoadedSpec;
 
 impl LoadedSpec {
-    /// The flag that set the value at `pointer`, or a value that contains it.
+    /// Returns the flag that set the value at `pointer` or one of its ancestors.
     pub fn flag_at(&self, pointer: &str) -> Option<&str> {
         let mut rest = Some(pointer);
-        while let Some(here) = rest.filter(|it| !it.is_empty()) {
+        while let Some(here) = rest.filter(|path| !path.is_empty()) {
             if let Some(flag) = self.flags.get(here) {
                 return Some(flag);
             }
             rest = here.rsplit_once('/').map(|(above, _)| above);
         }
-        // An error about a whole role is reported at the flag that chose its plugin.
+        // An error about a whole role is attributed to the flag that chose the role's plugin.
         let plugin = self.flags.get(&format!("{pointer}/plugin"));
         plugin.map(String::as_str)
     }
 
-    /// Whether the value at `pointer` comes from a file or a flag of this command. All other values are those that the
-    /// chain stored, and were checked when they were given.
+    /// Returns whether the value at `pointer` comes from this command's file or flags. All other values come from the stored spec, and
+    /// an earlier command validated them.
     pub fn is_given(&self, pointer: &str) -> bool {
         self.path.is_some() || self.flag_at(pointer).is_some()
     }

@@ -1,8 +1,8 @@
-//! Checks host names and addresses at which nodes are reached from outside.
+//! Validates the external hostnames and IP addresses of nodes.
 
 use std::net::{IpAddr, Ipv6Addr};
 
-/// What is wrong with `host`, if it is neither the name of a host nor an IP address. It may not have a port.
+/// Returns an error message unless `host` is a hostname or an IP address without a port.
 pub fn invalid_host(host: &str) -> Option<String> {
     let expected = |why: &str| {
         Some(format!(
@@ -12,8 +12,12 @@ pub fn invalid_host(host: &str) -> Option<String> {
     if let Some((scheme, _)) = host.split_once("://") {
         return expected(&format!("a host must not start with `{scheme}://`"));
     }
-    let inner = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
-    if inner.is_some_and(|it| it.parse::<Ipv6Addr>().is_ok()) || host.parse::<IpAddr>().is_ok() {
+    let inner = host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'));
+    if inner.is_some_and(|address| address.parse::<Ipv6Addr>().is_ok())
+        || host.parse::<IpAddr>().is_ok()
+    {
         return None;
     }
     if let Some((_, port)) = host.rsplit_once(':')
@@ -30,7 +34,7 @@ pub fn invalid_host(host: &str) -> Option<String> {
             && !part.ends_with('-')
     };
     let is_name = host.len() <= 253 && host.trim_end_matches('.').split('.').all(fine);
-    // A name of nothing but numbers and dots is a wrong address.
+    // A name with only digits and dots is a malformed IP address.
     let numbers = host.chars().all(|c| c.is_ascii_digit() || c == '.');
     if is_name && !numbers {
         None

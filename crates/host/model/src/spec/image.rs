@@ -1,26 +1,26 @@
-//! Checks references of images, as registries and container runtimes accept them.
+//! Validates image references by the rules of registries and container runtimes.
 //!
 //! This is hand-written so that an error names the invalid part. A regular expression only accepts or rejects the whole.
 
-/// What is wrong with `text`, if it is no reference of an image: `registry.example:5000/team/name:tag@sha256:…`.
+/// Returns an error message unless `text` is a valid image reference, such as `registry.example:5000/team/name:tag@sha256:…`.
 pub fn invalid_image_reference(text: &str) -> Option<String> {
     let (rest, digest) = match text.split_once('@') {
         Some((rest, digest)) => (rest, Some(digest)),
         None => (text, None),
     };
     let (name, tag) = match rest.rsplit_once(':') {
-        // What stands behind the last colon is a port when a path follows.
+        // If a path follows the last colon, the colon introduces a port, not a tag.
         Some((name, tag)) if !tag.contains('/') => (name, Some(tag)),
         _ => (rest, None),
     };
     let why = scheme(text)
         .or_else(|| invalid_name(name))
         .or_else(|| {
-            tag.filter(|it| !is_tag(it))
-                .map(|it| format!("invalid tag `{it}`"))
+            tag.filter(|tag| !is_tag(tag))
+                .map(|tag| format!("invalid tag `{tag}`"))
         })
         .or_else(|| {
-            let digest = digest.filter(|it| !is_digest(it))?;
+            let digest = digest.filter(|digest| !is_digest(digest))?;
             Some(format!(
                 "invalid digest `{digest}`: expected `sha256:` and 64 hex digits"
             ))
@@ -30,10 +30,10 @@ pub fn invalid_image_reference(text: &str) -> Option<String> {
     ))
 }
 
-/// What is wrong with `text`, if it cannot be a prefix of image names.
+/// Returns an error message unless `text` is a valid prefix for image names.
 pub fn invalid_image_prefix(text: &str) -> Option<String> {
     let why = scheme(text).or_else(|| {
-        // Without a separator, prefix and name would melt into another name.
+        // Without a separator, the prefix would run into the image name.
         if !text.ends_with(['/', '-', '_', '.']) {
             return Some("the prefix must end with `/`".to_owned());
         }
@@ -60,7 +60,7 @@ fn invalid_name(name: &str) -> Option<String> {
         Some((first, path)) if is_registry(first) => (Some(first), path),
         _ => (None, name),
     };
-    if let Some(registry) = registry.filter(|it| !is_host(it)) {
+    if let Some(registry) = registry.filter(|registry| !is_host(registry)) {
         return Some(format!("invalid registry `{registry}`"));
     }
     if name.len() > 255 {
@@ -78,7 +78,7 @@ fn invalid_name(name: &str) -> Option<String> {
     ))
 }
 
-/// Whether the first part of a name is a registry, not part of a path.
+/// Returns whether the first component of an image name is a registry rather than a path component.
 fn is_registry(first: &str) -> bool {
     first == "localhost"
         || first.contains(['.', ':', '['])
@@ -96,7 +96,9 @@ fn is_host(text: &str) -> bool {
             && !part.starts_with('-')
             && !part.ends_with('-')
     };
-    let inner = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+    let inner = host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'));
     let named = match inner {
         Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
         None => host.split('.').all(fine),
@@ -104,15 +106,15 @@ fn is_host(text: &str) -> bool {
     named && port.is_none_or(|port| !port.starts_with('+') && port.parse::<u16>().is_ok())
 }
 
-/// Words of lower-case letters and digits, with one of `.`, `_`, `__` or any number of `-` between.
+/// Returns whether `part` consists of lowercase letters and digits, separated by `.`, `_`, `__` or any number of `-`.
 fn is_component(part: &str) -> bool {
     let word = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-    let separators = part.split(word).filter(|it| !it.is_empty());
+    let separators = part.split(word).filter(|separator| !separator.is_empty());
     part.starts_with(word)
         && part.ends_with(word)
-        && separators
-            .into_iter()
-            .all(|it| matches!(it, "." | "_" | "__") || it.chars().all(|c| c == '-'))
+        && separators.into_iter().all(|separator| {
+            matches!(separator, "." | "_" | "__") || separator.chars().all(|c| c == '-')
+        })
 }
 
 fn is_tag(tag: &str) -> bool {

@@ -1,11 +1,11 @@
-//! Checks keys and values of labels and annotations, as Kubernetes accepts them.
+//! Validates the keys and values of labels and annotations by the rules of Kubernetes.
 
 use super::names::invalid_subdomain;
 
-/// The most characters that the name in a key, or the value of a label, may have.
+/// The maximum length of a label value, and of the name part of a key.
 const MAX_LENGTH: usize = 63;
 
-/// What is wrong with `key`, if it is no key of a label or an annotation: `NAME` or `DOMAIN/NAME`.
+/// Returns an error message unless `key` is a valid label or annotation key: `NAME` or `DOMAIN/NAME`.
 pub fn invalid_label_key(key: &str) -> Option<String> {
     let (domain, name) = match key.split_once('/') {
         Some((domain, name)) => (Some(domain), name),
@@ -13,7 +13,7 @@ pub fn invalid_label_key(key: &str) -> Option<String> {
     };
     let fine = !name.is_empty()
         && is_word(name)
-        && domain.is_none_or(|it| invalid_subdomain(it).is_none());
+        && domain.is_none_or(|domain| invalid_subdomain(domain).is_none());
     (!fine).then(|| {
         format!(
             "expected NAME or DOMAIN/NAME, such as example.com/team, where NAME has at most {MAX_LENGTH} letters, digits, `-`, `_` and `.`"
@@ -21,7 +21,7 @@ pub fn invalid_label_key(key: &str) -> Option<String> {
     })
 }
 
-/// What is wrong with `value`, if it is no value of a label.
+/// Returns an error message unless `value` is a valid label value.
 pub fn invalid_label_value(value: &str) -> Option<String> {
     (!is_word(value)).then(|| {
         format!(
@@ -30,7 +30,7 @@ pub fn invalid_label_value(value: &str) -> Option<String> {
     })
 }
 
-/// Whether a text is empty, or begins and ends with a letter or digit and is made of those that a label may have.
+/// Returns whether `text` is empty, or contains only label characters and starts and ends with a letter or digit.
 fn is_word(text: &str) -> bool {
     let edge = |c: char| c.is_ascii_alphanumeric();
     text.len() <= MAX_LENGTH

@@ -1,4 +1,4 @@
-//! Parses and checks chain.yaml, with errors that name the file and the line.
+//! Parses and validates chain.yaml. Errors name the file and the line.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,34 +17,34 @@ use super::names::{
 use super::redact::{hide_quoted_value, hide_url_passwords, is_sensitive_at};
 use super::shared_keys::{self, qualified, with_spec_keys};
 
-/// What is wrong with what the user wrote.
+/// An error in the user's file or flags.
 #[derive(Debug, thiserror::Error)]
 pub enum SpecError {
     /// The file cannot be read.
     #[error("cannot read {path}")]
     Read {
-        /// The file, `-` for standard input.
+        /// The file's path, or `-` for standard input.
         path: String,
-        /// The cause.
+        /// The underlying I/O error.
         #[source]
         source: std::io::Error,
     },
     /// The file is empty or too large, or has too many documents.
     #[error("{path}: {cause}")]
     Shape {
-        /// The file.
+        /// The file's path.
         path: String,
-        /// What is wrong with it.
+        /// A description of the problem.
         cause: String,
     },
-    /// A value is refused.
+    /// A value is invalid.
     #[error("{place}{message}{}", hint.as_ref().map(|hint| format!("\nhint: {hint}")).unwrap_or_default())]
     Value {
-        /// `chain.yaml:12: `, or `--nodes: `, or empty.
+        /// The source of the value: `chain.yaml:12: `, `--nodes: `, or empty.
         place: String,
-        /// What is wrong, what was expected.
+        /// The problem and the expected value.
         message: String,
-        /// What to do.
+        /// A suggested fix.
         hint: Option<String>,
     },
 }
@@ -54,13 +54,13 @@ pub enum SpecError {
 pub struct LoadedSpec {
     /// The parsed file.
     pub file: ChainFile,
-    /// Its path; none when all came from flags.
+    /// The file's path, or `None` if the spec came only from flags.
     pub path: Option<PathBuf>,
-    /// Its text.
+    /// The file's contents.
     pub text: String,
-    /// The flags that set values in it, by JSON pointers to those values.
+    /// The flag that set each value, keyed by the value's JSON pointer.
     pub flags: BTreeMap<String, String>,
-    /// Plugins of which the user takes another build than the file or the chain has.
+    /// The plugins for which the user accepts a different build than the file or the chain pins.
     pub accepted_plugins: BTreeSet<String>,
 }
 
@@ -72,10 +72,7 @@ struct SettingsFile {
 }
 
 impl LoadedSpec {
-    /// Parses a chain.yaml.
-    ///
-    /// # Errors
-    /// It is not YAML, or not a chain.
+    /// Parses a chain.yaml. Fails if the file is not valid YAML or does not describe a chain.
     pub fn parse(raw: RawFile) -> Result<Self, SpecError> {
         let tree = raw.tree()?;
         if tree.is_null() {
@@ -129,7 +126,7 @@ impl LoadedSpec {
             flags: BTreeMap::new(),
             accepted_plugins: BTreeSet::new(),
         };
-        // A stack knows the types of its own keys: what is text there keeps all its digits.
+        // Only the stack knows the types of its keys, so preserve every digit of a value that may turn out to be a string.
         for (key, value) in &mut loaded.file.spec.kinds {
             let spec = tree.get("spec").map(plugin_yaml::Node::single);
             if let Some(said) = spec.and_then(|spec| spec.get(key)) {
@@ -154,7 +151,7 @@ impl LoadedSpec {
         Ok(loaded)
     }
 
-    /// An error about the value at `pointer`, which names the line of the file or the flag that set it.
+    /// Builds an error for the value at `pointer`. The error names the line or the flag that set the value.
     pub fn refuse(
         &self,
         pointer: &str,
@@ -176,7 +173,7 @@ impl LoadedSpec {
         }
     }
 
-    /// The folder to which relative paths in the file are relative.
+    /// Returns the directory against which relative paths in the file are resolved.
     pub fn folder(&self) -> PathBuf {
         self.path
             .as_ref()
@@ -185,7 +182,7 @@ impl LoadedSpec {
             .unwrap_or_default()
     }
 
-    /// Checks the fields that belong to the host, not to plugins: names, counts, images, sizes, ports.
+    /// Validates the fields that the host owns: names, counts, images, sizes and ports. Plugin options are not checked here.
     pub fn check(&self) -> Result<(), SpecError> {
         let spec = &self.file.spec;
         // An invalid setting of the host could have been a key of the stack, so `parse` has not reported it.
@@ -265,7 +262,7 @@ impl LoadedSpec {
         })
     }
 
-    /// Checks references of images, pull secrets and the pull policy.
+    /// Validates image references, pull secrets and the pull policy.
     fn check_images(&self) -> Result<(), SpecError> {
         let spec = &self.file.spec;
         let services = self.services();
@@ -274,23 +271,23 @@ impl LoadedSpec {
             spec.images
                 .prefix
                 .iter()
-                .map(|it| ("/spec/images/prefix".to_owned(), it)),
+                .map(|prefix| ("/spec/images/prefix".to_owned(), prefix)),
         );
         images.extend(
             spec.images
                 .seed
                 .iter()
-                .map(|it| ("/spec/images/seed".to_owned(), it)),
+                .map(|image| ("/spec/images/seed".to_owned(), image)),
         );
         for (pointer, service) in &services {
             images.extend(
                 service
                     .image
                     .iter()
-                    .map(|it| (format!("{pointer}/image"), it)),
+                    .map(|image| (format!("{pointer}/image"), image)),
             );
             let others = service.images.iter();
-            images.extend(others.map(|(name, it)| (format!("{pointer}/images/{name}"), it)));
+            images.extend(others.map(|(name, image)| (format!("{pointer}/images/{name}"), image)));
         }
         for (pointer, image) in images {
             if let Some(why) = invalid_image(image) {
@@ -315,21 +312,24 @@ impl LoadedSpec {
         })
     }
 
-    /// Checks storage and resources.
+    /// Validates the storage and resource settings.
     fn check_amounts(&self) -> Result<(), SpecError> {
         let spec = &self.file.spec;
         let mut storages = vec![("/spec/storage".to_owned(), &spec.storage)];
         let by_kind = spec.storage.by_kind.iter();
-        storages.extend(by_kind.map(|(kind, it)| (format!("/spec/storage/byKind/{kind}"), it)));
+        storages.extend(
+            by_kind.map(|(kind, storage)| (format!("/spec/storage/byKind/{kind}"), storage)),
+        );
         if let Some(Nodes::List(entries)) = &spec.nodes {
             let entries = entries.iter().enumerate();
-            storages.extend(
-                entries.map(|(index, it)| (format!("/spec/nodes/{index}/storage"), &it.storage)),
-            );
+            storages
+                .extend(entries.map(|(index, entry)| {
+                    (format!("/spec/nodes/{index}/storage"), &entry.storage)
+                }));
         }
         let addons = spec.addons.iter().enumerate();
         storages.extend(
-            addons.map(|(index, it)| (format!("/spec/addons/{index}/storage"), &it.storage)),
+            addons.map(|(index, addon)| (format!("/spec/addons/{index}/storage"), &addon.storage)),
         );
         let modes = [
             "ReadWriteOnce",
@@ -403,29 +403,31 @@ impl LoadedSpec {
                 Services::One(one) => all.push((pointer, &**one)),
                 Services::Many(many) => {
                     let many = many.iter().enumerate();
-                    all.extend(many.map(|(index, it)| (format!("{pointer}/{index}"), it)));
+                    all.extend(
+                        many.map(|(index, service)| (format!("{pointer}/{index}"), service)),
+                    );
                 }
             }
         }
         if let Some(Nodes::List(entries)) = &spec.nodes {
             for (index, entry) in entries.iter().enumerate() {
                 let services = entry.services.iter();
-                all.extend(
-                    services.map(|(role, it)| (format!("/spec/nodes/{index}/services/{role}"), it)),
-                );
+                all.extend(services.map(|(role, service)| {
+                    (format!("/spec/nodes/{index}/services/{role}"), service)
+                }));
             }
         }
         let addons = spec.addons.iter().enumerate();
-        let addons =
-            addons.map(|(index, it)| (format!("/spec/addons/{index}"), Cow::Owned(it.service())));
+        let addons = addons
+            .map(|(index, addon)| (format!("/spec/addons/{index}"), Cow::Owned(addon.service())));
         let services = all
             .into_iter()
-            .map(|(pointer, it)| (pointer, Cow::Borrowed(it)));
+            .map(|(pointer, service)| (pointer, Cow::Borrowed(service)));
         services.chain(addons).collect()
     }
 }
 
-/// An error about a value of the wrong type or an unknown field, with its line and an example.
+/// Builds the error for a wrong type or an unknown field, with the line number and a hint.
 fn schema_error(raw: &RawFile, fault: &DeserializeError) -> SpecError {
     let near = fault.near.as_ref();
     let hint = near.map(|near| format!("did you mean `{near}`?"));
@@ -445,7 +447,7 @@ fn schema_error(raw: &RawFile, fault: &DeserializeError) -> SpecError {
     }
 }
 
-/// What is wrong with a value, if it is none of the `known` ones.
+/// Returns an error message if `given` is not among the `known` values.
 fn invalid_choice(field: &str, given: Option<&String>, known: &[&str]) -> Option<String> {
     let (last, others) = known.split_last()?;
     given

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use plugin_yaml::Node;
 
-/// The line (from 1) of the value at `pointer` in `text`, or of its nearest ancestor that is there.
+/// Returns the 1-based line of the value at `pointer` in `text`. If the value is missing, uses its nearest existing ancestor.
 pub fn line_of(text: &str, pointer: &str) -> Option<usize> {
     let tree = Node::parse(text).ok()?;
     tree.find(pointer).map(|mark| mark.line)
@@ -13,15 +13,15 @@ pub fn line_of(text: &str, pointer: &str) -> Option<usize> {
 /// A file that a spec came from.
 #[derive(Debug, Clone, Default)]
 pub struct Source {
-    /// Its path; none when all came from flags.
+    /// The file's path, or `None` if the spec came only from flags.
     pub path: Option<PathBuf>,
-    /// Its text; empty when another tool's file was converted.
+    /// The file's contents. Empty if the spec was converted from another tool's format.
     pub text: String,
 }
 
 impl Source {
-    /// `chain.yaml:7` for the value at a pointer into the spec as a stack gets it, or nothing when it is not in the
-    /// file.
+    /// Returns the location of a value, such as `chain.yaml:7`, or `None` if the file does not set it. `pointer` refers to the spec in
+    /// the form that a stack receives.
     pub fn place(&self, pointer: &str) -> Option<String> {
         let path = self.path.as_ref()?;
         let pointer = match pointer {
@@ -66,7 +66,7 @@ mod tests {
         let place = |pointer: &str| source.place(pointer);
         assert_eq!(place("/nodes/1/name").as_deref(), Some("chain.yaml:5"));
         assert_eq!(place("/nodes/7"), Some("chain.yaml:3".to_owned()));
-        // Said by a flag, or by nobody.
+        // These values come from a flag, or are not set.
         assert_eq!(place("/orgs/0"), None);
         assert_eq!(place("/chain"), None);
         assert_eq!(Source::default().place("/nodes"), None);

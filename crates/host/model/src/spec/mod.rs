@@ -1,7 +1,7 @@
-//! The user's spec: one validated tree, from a file, from flags, or from both.
+//! The user's spec, which is read from a file, from flags or from both, and then validated.
 //!
-//! Keys under `options` belong to plugins (their JSON schema); all else belongs to the host and is the same for every
-//! stack. Keys that only a stack's kinds declare (`orgs`, `channels`, ...) arrive in [`ChainSpec::kinds`].
+//! Plugins define the keys under `options` in their JSON schemas. A stack's kinds declare keys such as `orgs` and `channels`, which are
+//! collected in [`ChainSpec::kinds`]. The host defines all other keys, and they are the same for every stack.
 
 pub mod addon;
 pub mod ascii_names;

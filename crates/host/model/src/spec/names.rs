@@ -1,11 +1,11 @@
-//! Checks names and quantities, as Kubernetes accepts them. Each check returns what is wrong, or nothing.
+//! Validates names and quantities by the rules of Kubernetes. Each check returns an error message, or `None` for valid input.
 //!
 //! The quantity parser is hand-written because `k8s-openapi` keeps a quantity as text.
 
-/// Longest name of a chain: leaves room for node and object suffixes in 52 characters.
+/// The maximum length of a chain name. This leaves room for node and object suffixes within 52 characters.
 pub const MAX_CHAIN_NAME: usize = 40;
 
-/// What is wrong with `name`, if it is not a DNS-1035 label of at most `most` characters.
+/// Returns an error message unless `name` is a DNS-1035 label of at most `most` characters.
 pub fn invalid_label(name: &str, most: usize) -> Option<String> {
     if name.is_empty() {
         return Some("it is empty".to_owned());
@@ -27,7 +27,7 @@ pub fn invalid_label(name: &str, most: usize) -> Option<String> {
         .map(|c| format!("`{c}` is not a lowercase letter, digit or `-`"))
 }
 
-/// What is wrong with `name`, if it is not a DNS-1123 subdomain (dots allowed): the name of a claim, class or secret.
+/// Returns an error message unless `name` is a DNS-1123 subdomain (dots allowed), as required for a PVC, storage class or Secret.
 pub fn invalid_subdomain(name: &str) -> Option<String> {
     if name.is_empty() || name.len() > 253 {
         return Some("it must have 1 to 253 characters".to_owned());
@@ -44,7 +44,8 @@ pub fn invalid_subdomain(name: &str) -> Option<String> {
         .then(|| "only lowercase letters, digits, `-` and `.` are allowed".to_owned())
 }
 
-/// What is wrong with `name` as a key of `connectSecrets`. The Secret's name is the chain's name followed by this name.
+/// Returns an error message unless `name` is a valid key of `connectSecrets`. The Secret's name is the chain's name followed by this
+/// name.
 pub fn invalid_connect_secret(name: &str) -> Option<String> {
     let is_reserved = name.starts_with("vault-");
     invalid_label(name, 63).or_else(|| {
@@ -53,7 +54,7 @@ pub fn invalid_connect_secret(name: &str) -> Option<String> {
     })
 }
 
-/// What is wrong with `name`, if it is no name of a namespace.
+/// Returns an error message unless `name` is a valid namespace name.
 pub fn invalid_namespace(name: &str) -> Option<String> {
     if name.len() > 63 || name.contains('.') {
         return Some("expected at most 63 lowercase letters, digits and `-`".to_owned());
@@ -61,12 +62,13 @@ pub fn invalid_namespace(name: &str) -> Option<String> {
     invalid_subdomain(name)
 }
 
-/// Whether a namespace belongs to Kubernetes itself.
+/// Returns whether `namespace` is a Kubernetes system namespace.
 pub fn is_system_namespace(namespace: &str) -> bool {
     ["kube-system", "kube-public", "kube-node-lease"].contains(&namespace)
 }
 
-/// What is wrong with `image`, if it has characters that no reference of an image has. [`super::image`] checks more.
+/// Returns an error message if `image` is empty or has characters that image references do not allow. See [`super::image`] for full
+/// validation.
 pub fn invalid_image(image: &str) -> Option<String> {
     let fine = |c: char| c.is_ascii_alphanumeric() || "._-/:@".contains(c);
     (image.is_empty() || !image.chars().all(fine)).then(|| {
@@ -74,7 +76,7 @@ pub fn invalid_image(image: &str) -> Option<String> {
     })
 }
 
-/// Suffixes of quantities with their factors.
+/// The quantity suffixes and their multipliers.
 const SUFFIXES: [(&str, f64); 16] = [
     ("", 1.0),
     ("n", 1e-9),
@@ -94,15 +96,14 @@ const SUFFIXES: [(&str, f64); 16] = [
     ("Ei", 1_152_921_504_606_846_976.0),
 ];
 
-/// What is wrong with `text`, if it is no quantity of Kubernetes: `10Gi`, `500m`, `1.5`, `2e3`.
+/// Returns an error message unless `text` is a Kubernetes quantity, such as `10Gi`, `500m`, `1.5` or `2e3`.
 pub fn invalid_quantity(text: &str) -> Option<String> {
     quantity(text)
         .is_none()
         .then(|| "expected a quantity such as 10Gi, 500m or 2".to_owned())
 }
 
-/// The value of a quantity of Kubernetes, or `None` if it is none. Exact enough to compare quantities that people
-/// write.
+/// Parses a Kubernetes quantity, or returns `None` if it is invalid. The result is precise enough to compare handwritten quantities.
 pub fn quantity(text: &str) -> Option<f64> {
     let number = text.strip_prefix(['+', '-']).unwrap_or(text);
     let end = number

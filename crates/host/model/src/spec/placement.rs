@@ -22,7 +22,7 @@ pub enum Spread {
     StrictNodes,
 }
 
-/// Where pods run, in Kubernetes' own words.
+/// The scheduling settings for pods. The fields have the same names as in a pod spec.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Placement {
@@ -56,7 +56,7 @@ pub struct Placement {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(example = &"high")]
     pub priority_class_name: Option<String>,
-    /// What differs for subjects of a kind: `{"kafka": {"nodeSelector": …}}`. Said for the whole chain only.
+    /// Overrides by subject kind: `{"kafka": {"nodeSelector": …}}`. Allowed only at the chain level.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(skip)]
     pub by_kind: BTreeMap<String, Placement>,

@@ -1,5 +1,4 @@
-//! Reads a file as text, before it is known what it describes: decodes it and splits it into YAML documents, which keep
-//! the line numbers of the file.
+//! Reads a file of any kind, decodes it, and splits it into YAML documents. Each document keeps its original line numbers.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -10,27 +9,24 @@ use super::SpecError;
 use super::redact::{hide_value, is_sensitive, is_sensitive_at};
 use super::text::{self, DecodeError};
 
-/// Most bytes of a file.
+/// The maximum file size in bytes.
 pub const MAX_BYTES: usize = plugin_yaml::MAX_BYTES;
-/// Most documents of a file.
+/// The maximum number of YAML documents in a file.
 const MAX_DOCUMENTS: usize = 100;
-/// Most characters of a line that an error shows.
+/// The maximum number of characters that an error quotes from a line.
 const MAX_SHOWN_CHARS: usize = 60;
 
-/// A file as text, not parsed yet.
+/// A decoded file that has not been parsed yet.
 #[derive(Debug, Clone)]
 pub struct RawFile {
-    /// Its path, `-` for standard input.
+    /// The file's path, or `-` for standard input.
     pub path: PathBuf,
-    /// Its text.
+    /// The file's contents.
     pub text: String,
 }
 
 impl RawFile {
-    /// Reads `path`, or standard input for `-`.
-    ///
-    /// # Errors
-    /// It cannot be read, is too large, or is no text in a known encoding.
+    /// Reads `path`, or standard input for `-`. Fails if the file is unreadable, too large, or not text in a known encoding.
     pub fn read(path: &Path) -> Result<Self, SpecError> {
         let refuse = |source| SpecError::Read {
             path: path.display().to_string(),
@@ -38,7 +34,7 @@ impl RawFile {
         };
         let most = u64::try_from(MAX_BYTES).unwrap_or(u64::MAX);
         let mut bytes = Vec::new();
-        // UTF-16 has two bytes for a letter; one byte more shows that there are too many.
+        // UTF-16 uses two bytes per character. Read one extra byte to detect an oversized file.
         let most = most.saturating_mul(2).saturating_add(1);
         if path == Path::new("-") {
             std::io::stdin().take(most).read_to_end(&mut bytes)
@@ -50,10 +46,7 @@ impl RawFile {
         Self::decode(path, bytes)
     }
 
-    /// Decodes bytes that were read from `path`.
-    ///
-    /// # Errors
-    /// They are too many, or no text in a known encoding.
+    /// Decodes bytes that were read from `path`. Fails if the input is too large, or not text in a known encoding.
     pub fn decode(path: &Path, bytes: Vec<u8>) -> Result<Self, SpecError> {
         let text = text::decode(bytes).map_err(|fault| SpecError::encoding(path, fault))?;
         if text.len() > MAX_BYTES {
@@ -75,11 +68,8 @@ impl RawFile {
         })
     }
 
-    /// Splits it into its YAML documents, without the empty ones. Each begins with as many empty lines as stood before
-    /// it, so that every line keeps its number. A file without document markers is one document.
-    ///
-    /// # Errors
-    /// There are too many.
+    /// Splits the file into its non-empty YAML documents. Each document is padded with leading blank lines to preserve line numbers. A
+    /// file without document markers is one document. Fails if there are too many documents.
     pub fn documents(self) -> Result<Vec<Self>, SpecError> {
         if !self
             .text
@@ -92,14 +82,14 @@ impl RawFile {
         let mut open = OpenDocument::at(0);
         for (number, line) in self.text.split_inclusive('\n').enumerate() {
             match document_marker(line) {
-                // Directives stand before the `---` of their document.
+                // Directives precede the `---` of their document.
                 Some(DocumentMarker::Begins) if open.directive && !open.has_content => {
                     open.text.push_str(line);
                 }
                 Some(marker) => {
                     let next = OpenDocument::at(number);
                     all.extend(std::mem::replace(&mut open, next).done());
-                    // What stands behind `---` belongs to the document that it begins.
+                    // Content after `---` on the same line belongs to the new document.
                     let begins = marker == DocumentMarker::Begins
                         && has_content(line.trim_start_matches('-'));
                     open.has_content = begins;
@@ -130,15 +120,12 @@ impl RawFile {
         Ok(all.into_iter().map(raw).collect())
     }
 
-    /// Parses it as YAML.
-    ///
-    /// # Errors
-    /// It is not YAML; the error names line and column.
+    /// Parses the text as YAML. A syntax error includes the line and column.
     pub fn tree(&self) -> Result<Node, SpecError> {
         Node::parse(&self.text).map_err(|fault| self.refuse(&fault))
     }
 
-    /// An error about a place of the text.
+    /// Converts a YAML error into an error that points at its position in this file.
     pub fn refuse(&self, error: &YamlError) -> SpecError {
         let Mark { line, column } = error.mark;
         let line_text = self
@@ -170,7 +157,7 @@ impl RawFile {
     }
 }
 
-/// A line that separates documents. It ends a document even inside of a block of text.
+/// A line that separates documents. It ends a document even inside a block scalar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum DocumentMarker {
     /// `---`
@@ -190,13 +177,13 @@ fn document_marker(line: &str) -> Option<DocumentMarker> {
     })
 }
 
-/// Whether a line holds more than a comment, a directive or nothing.
+/// Returns whether a line has content, as opposed to being blank, a comment, a directive or a null.
 fn has_content(line: &str) -> bool {
     let line = line.trim();
     !line.starts_with(['#', '%']) && !["", "~", "null"].contains(&line)
 }
 
-/// The document that is being read, line by line.
+/// The document that is currently being read.
 struct OpenDocument {
     text: String,
     has_content: bool,
@@ -204,7 +191,7 @@ struct OpenDocument {
 }
 
 impl OpenDocument {
-    /// A document that begins after `lines` lines of the file.
+    /// Starts a document that is preceded by `lines` lines of the file.
     fn at(lines: usize) -> Self {
         Self {
             text: "\n".repeat(lines),
@@ -218,8 +205,8 @@ impl OpenDocument {
     }
 }
 
-/// A line as errors show it: cut, and without its value if that may be secret. `in_secret` tells whether the enclosing lines
-/// suggest a secret.
+/// Formats a line for an error message, truncating it and hiding any value that may be secret. `in_secret` is true if the enclosing
+/// lines suggest a secret.
 pub(super) fn line_excerpt(line: &str, in_secret: bool) -> String {
     let line = if is_sensitive(line) {
         hide_value(line)
@@ -240,7 +227,7 @@ pub(super) fn line_excerpt(line: &str, in_secret: bool) -> String {
         .collect()
 }
 
-/// A hint about a character that looks like one of YAML's and is another, such as a typographic quote.
+/// Returns a hint if the line has a character that only resembles YAML syntax, such as a typographic quote.
 fn look_alike_hint(line: &str) -> Option<String> {
     let letter = line.chars().find(|letter| look_alike(*letter).is_some())?;
     let (name, meant) = look_alike(letter)?;
@@ -251,7 +238,7 @@ fn look_alike_hint(line: &str) -> Option<String> {
 }
 
 impl SpecError {
-    /// An error about a file that is not UTF-8, with the command that converts it.
+    /// Builds the error for a file that is not UTF-8. The hint gives the command to convert the file.
     fn encoding(path: &Path, fault: DecodeError) -> Self {
         let file = path.display();
         let hint = match fault.encoding {

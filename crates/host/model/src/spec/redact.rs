@@ -112,7 +112,7 @@ pub(super) fn hide_quoted_value(message: &str) -> String {
     message.to_owned()
 }
 
-/// An unknown key without the value that a missing space made part of it, as in `{password:value}`.
+/// Strips the value from an unknown key that includes it because of a missing space, as in `{password:value}`.
 pub fn hide_attached_value(key: &str) -> String {
     match key.split_once([':', '=', '：', ' ']) {
         Some((name, _)) => format!("{name}…"),

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use super::{ChainFile, Service};
 use crate::object::set;
 
-/// The schema of the file, without plugins: `options` and `services` take anything, and keys of stacks are unknown.
+/// Returns the schema of chain.yaml without any plugin's additions. `options` and `services` accept anything, and stack-specific keys
+/// are absent.
 pub fn host_schema() -> Value {
     let mut schema = derive::<ChainFile>();
     if let Some(Value::Object(keys)) = schema.pointer_mut("/properties/spec/properties") {
@@ -19,12 +20,12 @@ pub fn host_schema() -> Value {
     schema
 }
 
-/// One plugin for a role by its name, one with settings, or several.
+/// Returns the schema of a role, which accepts a plugin name, one service or a list of services.
 pub fn services(service: &Value) -> Value {
     json!({"anyOf": [{"type": "string"}, service, {"type": "array", "items": service}]})
 }
 
-/// A service whose options have this schema.
+/// Returns the schema of a service, with `options` as the schema of its options.
 pub fn service(options: &Value) -> Value {
     let mut schema = derive::<Service>();
     if let Some(field) = schema.pointer_mut("/properties/options")

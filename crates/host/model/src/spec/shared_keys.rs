@@ -108,7 +108,7 @@ impl ChainSpec {
         Ok(parsed)
     }
 
-    /// Records the values of the short keys, each with whether it can only belong to the stack.
+    /// Records the values of the short keys, each with a flag that is true if the key can only belong to the stack.
     pub(super) fn note_short_keys(&mut self, short: Vec<(&str, Value, bool)>) {
         for (key, value, is_of_stack) in short {
             let values = if is_of_stack {
@@ -157,7 +157,8 @@ impl<'de> Deserialize<'de> for ChainSpec {
     }
 }
 
-/// Writes the qualified name beside each key of the stack, even without a value, so that readers need not know the stack.
+/// Writes the qualified key `chain.dev/KEY` next to each key that the stack also uses, even without a value. This lets readers parse
+/// the spec without knowing the stack.
 impl Serialize for ChainSpec {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let is_of_stack =

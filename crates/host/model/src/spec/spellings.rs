@@ -1,5 +1,5 @@
-//! Tests that one chain.yaml is read as the same chain however it is written: quotes, flow and block style, aliases
-//! before and after their anchors, the order of keys, encodings.
+//! Tests that equivalent forms of a chain.yaml parse to the same chain. The forms vary in quoting, flow or block style, key order,
+//! encoding, and whether aliases come before or after their anchors.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use super::{ChainFile, LoadedSpec, RawFile};
 
-/// Numbers that are the same on every run.
+/// A deterministic pseudorandom number generator.
 struct SeededNumbers(u64);
 
 impl SeededNumbers {
@@ -24,7 +24,7 @@ impl SeededNumbers {
 /// Writes a tree as YAML in a random style.
 struct SpellingWriter {
     random: SeededNumbers,
-    /// Maps of scalars that stand several times: how often, which of them has the anchor, how many were written.
+    /// For each map of scalars: the number of occurrences, which occurrence gets the anchor, and how many have been written.
     repeated_maps: BTreeMap<String, (usize, usize, usize)>,
 }
 
@@ -52,7 +52,7 @@ impl SpellingWriter {
         }
     }
 
-    /// The alias, or the anchor with a space after it, of a map that stands several times.
+    /// Returns the alias (`true`) or the anchor (`false`) for the next occurrence of a repeated map.
     fn alias_or_anchor(&mut self, tree: &Value) -> Option<(bool, String)> {
         let text = tree.to_string();
         let place = self.repeated_maps.keys().position(|known| *known == text)?;
@@ -98,7 +98,7 @@ impl SpellingWriter {
             Value::Object(map) => {
                 let alias_or_anchor = self.alias_or_anchor(tree);
                 if let Some((true, alias)) = alias_or_anchor {
-                    // A flow map would take the comma for a part of the name.
+                    // Without the space, a following comma would be parsed as part of the alias name.
                     return format!("{alias} ");
                 }
                 let mut all = Vec::new();
@@ -125,7 +125,7 @@ impl SpellingWriter {
         all
     }
 
-    /// A value behind a key or a dash.
+    /// Writes the value that follows a key or a dash.
     fn value(&mut self, tree: &Value, indent: usize, out: &mut String) {
         let empty = match tree {
             Value::Object(map) => map.is_empty(),

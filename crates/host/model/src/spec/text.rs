@@ -1,8 +1,8 @@
-//! Decodes the bytes of a file: UTF-8, or another encoding that the file itself names.
+//! Decodes a file from UTF-8, or from another encoding that the file declares.
 //!
-//! The encoding is known from a byte order mark, from the zeros of UTF-16 and UTF-32, or from a comment such as `-*-
-//! coding: gbk -*-`. Bytes of an unknown code page are accepted in comments, where they change nothing. Every other
-//! file is refused, with the encoding that it looks like: the user has to confirm a guess.
+//! The encoding is detected from a byte order mark, from the zero bytes of UTF-16 and UTF-32, or from a comment such as
+//! `-*- coding: gbk -*-`. Bytes in an unknown code page are accepted inside comments, where they have no effect. Any other file is
+//! rejected. The error suggests the likely encoding, because a guess needs the user's confirmation.
 
 mod guess;
 mod wide;
@@ -11,27 +11,24 @@ use encoding_rs::Encoding;
 
 use self::guess::Guess;
 
-/// Why bytes cannot be decoded.
+/// An error from decoding a file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct DecodeError {
-    /// The line, from 1.
+    /// The 1-based line number.
     pub line: usize,
-    /// The column, from 1.
+    /// The 1-based column number.
     pub column: usize,
-    /// What is wrong there.
+    /// A description of the problem.
     pub what: String,
-    /// The encoding that it looks like, by its name in `iconv`.
+    /// The likely encoding, named as in `iconv`.
     pub encoding: Option<&'static str>,
 }
 
-/// Decodes bytes that are Unicode, without the byte order mark and with the line ends as they are. Returns other bytes
-/// as they were.
-///
-/// # Errors
-/// The bytes begin as Unicode, and later ones are not.
+/// Decodes Unicode text, removing the byte order mark and preserving line endings. Input that is not Unicode is returned in the inner
+/// `Err`. Fails if the input starts as Unicode but is corrupted later.
 pub fn decode_unicode(mut bytes: Vec<u8>) -> Result<Result<String, Vec<u8>>, DecodeError> {
-    // Old editors and `copy a+b` end a file with this byte.
+    // Old editors and `copy a+b` append this end-of-file byte.
     while bytes.last() == Some(&0x1a) {
         bytes.pop();
     }
@@ -47,10 +44,8 @@ pub fn decode_unicode(mut bytes: Vec<u8>) -> Result<Result<String, Vec<u8>>, Dec
     }
 }
 
-/// Decodes a file with `#` comments: Unicode, or a code page that the file names.
-///
-/// # Errors
-/// The encoding is not known; the error names the first place that is not UTF-8.
+/// Decodes a file with `#` comments from Unicode, or from the code page that the file declares. Fails if the encoding is unknown. The
+/// error gives the position of the first byte that is not valid UTF-8.
 pub fn decode(bytes: Vec<u8>) -> Result<String, DecodeError> {
     let bytes = match decode_unicode(bytes)? {
         Ok(text) => return Ok(text),
@@ -67,7 +62,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, DecodeError> {
     }
 }
 
-/// Turns the line ends of Windows and of old Macs into `\n`, as YAML and TOML count lines.
+/// Converts Windows and classic Mac line endings to `\n`, so that line numbers match the YAML and TOML parsers.
 pub fn unix_lines(text: String) -> String {
     if text.contains('\r') {
         text.replace("\r\n", "\n").replace('\r', "\n")
@@ -76,7 +71,7 @@ pub fn unix_lines(text: String) -> String {
     }
 }
 
-/// Refuses text with a zero byte: such a file was cut off, or written by two programs.
+/// Rejects text that contains a NUL byte, which indicates that the file was truncated or written by two programs.
 fn reject_nul_bytes(text: String) -> Result<String, DecodeError> {
     let Some(at) = text.find('\0') else {
         return Ok(text);
@@ -100,7 +95,7 @@ fn reject_nul_bytes(text: String) -> Result<String, DecodeError> {
     })
 }
 
-/// Line and column of a byte, both from 1; a column is a letter where the line is UTF-8, else a byte.
+/// Returns the 1-based line and column of a byte offset. Columns count characters in valid UTF-8, and bytes otherwise.
 fn line_and_column(bytes: &[u8], at: usize) -> (usize, usize) {
     let before = bytes.get(..at).unwrap_or(bytes);
     let text = String::from_utf8_lossy(before)
@@ -112,7 +107,7 @@ fn line_and_column(bytes: &[u8], at: usize) -> (usize, usize) {
     (line, column.saturating_add(1))
 }
 
-/// The encoding that a comment in the first two lines names, as Emacs, Vim and Python know it.
+/// Returns the encoding that a comment in the first two lines declares, in the style of Emacs, Vim and Python.
 fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
     let lines = bytes.split(|byte| matches!(byte, b'\n' | b'\r'));
     for line in lines.filter(|line| !line.is_empty()).take(2) {
@@ -129,7 +124,7 @@ fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
         let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
         let name = name.trim_start();
         let name = name.split(|c: char| !fits(c)).next().unwrap_or_default();
-        // Numbers of Windows code pages, which the Encoding Standard does not have.
+        // The Encoding Standard has no labels for these Windows code page numbers.
         let name = match name.to_ascii_lowercase().as_str() {
             "cp936" | "936" => "gbk",
             "cp932" | "932" => "shift_jis",
@@ -142,7 +137,7 @@ fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
     None
 }
 
-/// Decodes a file in which all bytes beyond ASCII are in comments, which no reader looks at.
+/// Decodes a file whose non-ASCII bytes are all inside comments, which the parser ignores.
 fn decode_with_odd_comments(bytes: &[u8]) -> Option<String> {
     let comment = |line: &[u8]| {
         let Some(odd) = line.iter().position(|byte| !byte.is_ascii()) else {
@@ -162,7 +157,8 @@ fn decode_with_odd_comments(bytes: &[u8]) -> Option<String> {
     {
         return None;
     }
-    // What looks like a comment may be part of a quoted text or of a block. Then the YAML changes with those bytes.
+    // An apparent comment may be part of a quoted string or a block scalar. In that case, substituting the bytes changes the parsed
+    // YAML.
     let with = |letter: u8| -> Option<Vec<plugin_yaml::Node>> {
         let bytes = bytes
             .iter()
@@ -174,7 +170,7 @@ fn decode_with_odd_comments(bytes: &[u8]) -> Option<String> {
     (one == other).then(|| String::from_utf8_lossy(bytes).into_owned())
 }
 
-/// The error for bytes that are not UTF-8.
+/// Builds the error for input that is not valid UTF-8.
 fn not_utf8(bytes: &[u8]) -> DecodeError {
     let at = match str::from_utf8(bytes) {
         Ok(_) => 0,
@@ -202,7 +198,7 @@ fn not_utf8(bytes: &[u8]) -> DecodeError {
     }
 }
 
-/// "1st", "2nd", "63rd" of an offset from 0.
+/// Formats a 0-based offset as an ordinal, such as "1st", "2nd" or "63rd".
 fn ordinal(offset: usize) -> String {
     let number = offset.saturating_add(1);
     let ending = match (number % 10, number % 100) {

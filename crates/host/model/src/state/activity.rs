@@ -1,4 +1,4 @@
-//! Whether a command is changing a chain right now, or ended before it was done. Both are read from the head alone.
+//! Determines from the state record alone whether a command is changing a chain, or was interrupted.
 
 use super::head::name_of_id;
 use super::head::{Head, Lock, Phase};
@@ -13,17 +13,16 @@ const GATE: &str = "gate";
 /// Whether a chain is being changed, or was left in the middle of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Activity<'a> {
-    /// No command is changing it, and nothing is left to do.
+    /// No command is changing the chain, and no work is pending.
     None,
-    /// A command is changing it, and renews its lock.
+    /// A command is changing the chain and renewing its lock.
     UnderWay(&'a Lock),
-    /// A command ended before it was done. If its lock is still there, which has expired, the command was killed; else
-    /// it failed with an error.
+    /// A command did not finish. If its expired lock remains, the command was killed. Otherwise, it failed with an error.
     Interrupted(Option<&'a Lock>),
 }
 
 impl Head {
-    /// What happens to the chain at `now_ms`, in milliseconds since 1970.
+    /// Returns the chain's activity at `now_ms`, in milliseconds since 1970.
     pub fn activity(&self, now_ms: u64) -> Activity<'_> {
         match &self.lock {
             Some(lock) if lock.expires_ms > now_ms => Activity::UnderWay(lock),
@@ -35,14 +34,14 @@ impl Head {
         }
     }
 
-    /// Whether something of the current revision is still to be written, applied or called.
+    /// Returns whether the current revision has pending writes, objects to apply, or hooks to call.
     pub fn is_unfinished(&self) -> bool {
         match self.phase {
             Phase::Tombstone => false,
             Phase::Forming => true,
             Phase::Formed | Phase::Stopped => {
-                let has_pending_work = |it: &super::SubjectRecord| {
-                    it.pending || it.due.iter().any(|hook| hook != GATE)
+                let has_pending_work = |subject: &super::SubjectRecord| {
+                    subject.pending || subject.due.iter().any(|hook| hook != GATE)
                 };
                 self.applied < self.revision
                     || self.restored_backup().is_some()

@@ -1,9 +1,9 @@
-//! The bundle: a file that one party of a chain gives to another. It has the party's subjects with their facts and
-//! addresses, the configured results of the chain, and a fingerprint by which both can tell that it is the same chain.
-//! All of it is public.
+//! A bundle is the file that one party of a chain gives to another. It contains the party's subjects with their facts and addresses,
+//! the chain's configured results, and a fingerprint that lets both parties verify that they share the same chain. A bundle contains
+//! only public data.
 //!
-//! The file has a checksum of each value, so that an error names the field that was changed on the way. The checksums
-//! are no signature: the receiver must know the sender by other means, and compare the digest.
+//! Each value has a checksum, so that an error can name the field that changed in transit. The checksums are not a signature: the
+//! receiver must authenticate the sender by other means, and compare the digest.
 
 use std::collections::BTreeMap;
 
@@ -16,34 +16,34 @@ use super::store::digest_of;
 use crate::spec::OutsidePlugin;
 use crate::spec::chain_spec::API_VERSION;
 
-/// `kind` of the file.
+/// The `kind` of a bundle file.
 pub const KIND: &str = "Bundle";
-/// Hex digits of the checksum of one value: enough to find accidental changes.
+/// The number of hex digits in a value's checksum, which is enough to detect accidental changes.
 const CHECKSUM_DIGITS: usize = 12;
 
 /// Another party of the chain, as its bundle describes it. Stored with the chain's public data.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Party {
-    /// UID of the chain in the other party's cluster; "" when the file came from another tool.
+    /// The chain's UID in the other party's cluster, or "" if the file came from another tool.
     #[serde(default)]
     pub uid: String,
-    /// Stack.
+    /// The name of the stack.
     pub stack: String,
-    /// Its release.
+    /// The release of the stack.
     pub release: String,
     /// The chain's fingerprint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
-    /// When the chain was created, in milliseconds since 1970: the same for all parties. 0 when it is not known.
+    /// The chain's creation time in milliseconds since 1970, or 0 if unknown. All parties have the same value.
     #[serde(default)]
     pub born_ms: u64,
-    /// Configured results: subject -> `role/instance` -> result.
+    /// The results of `configure`, by subject and then by `role/instance`.
     #[serde(default)]
     pub configured: BTreeMap<String, BTreeMap<String, ConfiguredResult>>,
     /// The party's own subjects.
     pub subjects: Vec<ForeignSubject>,
-    /// The plugins of the party's chain that are not built in: whoever joins needs its stack.
+    /// The chain's plugins that are not built in. A joining party needs the stack's plugin.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub plugins: Vec<OutsidePlugin>,
 }
@@ -52,55 +52,55 @@ pub struct Party {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ForeignSubject {
-    /// Id there, e.g. `node/node0`.
+    /// The subject's ID in the other party's chain, such as `node/node0`.
     pub id: String,
-    /// Kind.
+    /// The subject's kind, such as `node`.
     pub kind: String,
-    /// Name there.
+    /// The subject's name in the other party's chain.
     pub name: String,
-    /// Id of its parent there.
+    /// The ID of the subject's parent in the other party's chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<String>,
-    /// Ordinal there.
+    /// The subject's ordinal in the other party's chain.
     #[serde(default)]
     pub ordinal: u32,
-    /// Birth time in milliseconds since 1970.
+    /// The creation time in milliseconds since 1970.
     #[serde(default)]
     pub born_ms: u64,
-    /// The stack's own.
+    /// Stack-specific data.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub extra: Value,
-    /// Where it is reached from here.
+    /// The endpoints at which other parties can reach the subject.
     #[serde(default)]
     pub endpoints: Vec<ForeignEndpoint>,
-    /// Facts: `role/instance` -> JSON.
+    /// The subject's facts, by `role/instance`.
     #[serde(default)]
     pub facts: BTreeMap<String, Value>,
 }
 
-/// A port of a foreign subject.
+/// An endpoint of another party's subject.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ForeignEndpoint {
-    /// Name of the port.
+    /// The name of the port.
     pub port: String,
-    /// `host:port` at which it is reached.
+    /// The address to connect to, as `host:port`.
     pub address: String,
 }
 
-/// The file.
+/// The contents of a bundle file.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Bundle {
-    /// [`API_VERSION`].
+    /// Always [`API_VERSION`].
     pub api_version: String,
-    /// [`KIND`].
+    /// Always [`KIND`].
     pub kind: String,
-    /// Chain and party.
+    /// The names of the chain and the party.
     pub metadata: BundleMetadata,
-    /// The party that exported it.
+    /// The party that exported the bundle.
     pub spec: Party,
-    /// JSON pointer -> checksum of the value there; absent when another tool made the file.
+    /// The checksum of each value, by JSON pointer. Absent if another tool created the file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<String, String>,
     /// SHA-256 of `metadata` and `spec`.
@@ -112,16 +112,16 @@ pub struct Bundle {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct BundleMetadata {
-    /// The chain's name there.
+    /// The chain's name in the exporting party's cluster.
     pub name: String,
-    /// The party, as others call it: part of the names of its subjects.
+    /// The party's name. Other parties include it in the names of this party's subjects.
     pub party: String,
 }
 
-/// Why a bundle is refused.
+/// An error from reading a bundle.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BundleError {
-    /// Not a bundle.
+    /// The file is not a valid bundle.
     #[error("{0}")]
     Shape(String),
     /// A value was changed after the export.
@@ -129,15 +129,15 @@ pub enum BundleError {
         "{path}: {what}\nhint: ask the other party for a new copy; a bundle must not be edited"
     )]
     Changed {
-        /// JSON pointer.
+        /// The JSON pointer of the value.
         path: String,
-        /// How it was changed.
+        /// A description of the change.
         what: &'static str,
     },
 }
 
 impl Bundle {
-    /// A bundle with its checksums.
+    /// Creates a bundle and computes its checksums.
     pub fn new(name: &str, party: &str, spec: Party) -> Self {
         let mut bundle = Self {
             api_version: API_VERSION.to_owned(),
@@ -156,10 +156,7 @@ impl Bundle {
         bundle
     }
 
-    /// Reads a bundle, and checks that no value was changed, added or removed since the export.
-    ///
-    /// # Errors
-    /// The path of the first field that was.
+    /// Parses a bundle. Fails with the path of the first value that was changed, added or removed since the export.
     pub fn read(tree: &Value) -> Result<Self, BundleError> {
         let changed = |path: &str, what| BundleError::Changed {
             path: path.to_owned(),
@@ -237,7 +234,7 @@ fn content(metadata: &Value, spec: &Value) -> Value {
     serde_json::json!({"metadata": metadata, "spec": spec})
 }
 
-/// Checksums of all scalars and of empty lists and maps, by their JSON pointers.
+/// Returns the checksums of all scalars, empty lists and empty maps, by JSON pointer.
 fn leaf_checksums(tree: &Value) -> BTreeMap<String, String> {
     fn walk(path: &str, value: &Value, into: &mut BTreeMap<String, String>) {
         match value {
@@ -300,7 +297,7 @@ mod tests {
         serde_json::to_value(Bundle::new("demo", "alpha", party)).unwrap()
     }
 
-    /// The paths of all values that hold no others.
+    /// Returns the paths of all leaf values.
     fn paths(tree: &Value) -> Vec<String> {
         leaf_checksums(tree).into_keys().collect()
     }

@@ -1,8 +1,8 @@
 //! A store in a folder, for `--output-dir`: `head.json`, `vaults/`, `revisions/`, `public/`, `folders/`.
 //!
-//! It keeps the promises of [`Store`] by those of `folder`: files appear whole or not at all, links are not followed,
-//! and a folder that others can write to is refused, since they could put their keys where ours are read. Vaults are
-//! 0600 in a 0700 folder; nothing else is secret. The version of a head is the digest of its file.
+//! The `folder` module provides the guarantees that [`Store`] requires: writes are atomic, and symbolic links are not followed. It also
+//! rejects a folder that other users can write to, because they could substitute their own keys. Only the key files in `vaults/` are
+//! secret; they have mode 0600 in a 0700 folder. The version of the state record is the digest of `head.json`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -30,14 +30,14 @@ const REVISIONS: &str = "revisions";
 const PUBLIC: &str = "public";
 const FOLDERS: &str = "folders";
 
-/// A store in a folder.
+/// A [`Store`] that keeps a chain's records in a local folder.
 #[derive(Debug)]
 pub struct DirectoryStore {
     chain: String,
     folder: Folder,
 }
 
-/// A vault as a file.
+/// The file format of a [`Vault`].
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct VaultFile {
@@ -54,15 +54,12 @@ struct ItemFile {
     name: String,
     secret: bool,
     media: String,
-    /// Base64.
+    /// The item's bytes in Base64.
     data: String,
 }
 
 impl DirectoryStore {
-    /// Opens the folder, making it (0700) if it is not there.
-    ///
-    /// # Errors
-    /// The folder cannot be made or opened, is a link, or others can write to it.
+    /// Opens the folder, creating it with mode 0700 if needed. Fails if it is a symbolic link or other users can write to it.
     pub fn open(path: &Path, chain: &str) -> Result<Self, StoreError> {
         Ok(Self {
             chain: chain.to_owned(),
@@ -117,7 +114,7 @@ impl DirectoryStore {
             return Ok(None);
         };
         let what = format!("key file {name:?}");
-        // What serde says about a broken vault may quote it, so only the place is told.
+        // Serde's error message may quote key material, so report only the position.
         let parsed: VaultFile =
             serde_json::from_slice(&bytes).map_err(|error| StoreError::Damaged {
                 what: what.clone(),
@@ -127,7 +124,7 @@ impl DirectoryStore {
     }
 }
 
-/// JSON for people's eyes too, with a last newline.
+/// Serializes `value` as indented JSON with a trailing newline.
 fn pretty<T: Serialize>(what: &str, value: &T) -> Result<Vec<u8>, StoreError> {
     let mut bytes = serde_json::to_vec_pretty(value).map_err(|error| StoreError::CannotStore {
         what: what.to_owned(),
@@ -137,7 +134,7 @@ fn pretty<T: Serialize>(what: &str, value: &T) -> Result<Vec<u8>, StoreError> {
     Ok(bytes)
 }
 
-/// A vault's file name; names with anything but the characters of a Kubernetes name are refused.
+/// Returns the name of a key file. Fails if `name` has characters that Kubernetes names do not allow.
 fn vault_file(name: &str) -> Result<String, StoreError> {
     let plain = !name.is_empty()
         && !name.starts_with('.')

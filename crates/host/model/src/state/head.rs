@@ -1,76 +1,76 @@
-//! The head: the one mutable record of a chain, changed by compare-and-swap alone.
+//! The state record ([`Head`]) is a chain's only mutable record. Every update uses compare-and-swap.
 //!
-//! Nothing in it is secret, so a viewer of the namespace can run `get`, `status` and `logs`.
+//! The record contains no secrets, so a user with view access to the namespace can run `get`, `status` and `logs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The schema of head, vault and revision that this host writes. A host refuses to write over a newer one.
+/// The schema version of the records that this host writes. A host refuses to overwrite a record with a newer schema.
 pub const SCHEMA: u32 = 1;
 
 /// The phase of a chain's life cycle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
-    /// The name is claimed; vaults are being written. A second run resumes here.
+    /// The chain's name is reserved, and its key Secrets are being written. The next run resumes an interrupted creation.
     Forming,
-    /// All vaults and a revision exist.
+    /// All key Secrets and a revision exist.
     Formed,
-    /// Formed, and its workloads are scaled to zero on purpose.
+    /// The chain is created, and its workloads are intentionally scaled to zero.
     Stopped,
-    /// Deleted without `--purge`: volumes and vaults are still there, and `create` revives the chain.
+    /// The chain was deleted without `--purge`. Its volumes and key Secrets remain, and `create` revives it.
     Tombstone,
 }
 
-/// Where one vault of a subject is, and what it must hold.
+/// The name and expected digest of one of a subject's key Secrets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VaultRef {
-    /// Name of the Secret (in a folder: of the file, without its extension).
+    /// The name of the Secret. In a folder store, this is the file name without its extension.
     pub name: String,
-    /// SHA-256 over the items, see [`crate::state::Vault::digest`]; 64 hex digits.
+    /// The SHA-256 digest of the items, as 64 hex digits. See [`crate::state::Vault::digest`].
     pub digest: String,
 }
 
-/// The stored record of one subject: the fields that must never change, and its vaults.
+/// The stored record of one subject, including its immutable fields and its key Secrets.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", remote = "Self")]
 pub struct SubjectRecord {
-    /// Kind that the stack declares.
+    /// The subject's kind, as declared by the stack.
     pub kind: String,
-    /// Id of the subject that it belongs to.
+    /// The ID of the parent subject.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<String>,
-    /// Counted per kind, never used again.
+    /// The subject's sequence number within its kind. Ordinals are never reused.
     pub ordinal: u32,
-    /// Birth, in milliseconds since 1970.
+    /// The creation time in milliseconds since 1970.
     pub born_ms: u64,
-    /// Cluster by its name in the spec, "" for the home cluster.
+    /// The cluster's name in the spec, or "" for the primary cluster.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cluster: String,
-    /// Namespace of its vaults and objects.
+    /// The namespace of the subject's key Secrets and objects.
     pub namespace: String,
-    /// Whether it has a pod.
+    /// Whether the subject has a pod.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pod: bool,
-    /// Its vaults are not all listed yet: the next run looks for those that an interrupted run wrote, and uses them.
+    /// Whether `vaults` may be incomplete. If so, the next run looks for key Secrets from an interrupted run and adopts them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pending: bool,
-    /// Removed from the spec. Its vaults and volumes are kept, and if the spec names it again, it is the same subject.
+    /// Whether the subject was removed from the spec. Its key Secrets and volumes are kept, and are reused if it is added again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub retired: bool,
-    /// Hooks that are still to be called about it (`before-add`, `after-ready`, `before-remove`, `gate`): a run
-    /// that was interrupted calls them again.
+    /// The hooks that are still due for this subject (`before-add`, `after-ready`, `before-remove`, `gate`). After an interruption, the
+    /// next run calls them again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub due: BTreeSet<String>,
-    /// Oldest first; their items together are what the subject keeps, a later one winning (renewal).
+    /// The subject's key Secrets, oldest first. Their items are merged, and a later item replaces an earlier one, as in a renewal.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vaults: Vec<VaultRef>,
-    /// State that operations stored about it, by `role` or `role/instance`.
+    /// The state that operations stored for this subject, by `role` or `role/instance`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub state: BTreeMap<String, Value>,
-    /// Addresses that the clusters of a chain in several assigned, by endpoint port name: `host:port`.
+    /// In a multi-cluster chain, the `host:port` addresses that the cluster assigned, by port name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub observed: BTreeMap<String, String>,
     /// The stack's description of the subject, if the stack needs it back in the next run.
@@ -79,7 +79,7 @@ pub struct SubjectRecord {
 }
 
 impl SubjectRecord {
-    /// The namespace of its vaults and objects.
+    /// Returns the cluster and namespace of the subject's key Secrets and objects.
     pub fn location(&self) -> ClusterNamespace<'_> {
         ClusterNamespace {
             cluster: &self.cluster,
@@ -91,14 +91,14 @@ impl SubjectRecord {
 /// A namespace in one of the clusters of a chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterNamespace<'a> {
-    /// Cluster by its name in the spec, "" for the home cluster.
+    /// The cluster's name in the spec, or "" for the primary cluster.
     pub cluster: &'a str,
-    /// The namespace.
+    /// The name of the namespace.
     pub namespace: &'a str,
 }
 
 impl<'a> ClusterNamespace<'a> {
-    /// A namespace of the home cluster.
+    /// Returns the given namespace in the primary cluster.
     pub fn home(namespace: &'a str) -> Self {
         Self {
             cluster: "",
@@ -117,33 +117,33 @@ impl std::fmt::Display for ClusterNamespace<'_> {
     }
 }
 
-/// Another cluster in which a chain lives.
+/// An additional cluster that a chain uses.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterRecord {
-    /// Context of the kubeconfig that leads there.
+    /// The cluster's kubeconfig context.
     pub context: String,
-    /// The chain's namespace there.
+    /// The chain's namespace in this cluster.
     pub namespace: String,
-    /// UID of that namespace, by which the cluster is known again; "" where it may not be read.
+    /// The UID of the namespace, which identifies the cluster. Empty if the user lacks permission to read it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub uid: String,
 }
 
-/// Who is changing the chain right now. Expires by itself, so that a killed client blocks nobody for long.
+/// The lock of the command that is changing the chain. The lock expires, so a killed client does not block other commands for long.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Lock {
-    /// Random id of the run, so that a run recognises its own lock.
+    /// A random ID with which a run recognizes its own lock.
     pub holder: String,
     /// The Kubernetes user and the local user: `alice from alice@laptop`.
     pub by: String,
-    /// The command, e.g. `apply`.
+    /// The command, such as `apply`.
     pub operation: String,
-    /// When it was taken, in milliseconds since 1970.
+    /// The time at which the lock was acquired, in milliseconds since 1970.
     #[serde(default)]
     pub since_ms: u64,
-    /// When it expires, in milliseconds since 1970.
+    /// The time at which the lock expires, in milliseconds since 1970.
     pub expires_ms: u64,
 }
 
@@ -154,62 +154,62 @@ impl std::fmt::Display for Lock {
     }
 }
 
-/// The record of one chain, stored in its home namespace. Each other namespace that the chain uses, of whatever
-/// cluster, has a [`HomeReference`](super::HomeReference).
+/// The state record of a chain, stored in its primary namespace. Every other namespace that the chain uses, in any cluster, has a
+/// [`HomeReference`](super::HomeReference).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", remote = "Self")]
 pub struct Head {
-    /// [`SCHEMA`] of the host that wrote it.
+    /// The [`SCHEMA`] of the host that wrote this record.
     pub schema: u32,
-    /// The oldest host version that may write it.
+    /// The oldest host version that may write this record.
     pub minimum_host: String,
-    /// Identity of the chain: a random UUID, the same in every namespace and cluster that the chain touches.
+    /// A random UUID that identifies the chain in all of its namespaces and clusters.
     pub uid: String,
     /// The chain's name.
     pub chain: String,
-    /// The stack's name, for `get` without reading a revision.
+    /// The stack's name, stored here so that `get` does not need to read a revision.
     pub stack: String,
     /// The stack's release.
     pub release: String,
-    /// The phase of its life cycle.
+    /// The chain's life cycle phase.
     pub phase: Phase,
-    /// By subject id. A removed subject is not listed, and its ordinal is never used again, see `next`.
+    /// The subjects by ID. A removed subject is not listed, and `next` ensures that its ordinal is never reused.
     pub subjects: BTreeMap<String, SubjectRecord>,
-    /// The next ordinal by kind.
+    /// The next free ordinal for each kind.
     pub next: BTreeMap<String, u32>,
-    /// Birth of the chain, in milliseconds since 1970.
+    /// The chain's creation time in milliseconds since 1970.
     pub born_ms: u64,
-    /// Number of the current revision; 0 before the first.
+    /// The number of the current revision, or 0 if the chain has no revision yet.
     pub revision: u32,
-    /// The last revision whose objects were all applied, with obsolete ones pruned. Lower than `revision` while a run
-    /// applies it or after one was interrupted.
+    /// The last revision that was completely applied and pruned. This is lower than `revision` during an apply and after an interrupted
+    /// apply.
     #[serde(default)]
     pub applied: u32,
-    /// The other clusters in which it lives, by their names in the spec.
+    /// The chain's additional clusters, by their names in the spec.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clusters: BTreeMap<String, ClusterRecord>,
-    /// The fingerprint by which two parties can tell that they have the same chain.
+    /// The fingerprint with which two parties verify that they share the same chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
-    /// The kinds that objects of the chain may have, as `ApplySet` writes them (`StatefulSet.apps`):
-    /// before an apply the old and the new ones together, after it the new ones.
+    /// The kinds that the chain's objects may have, in `ApplySet` notation (`StatefulSet.apps`). Before an apply, this is set to the
+    /// union of the old and new kinds. Afterward, only the new kinds remain.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub group_kinds: BTreeSet<String>,
-    /// Names that this chain claims for itself alone; no other chain may claim the same.
+    /// The names that this chain claims exclusively. No other chain may claim them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub claims: Vec<String>,
-    /// Values that the host chose because another chain has the default, by JSON pointers into the spec, such as
+    /// The values that the host chose because another chain uses the default. The keys are JSON pointers into the spec, such as
     /// `/expose/port`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub chosen: BTreeMap<String, Value>,
-    /// Who is changing the chain.
+    /// The lock of the command that is changing the chain, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lock: Option<Lock>,
 }
 
 impl Head {
-    /// Names of the subjects with pods below the subject `name`, given by its id or its name. Empty when there is no
-    /// such subject, or when it has a pod itself.
+    /// Returns the names of a subject's descendants that have pods. `name` is the subject's ID or name. The result is empty if the
+    /// subject does not exist or has a pod itself.
     pub fn pods_below(&self, name: &str) -> Vec<&str> {
         let is_it = |id: &str| id == name || name_of_id(id) == name;
         let above = |id: &str| self.subjects.get(id)?.parent.as_deref();
@@ -217,7 +217,11 @@ impl Head {
             let ancestors = std::iter::successors(above(id), |id| above(id)).take(16);
             ancestors.into_iter().any(is_it)
         };
-        let pods = || self.subjects.iter().filter(|(_, it)| it.pod && !it.retired);
+        let pods = || {
+            self.subjects
+                .iter()
+                .filter(|(_, subject)| subject.pod && !subject.retired)
+        };
         if pods().any(|(id, _)| is_it(id)) {
             return Vec::new();
         }
@@ -228,7 +232,7 @@ impl Head {
     }
 }
 
-/// The name `peer0.org1` in an id such as `peer/peer0.org1`.
+/// Returns the name part of a subject ID: `peer0.org1` for `peer/peer0.org1`.
 pub fn name_of_id(id: &str) -> &str {
     id.rsplit('/').next().unwrap_or(id)
 }
@@ -238,7 +242,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_belongs_to_an_organisation_is_found_by_its_name() {
+    fn what_belongs_to_an_organization_is_found_by_its_name() {
         let subjects = serde_json::json!({
             "chain": {"kind": "chain", "ordinal": 0, "bornMs": 1, "namespace": "n"},
             "org/org1": {"kind": "org", "ordinal": 0, "bornMs": 1, "namespace": "n", "parent": "chain"},

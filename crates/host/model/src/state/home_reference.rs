@@ -1,8 +1,8 @@
-//! The home reference: a small record in each namespace of a chain but its home. It says which chain uses the namespace
-//! and where the head of that chain is. The docs, and the stored object, call it a signpost.
+//! A [`HomeReference`] is a small record in each of a chain's secondary namespaces. It names the chain and points to the primary
+//! namespace. The docs call it the reference `ConfigMap`, and its label has the value `signpost`.
 //!
-//! It reserves the namespace for one chain, and leads commands to the home. The subjects, the revision and the lock of
-//! the chain are in the head alone. Nothing in it is secret.
+//! The record reserves the namespace for one chain and directs commands to the primary namespace. It contains no secrets. The subjects,
+//! the revision and the lock are stored only in the chain's state record.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,23 +11,23 @@ use serde::{Deserialize, Serialize};
 use super::head::{ClusterNamespace, Head};
 use super::revision::ObjectId;
 
-/// The namespace with the head of a chain, as seen from another namespace of the chain.
+/// The location of a chain's primary namespace, as recorded in a secondary namespace.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HomeLocation {
-    /// The namespace of the head.
+    /// The primary namespace.
     pub namespace: String,
-    /// UID of that namespace, by which its cluster is known; "" where it may not be read.
+    /// The UID of the primary namespace, which identifies its cluster. Empty if the user lacks permission to read it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub uid: String,
-    /// None in the cluster of the home itself. In another cluster: the kubeconfig context with which the writer reached
-    /// the home, "" if there was none. It is a hint only, since contexts have other names on other workstations.
+    /// The kubeconfig context that the writer used for the primary cluster, or "" if it used no context. `None` if this record is in
+    /// the primary cluster. This is only a hint, because context names differ between workstations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
 }
 
 impl HomeLocation {
-    /// The flags with which a command finds the home.
+    /// Returns the command-line flags that select the primary namespace.
     pub fn flags(&self) -> String {
         let namespace = &self.namespace;
         match self.context.as_deref() {
@@ -36,7 +36,7 @@ impl HomeLocation {
         }
     }
 
-    /// A hint for the user of a command that must run in the home.
+    /// Returns a hint on how to rerun a command in the primary namespace.
     pub fn hint(&self) -> String {
         let flags = self.flags();
         match self.context.as_deref() {
@@ -64,13 +64,13 @@ impl std::fmt::Display for HomeLocation {
     }
 }
 
-/// The record of a chain in a namespace that is not its home.
+/// The record that a chain keeps in each of its secondary namespaces.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HomeReference {
-    /// As in the head.
+    /// The schema version, copied from the state record.
     pub schema: u32,
-    /// The oldest host version that may write it.
+    /// The oldest host version that may write this record.
     pub minimum_host: String,
     /// The chain's UID.
     pub uid: String,
@@ -78,15 +78,15 @@ pub struct HomeReference {
     pub chain: String,
     /// The stack's name.
     pub stack: String,
-    /// Where the head is.
+    /// The location of the state record.
     pub home: HomeLocation,
-    /// The kinds that objects of the chain may have here, as `ApplySet` writes them.
+    /// The kinds that the chain's objects may have in this namespace, in `ApplySet` notation.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub group_kinds: BTreeSet<String>,
 }
 
 impl HomeReference {
-    /// The reference to the home of `head`, for a namespace with objects of these kinds.
+    /// Creates a reference to the primary namespace of `head`, for a namespace with objects of the given kinds.
     pub fn of(head: &Head, home: HomeLocation, group_kinds: BTreeSet<String>) -> Self {
         Self {
             schema: head.schema,
@@ -99,16 +99,19 @@ impl HomeReference {
         }
     }
 
-    /// This reference as an update of the stored one, `there`. It keeps a stored UID that this user may not read, and a
-    /// stored context that leads to the same home: otherwise two people who apply in turn would rewrite the object each
-    /// time.
+    /// Prepares this reference to replace the stored reference `there`. Keeps the stored UID if this user cannot read the UID, and
+    /// keeps the stored context if it points to the same primary namespace. Otherwise, two users who apply in turn would rewrite the
+    /// object each time.
     #[must_use]
     pub fn keep_known_home(mut self, there: &Self) -> Self {
         let (home, known) = (&mut self.home, &there.home);
         if home.uid.is_empty() {
             home.uid.clone_from(&known.uid);
         }
-        let named = known.context.as_ref().is_some_and(|it| !it.is_empty());
+        let named = known
+            .context
+            .as_ref()
+            .is_some_and(|context| !context.is_empty());
         if home.context.is_some() && named && home.uid == known.uid {
             home.context.clone_from(&known.context);
         }
@@ -117,14 +120,14 @@ impl HomeReference {
     }
 }
 
-/// The namespaces in which a chain has subjects or objects, each with the kinds of its objects there. The home may be
-/// among them. A namespace with nothing but retired subjects is left out, since it may be deleted.
+/// Returns the kinds of objects in each namespace where the chain has subjects or objects, which may include the primary namespace. A
+/// namespace with only retired subjects is omitted, because it may be deleted.
 pub fn kinds_by_namespace<'a>(
     head: &'a Head,
     objects: impl IntoIterator<Item = &'a ObjectId>,
 ) -> BTreeMap<ClusterNamespace<'a>, BTreeSet<String>> {
     let mut all: BTreeMap<ClusterNamespace<'a>, BTreeSet<String>> = BTreeMap::new();
-    for subject in head.subjects.values().filter(|it| !it.retired) {
+    for subject in head.subjects.values().filter(|subject| !subject.retired) {
         all.entry(subject.location()).or_default();
     }
     for object in objects {
@@ -207,7 +210,7 @@ mod tests {
         let there = of("n-1", Some("alice"));
         assert_eq!(of("n-1", Some("bob")).keep_known_home(&there), there);
         assert_eq!(of("", Some("")).keep_known_home(&there), there);
-        // Another cluster is another matter.
+        // The stored context is not kept if the primary cluster differs.
         assert_eq!(
             of("n-2", Some("bob")).keep_known_home(&there),
             of("n-2", Some("bob"))

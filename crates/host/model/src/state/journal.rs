@@ -31,7 +31,7 @@ pub enum Restore {
 pub struct Journal {
     /// The command that wrote the latest entry, such as `backup by alice`.
     pub command: String,
-    /// The nodes that any command may start, each with whether it was ready before its pause.
+    /// The nodes that any command may start, each with a flag that is true if the node was ready before its pause.
     pub paused: BTreeMap<String, bool>,
     /// The nodes whose data may be inconsistent until `repair` ends, each with a digest of the configuration before the repair.
     pub repairing: BTreeMap<String, String>,

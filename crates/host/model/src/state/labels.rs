@@ -1,50 +1,50 @@
-//! Names of the labels and annotations on a chain's objects and records. They are stored in clusters, so names and
-//! meanings never change.
+//! The labels and annotations on a chain's objects and records. They are stored in clusters, so their names and meanings must never
+//! change.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 
-/// Label: the chain's name.
+/// The label with the chain's name.
 pub const CHAIN: &str = "chain.dev/chain";
-/// Label: the chain's UID. An object without it does not belong to a chain.
+/// The label with the chain's UID. An object without this label does not belong to a chain.
 pub const UID: &str = "chain.dev/uid";
-/// Label of a pod: the kind of its subject, such as `node` or `peer`.
+/// The pod label with the kind of the pod's subject, such as `node` or `peer`.
 pub const KIND: &str = "chain.dev/kind";
-/// Label: what kind of record an object is: `head`, `signpost`, `vault`, `revision` or `public`.
+/// The label with the type of a record: `head`, `signpost`, `vault`, `revision` or `public`.
 pub const RECORD: &str = "chain.dev/record";
-/// The value of [`RECORD`] of a head.
+/// The value of [`RECORD`] on the state `ConfigMap`.
 pub const HEAD: &str = "head";
-/// The value of [`RECORD`] of a home reference. Users know it as a signpost.
+/// The value of [`RECORD`] on a reference `ConfigMap`.
 pub const HOME_REFERENCE: &str = "signpost";
-/// Label of a pod: its subject's name.
+/// The pod label with the name of the pod's subject.
 pub const NODE: &str = "chain.dev/node";
-/// Label of a revision's parts: its number.
+/// The label with the revision number, set on each part of a revision.
 pub const REVISION: &str = "chain.dev/revision";
-/// Annotation of a vault: its subject.
+/// The annotation with the subject that owns a key Secret.
 pub const SUBJECT: &str = "chain.dev/subject";
-/// Annotation of a vault, a revision or a public part: SHA-256 of the whole.
+/// The annotation with the SHA-256 digest of a whole key Secret, revision or public data record.
 pub const DIGEST: &str = "chain.dev/digest";
-/// Annotation of a vault: its version.
+/// The annotation with the version of a key Secret.
 pub const VERSION: &str = "chain.dev/version";
-/// Annotation of a vault: when its chain and its subject were born, and the subject's ordinal. With it a chain can be formed again
-/// whose record is lost.
+/// The key Secret annotation with the creation times of the chain and the subject, and the subject's ordinal. These values allow a lost
+/// state record to be rebuilt.
 pub const BORN: &str = "chain.dev/born";
-/// Annotation of a part: how many there are.
+/// The annotation with the number of parts that a record is split into.
 pub const PARTS: &str = "chain.dev/parts";
-/// Annotation of a revision's parts: digest of its public part.
+/// The annotation with the digest of a revision's public data, set on each part of the revision.
 pub const PUBLIC: &str = "chain.dev/public";
-/// Annotation of a revision's parts: the id of the command that made it.
+/// The annotation with the ID of the command that created a revision, set on each part of the revision.
 pub const COMMAND: &str = "chain.dev/command";
-/// Annotation of a revision: the digest of its configuration.
+/// The annotation with the digest of a revision's configuration.
 pub const CONFIGURATION: &str = "chain.dev/configuration";
-/// Annotation of any object: the images, separated by spaces, of containers that the chain's programs start themselves.
+/// The annotation with the space-separated images of containers that the chain's programs start themselves. Any object may have it.
 pub const IMAGES: &str = "chain.dev/images";
-/// Annotation of an Ingress that must become a route with TLS passthrough.
+/// The annotation on an Ingress that must become a route with TLS passthrough.
 pub const TLS_PASSTHROUGH: &str = "chain.dev/tls-passthrough";
-/// Annotation of a route: the equivalent Ingress spec as JSON, from which commands derive the route's URL.
+/// The route annotation with the equivalent Ingress spec as JSON, from which commands derive the route's URL.
 pub const INGRESS_SPEC: &str = "chain.dev/ingress-spec";
-/// Label of a Kubernetes node: its CPU architecture.
+/// The label with the CPU architecture of a Kubernetes node.
 pub const ARCHITECTURE: &str = "kubernetes.io/arch";
 /// The label with the zone of a Kubernetes node.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
@@ -52,32 +52,32 @@ pub const ZONE: &str = "topology.kubernetes.io/zone";
 pub const SPREAD_ACROSS: &str = "chain.dev/spread-across";
 /// The `minDomains` of a required spread. With fewer zones or Kubernetes nodes, each gets at most one pod of a group.
 pub const MIN_DOMAINS: usize = 3;
-/// Annotation `true`: prune and delete leave the object where it is.
+/// If this annotation is `true`, the object is never pruned or deleted.
 pub const KEEP: &str = "chain.dev/keep";
-/// Annotation `true` of a head: a tool such as Argo CD or Flux applies the chain from Git.
+/// If this annotation is `true` on the state `ConfigMap`, a tool such as Argo CD or Flux applies the chain from Git.
 pub const GITOPS: &str = "chain.dev/gitops";
-/// Label: which tool manages the object.
+/// The label with the name of the tool that manages the object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// The value of [`MANAGED_BY`].
 pub const MANAGER: &str = "kubectl-chain";
-/// Label of an `ApplySet`'s parent: the set's id.
+/// The label with the ID of an `ApplySet`, set on its parent.
 pub const APPLYSET_ID: &str = "applyset.kubernetes.io/id";
-/// Label of an `ApplySet`'s members: the set's id.
+/// The label with the ID of an `ApplySet`, set on its members.
 pub const APPLYSET_PART_OF: &str = "applyset.kubernetes.io/part-of";
-/// Annotation of an `ApplySet`'s parent: which tool.
+/// The annotation with the tool that manages an `ApplySet`, set on its parent.
 pub const APPLYSET_TOOLING: &str = "applyset.kubernetes.io/tooling";
-/// Annotation of an `ApplySet`'s parent: the kinds of its members.
+/// The annotation with the kinds of an `ApplySet`'s members, set on its parent.
 pub const APPLYSET_GROUP_KINDS: &str = "applyset.kubernetes.io/contains-group-kinds";
-/// Label in selectors: the workload's name.
+/// The label with the workload's name, used in selectors.
 pub const WORKLOAD: &str = "chain.dev/workload";
-/// Label in the selector of a disruption budget: the disruption group.
+/// The label with the disruption group, used in the selector of a disruption budget.
 pub const GROUP: &str = "chain.dev/group";
-/// Annotation with which a plugin marks a Service that is reached from outside.
+/// The annotation with which a plugin marks a Service for external access.
 pub const EXPOSE: &str = "chain.dev/expose";
-/// Annotation with the name of the cluster that an object is for, where that is not the chain's home: whoever has the
-/// manifests in files can tell them apart.
+/// The annotation with an object's target cluster, set only if that is not the primary cluster. It lets users separate rendered
+/// manifests by cluster.
 pub const CLUSTER: &str = "chain.dev/cluster";
-/// Type of the Secrets that are vaults.
+/// The `type` of key Secrets.
 pub const VAULT_TYPE: &str = "chain.dev/vault";
 
 /// Labels that have the same value on all nodes of a chain. In a selector, they change nothing but its text.
@@ -98,13 +98,13 @@ pub fn select_same_pods(one: &serde_json::Value, other: &serde_json::Value) -> b
     selector(one).eq(selector(other))
 }
 
-/// The name of the `ConfigMap` of a chain's head, and of those of its home references.
+/// Returns the name of a chain's state `ConfigMap`. Reference `ConfigMaps` have the same name.
 pub fn head_name(chain: &str) -> String {
     format!("chain-{chain}")
 }
 
-/// The `ApplySet` id of a chain in a namespace: every object that is applied there carries it as
-/// [`APPLYSET_PART_OF`]. The form is kubectl's: `applyset-<base64url(sha256("name.namespace.kind.group"))>-v1`.
+/// Returns the `ApplySet` ID of a chain in a namespace. Every object that is applied there has the ID in its [`APPLYSET_PART_OF`]
+/// label. The format matches kubectl: `applyset-<base64url(sha256("name.namespace.kind.group"))>-v1`.
 pub fn applyset_id(chain: &str, namespace: &str) -> String {
     let parent = format!("{}.{namespace}.ConfigMap.", head_name(chain));
     format!(

@@ -1,52 +1,52 @@
-//! The operation lock: who is changing a chain right now. It lies in the head.
+//! The operation lock, which identifies the command that is changing a chain. The lock is stored in the state record.
 //!
-//! The head's compare-and-swap makes one of two takers win. A lock expires by itself, so a killed client blocks nobody
-//! for long. Commands hold the lock through `chain_transaction::Transaction`.
+//! Compare-and-swap ensures that only one of two competing commands acquires the lock. The lock expires, so a killed client does not
+//! block other commands for long. Commands hold the lock through `chain_transaction::Transaction`.
 #![allow(deprecated, reason = "the deprecated functions write to a store")]
 
 use super::head::{Head, Lock};
 use super::store::{Store, StoreError, StoredHead, update_head};
 use chain_process::suggestion::suggest;
 
-/// Why this run does not hold the lock.
+/// An error from acquiring or checking the lock.
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
-    /// Somebody else holds it.
+    /// Another run holds the lock.
     #[error(
         "chain {chain:?} is being changed by {by} ({operation}, since {}; the lock expires at {})",
         format_time(*since_ms), format_time(*expires_ms)
     )]
     Held {
-        /// The chain.
+        /// The chain's name.
         chain: String,
-        /// user@host.
+        /// The user who holds the lock, as `user@host`.
         by: String,
-        /// The command.
+        /// The command that holds the lock.
         operation: String,
-        /// When it was taken.
+        /// The time at which the lock was acquired, in milliseconds since 1970.
         since_ms: u64,
-        /// When it expires.
+        /// The time at which the lock expires, in milliseconds since 1970.
         expires_ms: u64,
     },
-    /// This run held it, and nobody does now: it expired, and another run took it and released it.
+    /// This run's lock expired, and another run has since acquired and released the lock.
     #[error("this command no longer holds the lock on chain {chain:?}")]
     Lost {
-        /// The chain.
+        /// The chain's name.
         chain: String,
     },
     /// The chain was deleted.
     #[error("chain {chain:?} was deleted while this command was running")]
     Gone {
-        /// The chain.
+        /// The chain's name.
         chain: String,
     },
-    /// The head cannot be read or written.
+    /// The state record cannot be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
 impl LockError {
-    /// What to do next.
+    /// Returns a suggested next step for the user.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Held { .. } => {
@@ -59,19 +59,19 @@ impl LockError {
     }
 }
 
-/// The run that asks for the lock.
+/// Identifies the run that requests the lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LockRequest {
-    /// Random id of this run.
+    /// A random ID for this run.
     pub holder: String,
-    /// For people: user@host.
+    /// The user to show in messages, as `user@host`.
     pub by: String,
-    /// The command, e.g. `apply`.
+    /// The command, such as `apply`.
     pub operation: String,
 }
 
 impl LockRequest {
-    /// The lock of this run, for a head that is created with it.
+    /// Builds this run's lock, so that a new state record can be created already locked.
     pub fn lock(&self, now_ms: u64, ttl_ms: u64) -> Lock {
         Lock {
             holder: self.holder.clone(),
@@ -101,10 +101,8 @@ pub fn held(head: &Head, lock: &Lock) -> LockError {
     }
 }
 
-/// Takes the lock for `ttl_ms`, or extends it if this run holds it already. Returns the head with the lock in it.
-///
-/// # Errors
-/// [`LockError::Held`] while another run's lock has not expired.
+/// Acquires the lock for `ttl_ms`, or extends it if this run already holds it. Returns the updated state record. Fails with
+/// [`LockError::Held`] if another run holds an unexpired lock.
 #[deprecated(note = "use `chain_transaction::Transaction`")]
 pub async fn acquire<S: Store>(
     store: &S,
@@ -127,11 +125,8 @@ pub async fn acquire<S: Store>(
     .await
 }
 
-/// Reads the head again, and extends the lock that this run holds when half of its time is gone. An expired lock that
-/// nobody took is still ours.
-///
-/// # Errors
-/// [`LockError::Held`] or [`LockError::Lost`].
+/// Rereads the state record, and extends this run's lock once half of its lifetime has passed. An expired lock stays valid until
+/// another run acquires it. After that, this fails with [`LockError::Held`] or [`LockError::Lost`].
 #[deprecated(note = "use `chain_transaction::Transaction`")]
 pub async fn renew<S: Store>(
     store: &S,
@@ -151,10 +146,7 @@ pub async fn renew<S: Store>(
     .await
 }
 
-/// Gives the lock back. Nothing happens if this run does not hold it, or if the chain is gone.
-///
-/// # Errors
-/// The head cannot be read or written.
+/// Releases the lock. Does nothing if this run does not hold the lock, or if the chain was deleted.
 #[deprecated(note = "use `chain_transaction::Transaction`")]
 pub async fn release<S: Store>(store: &S, holder: &str) -> Result<(), LockError> {
     let result = update_head(store, |head| {
@@ -170,10 +162,8 @@ pub async fn release<S: Store>(store: &S, holder: &str) -> Result<(), LockError>
     }
 }
 
-/// Reads the head again and fails if this run does not hold the lock. To be called before each wave of writes.
-///
-/// # Errors
-/// [`LockError::Held`], [`LockError::Lost`] or [`LockError::Gone`].
+/// Rereads the state record, and fails with [`LockError::Held`], [`LockError::Lost`] or [`LockError::Gone`] if this run does not hold
+/// the lock. Call this before each wave of writes.
 pub async fn fence<S: Store>(store: &S, holder: &str) -> Result<StoredHead, LockError> {
     let Some(stored) = store.load_head().await? else {
         return Err(LockError::Gone {

@@ -1,5 +1,5 @@
-//! What `apply`, `backup`, `restore` and `repair` record in a chain's state for later commands. The entries are stored with the state of
-//! operations, under keys that no plugin can have.
+//! Marks are the entries that `apply`, `backup`, `restore` and `repair` record in a chain's state for later commands. They are stored
+//! with the state of operations, under keys that no plugin can use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,25 +11,25 @@ use super::head::Head;
 use super::store::KEPT_REVISIONS;
 use chain_process::suggestion::suggest;
 
-/// Of a subject that a backup by version 0.1.0 has stopped in the spec. Later versions use the journal.
+/// Marks a subject that a backup by version 0.1.0 stopped in the spec. Later versions use the journal.
 const BACKUP: &str = "chain.dev/backup";
-/// Of the chain: the id of the backup that is being restored.
+/// The key for the ID of the backup that is being restored.
 const RESTORE: &str = "chain.dev/restore";
-/// Of the chain: the id of the restored backup whose nodes are being started in stages.
+/// The key for the ID of the restored backup whose nodes are being started in stages.
 const RESTORE_START: &str = "chain.dev/restore-start";
-/// Of the chain in a backup: the voters that its nodes reported.
+/// The key for the voters that the nodes reported. It is set only in backups.
 const QUORUMS: &str = "chain.dev/quorums";
-/// Of the chain: its [`OtherCopies`].
+/// The key for the chain's [`OtherCopies`].
 const COPIES: &str = "chain.dev/copies";
-/// Of a node: the names of its volumes that were replaced by empty ones.
+/// The key for the names of a node's volumes that were replaced by empty volumes.
 const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
-/// Of the chain: the revisions whose nodes failed, each with the revision to return to.
+/// The key for the revisions whose nodes failed, each with the revision to roll back to.
 const FAILURES: &str = "chain.dev/failed-revisions";
-/// Of the chain: the last failed revision that has upgraded a node's data, so that a rollback is refused.
+/// The key for the last failed revision that upgraded a node's data, which makes a rollback unsafe.
 const IRREVERSIBLE: &str = "chain.dev/irreversible-revision";
-/// Of the chain: the pod of the latest scheduled run of version 0.1.0, which holds the lock only between its copies.
+/// The key for the pod of the latest scheduled run of version 0.1.0. That version holds the lock only between its copies.
 const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
-/// The id of the chain as a subject.
+/// The subject ID of the chain itself.
 pub(super) const CHAIN: &str = "chain";
 
 /// The places of other copies of a chain, which have the same keys.
@@ -43,29 +43,29 @@ pub struct OtherCopies<Place: Ord> {
 }
 
 impl Head {
-    /// Ids of the subjects that a backup has stopped and not started again.
+    /// Returns the IDs of the subjects that a backup has stopped and not yet restarted.
     pub fn stopped_for_backup(&self) -> Vec<String> {
         let marked = self.subjects.iter();
-        let marked = marked.filter(|(_, it)| it.state.contains_key(BACKUP));
+        let marked = marked.filter(|(_, subject)| subject.state.contains_key(BACKUP));
         marked.map(|(id, _)| id.clone()).collect()
     }
 
-    /// Notes that a backup stops a subject, or has started it again.
+    /// Records that a backup is stopping a subject, or has restarted it.
     pub fn mark_for_backup(&mut self, subject: &str, is_stopped: bool) {
         self.set_mark(subject, BACKUP, is_stopped.then_some(Value::Bool(true)));
     }
 
-    /// The id of the backup from which the chain is being restored. Until it has all of its data, no node may start.
+    /// Returns the ID of the backup that is being restored. No node may start until all data is restored.
     pub fn restored_backup(&self) -> Option<&str> {
         self.mark(CHAIN, RESTORE)?.as_str()
     }
 
-    /// Notes from which backup the chain is being restored, or that this is done.
+    /// Records the ID of the backup that is being restored. `None` marks the restore as complete.
     pub fn mark_restored(&mut self, backup: Option<&str>) {
         self.set_mark(CHAIN, RESTORE, backup.map(Value::from));
     }
 
-    /// The id of the backup whose data is restored, while `restore` has not started all nodes.
+    /// Returns the ID of the restored backup if `restore` has not yet started all nodes.
     pub fn starting_backup(&self) -> Option<&str> {
         self.mark(CHAIN, RESTORE_START)?.as_str()
     }

@@ -1,6 +1,6 @@
-//! A store in memory: for `--dry-run=client` of a new chain, and for tests of the pipeline.
+//! An in-memory store, used for `--dry-run=client` on a new chain and for tests of the pipeline.
 //!
-//! It keeps the promises of [`Store`] within one process.
+//! It provides the guarantees of [`Store`] within one process.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,7 @@ use super::vault::Vault;
 #[derive(Debug, Clone, Default)]
 struct Inner {
     head: Option<(Head, u64)>,
-    /// Counted over all heads, so that a version is never used twice.
+    /// Counts all writes of the state record, even across deletions, so that a version is never reused.
     writes: u64,
     vaults: BTreeMap<(String, String, String), Vault>,
     publics: BTreeMap<String, PublicData>,
@@ -24,7 +24,7 @@ struct Inner {
     revisions: BTreeMap<u32, Revision>,
 }
 
-/// A store in memory.
+/// A [`Store`] that keeps a chain's records in memory.
 #[derive(Debug)]
 pub struct MemoryStore {
     chain: String,
@@ -42,7 +42,7 @@ impl Clone for MemoryStore {
 }
 
 impl MemoryStore {
-    /// An empty store for one chain.
+    /// Creates an empty store for one chain.
     pub fn new(chain: &str) -> Self {
         Self {
             chain: chain.to_owned(),
@@ -62,7 +62,7 @@ impl MemoryStore {
     }
 }
 
-/// The key of a vault: cluster, namespace and name.
+/// Returns the map key of a vault: cluster, namespace and name.
 fn key(location: ClusterNamespace<'_>, name: &str) -> (String, String, String) {
     let own = str::to_owned;
     (own(location.cluster), own(location.namespace), own(name))
@@ -225,7 +225,9 @@ impl Store for MemoryStore {
     async fn collect_revisions(&self, current: u32) -> Result<(), StoreError> {
         let mut inner = self.inner();
         let all = inner.revisions.iter();
-        let all = all.map(|(number, it)| (*number, it.summary())).collect();
+        let all = all
+            .map(|(number, revision)| (*number, revision.summary()))
+            .collect();
         let gone = obsolete(&all, current, KEPT_REVISIONS);
         inner.revisions.retain(|number, _| !gone.contains(number));
         let named: BTreeSet<String> = inner.revisions.values().map(|r| r.public.clone()).collect();

@@ -1,9 +1,9 @@
-//! What is stored of a chain, as data: head, vaults and revisions, and the home references that lead to the head.
+//! The stored records of a chain: the state record ([`Head`]), key Secrets ([`Vault`]), revisions, and references to the primary
+//! namespace ([`HomeReference`]).
 //!
-//! They are stored in a cluster (`ConfigMaps` and Secrets), in a folder (`--output-dir`) or in memory
-//! (`--dry-run=client` of a new chain). The pipeline reads and writes them through the trait [`Store`], always in this
-//! order, so that an interrupted run loses nothing: head (`forming`), home references, all vaults, revision, head
-//! (`formed`), objects.
+//! The records are stored in a cluster (`ConfigMaps` and Secrets), in a folder (`--output-dir`) or in memory (`--dry-run=client` on a
+//! new chain). The pipeline accesses them through the [`Store`] trait. To lose nothing in an interrupted run, it always writes in this
+//! order: state record (`forming`), references, all key Secrets, revision, state record (`formed`), objects.
 
 pub mod activity;
 pub mod bundle;

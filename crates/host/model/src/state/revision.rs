@@ -9,27 +9,27 @@ use serde_json::{Value, json};
 use super::bundle::Party;
 use super::store::digest_of;
 
-/// Identity of an object: group, kind, namespace, name (and cluster by its name in the spec, "" for home).
+/// Identifies a Kubernetes object by group, kind, namespace, name and cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ObjectId {
-    /// API group, "" for core.
+    /// The API group, or "" for the core group.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub group: String,
-    /// Kind, e.g. `StatefulSet`.
+    /// The kind, such as `StatefulSet`.
     pub kind: String,
-    /// Namespace, "" for cluster-scoped kinds.
+    /// The namespace, or "" for cluster-scoped kinds.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// Name.
+    /// The object's name.
     pub name: String,
-    /// Cluster by its name in the spec, "" for the home cluster.
+    /// The cluster's name in the spec, or "" for the primary cluster.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cluster: String,
 }
 
 impl ObjectId {
-    /// Its kind as `ApplySet` writes it: `Service`, `StatefulSet.apps`.
+    /// Returns the kind in `ApplySet` notation: `Service`, `StatefulSet.apps`.
     pub fn group_kind(&self) -> String {
         if self.group.is_empty() {
             self.kind.clone()
@@ -46,7 +46,7 @@ impl ObjectId {
     }
 }
 
-/// As kubectl writes it in its messages: `statefulset.apps/test-chain-0`, `service/test-chain-0`.
+/// Formats the ID as kubectl does in its messages: `statefulset.apps/test-chain-0`, `service/test-chain-0`.
 impl fmt::Display for ObjectId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.group_kind().to_lowercase(), self.name)
@@ -56,30 +56,30 @@ impl fmt::Display for ObjectId {
 /// All objects that a revision applied.
 pub type Inventory = BTreeSet<ObjectId>;
 
-/// Which plugin filled a role: name, version and digest of the component.
+/// The exact plugin build that filled a role.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PluginPin {
-    /// Plugin name.
+    /// The plugin's name.
     pub plugin: String,
-    /// Its version.
+    /// The plugin's version.
     pub version: String,
-    /// `sha256:` and 64 hex digits of the component.
+    /// The digest of the component: `sha256:` and 64 hex digits.
     pub digest: String,
 }
 
-/// Everything public that was derived: facts, configured results, public kept items. Content-addressed: many revisions
-/// of a chain share one.
+/// All public data that was derived for a chain: facts, configured results and public kept items. The record is content-addressed, so
+/// revisions can share it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PublicData {
-    /// Facts: subject -> `role/instance` -> JSON.
+    /// The facts, by subject and then by `role/instance`.
     pub facts: BTreeMap<String, BTreeMap<String, Value>>,
-    /// Configured results: subject -> `role/instance` -> result.
+    /// The results of `configure`, by subject and then by `role/instance`.
     pub configured: BTreeMap<String, BTreeMap<String, ConfiguredResult>>,
-    /// Public kept items: subject -> `role/instance` -> name -> base64.
+    /// The public kept items in Base64, by subject, `role/instance` and item name.
     pub items: BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>>,
-    /// Which secret items there are: subject -> `role/instance` -> name -> the vault (Secret) that holds it. Only
-    /// names, so that apply can bind them without reading a key.
+    /// The name of the key Secret that holds each secret item, by subject, `role/instance` and item name. With these names, an apply
+    /// can bind the items without reading any keys.
     #[serde(default)]
     pub sealed: BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>>,
     /// The chain's other parties, by name, from their bundles.
@@ -99,11 +99,11 @@ pub struct PublicData {
 /// The result of `configure` for one subject. It never changes.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ConfiguredResult {
-    /// File name -> base64 of its bytes.
+    /// The contents of each file in Base64, by file name.
     pub files: BTreeMap<String, String>,
-    /// Public facts.
+    /// The public facts that `configure` returned.
     pub facts: Value,
-    /// Equal for two parties if they have the same chain.
+    /// A value that is equal for two parties if they share the same chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
 }
@@ -119,12 +119,12 @@ pub struct ObjectMetadata {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// The command that made a revision.
+/// The command that created a revision.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevisionCommand {
-    /// Random, the same for all revisions of one command: an operation may change the chain several times.
+    /// A random ID shared by all revisions of one command. An operation may create several revisions.
     pub id: String,
-    /// For people: `apply`, `run cert-renew`, `rollback to 3`. Never has a value that was typed.
+    /// The name to display, such as `apply`, `run cert-renew` or `rollback to 3`. It never includes option values from the user.
     pub name: String,
     /// The Kubernetes user who ran the command, if the API server reported one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -141,35 +141,35 @@ pub enum Setting {
     User(Value),
 }
 
-/// One numbered revision.
+/// A numbered version of a chain's configuration.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Revision {
-    /// From 1.
+    /// The revision number, starting at 1.
     pub number: u32,
-    /// When it was made, in milliseconds since 1970.
+    /// The creation time in milliseconds since 1970.
     pub created_ms: u64,
-    /// For people: user@host.
+    /// The user who created the revision, as `user@host`.
     pub by: String,
-    /// Version of the host that made it.
+    /// The version of the host that created the revision.
     pub tool: String,
-    /// The command that made it. None in revisions of older hosts.
+    /// The command that created the revision. `None` in revisions from older hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<RevisionCommand>,
-    /// The user's spec, resolved, without secrets.
+    /// The user's resolved spec, without secrets.
     pub spec: Value,
     /// Which values in `spec` are defaults, by names such as `ROLE:PLUGIN/options/NAME`. None in revisions of older hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings: Option<BTreeMap<String, Setting>>,
-    /// Labels and annotations of the user's file. None in revisions of older hosts, which did not store them: then they
-    /// are known from the objects in the cluster alone.
+    /// The labels and annotations from the user's file. `None` in revisions from older hosts, where they can only be recovered from the
+    /// live objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<ObjectMetadata>,
-    /// Role (or `role/instance`) to plugin; "" is the stack.
+    /// The plugin for each `role` or `role/instance`. The key "" holds the stack.
     pub lock: BTreeMap<String, PluginPin>,
-    /// SHA-256 of the [`PublicData`] part, 64 hex digits.
+    /// The SHA-256 digest of the [`PublicData`], as 64 hex digits.
     pub public: String,
-    /// What was applied.
+    /// The objects that the revision applied.
     pub inventory: Inventory,
 }
 
@@ -195,7 +195,7 @@ impl Revision {
     }
 }
 
-/// What decides how long a revision is kept. A field is empty if an earlier release did not record it.
+/// The fields that determine how long a revision is kept. A field is empty if an earlier release did not record it.
 #[derive(Debug, Clone)]
 pub struct Summary {
     /// The ID of the command that made the revision.
@@ -204,8 +204,8 @@ pub struct Summary {
     pub configuration: String,
 }
 
-/// Returns the revisions to delete once `current` is applied. One command leaves one revision. Of the rest, the newest `kept`
-/// configuration changes stay, and the newest `kept` other revisions, such as those of `stop` and `start`.
+/// Returns the revisions to delete once `current` is applied. Only one revision per command is kept. Among these, the newest `kept`
+/// configuration changes remain, as do the newest `kept` other revisions, such as the revisions from `stop` and `start`.
 pub fn obsolete(all: &BTreeMap<u32, Summary>, current: u32, kept: u32) -> BTreeSet<u32> {
     let command = all.get(&current).map(|summary| &summary.command);
     let command = command.filter(|id| !id.is_empty());

@@ -6,9 +6,9 @@ use serde_json::json;
 
 use super::Head;
 
-/// Of a subject: its unfinished [`Rotation`].
+/// The key for a subject's unfinished [`Rotation`].
 pub(super) const ROTATION: &str = "chain.dev/rotation";
-/// Of a removed subject: the number of its key Secrets when a key of an ancestor was replaced.
+/// The key for the number of key Secrets that a removed subject had when an ancestor's key was replaced.
 const OUTDATED: &str = "chain.dev/outdated-keys";
 
 /// The plan and progress of a key rotation.
@@ -82,7 +82,7 @@ impl Head {
         line.any(|id| id == ancestor)
     }
 
-    /// Records that the removed descendants of a subject missed its new key, such as that of their CA.
+    /// Records that a subject's removed descendants missed the subject's new key, such as a new CA key.
     pub fn outdate_removed(&mut self, ancestor: &str) {
         let removed = self
             .subjects

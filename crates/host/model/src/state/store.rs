@@ -1,8 +1,12 @@
-//! The trait through which head, vaults and revisions are read and written, wherever they are stored.
+//! The [`Store`] trait, which reads and writes a chain's state record, key Secrets and revisions in any backend.
 //!
-//! A store promises: `create_head` and `create_vault` never overwrite; `put_head` changes what was read or nothing
-//! (compare-and-swap); vaults, revisions and public parts never change once written; a vault that is listed and cannot
-//! be read, or whose digest differs, is an error and never "not there". A head of a newer host is never written over.
+//! Every store guarantees the following:
+//!
+//! - `create_head` and `create_vault` never overwrite.
+//! - `put_head` is a compare-and-swap.
+//! - Key Secrets, revisions and public data are immutable.
+//! - A listed key Secret that is unreadable or has the wrong digest causes an error. It is never treated as absent.
+//! - A state record from a newer host is never overwritten.
 //!
 //! Only `chain_transaction` calls the methods that write. They are deprecated so that the compiler rejects any other caller.
 #![allow(deprecated, reason = "the deprecated functions call each other")]
@@ -24,35 +28,35 @@ use super::vault::Vault;
 
 pub use error::StoreError;
 
-/// How many revisions are kept.
+/// The number of revisions to keep.
 pub const KEPT_REVISIONS: u32 = 10;
 
-/// How many vaults are written at the same time.
+/// The maximum number of key Secrets to write concurrently.
 const MAX_CONCURRENT: usize = 64;
 
-/// A vault to create.
+/// A key Secret to create.
 pub struct NewVault<'a> {
-    /// Where it is stored.
+    /// The cluster and namespace of the Secret.
     pub location: ClusterNamespace<'a>,
-    /// Its name.
+    /// The name of the Secret.
     pub name: String,
-    /// Its content.
+    /// The contents of the Secret.
     pub vault: &'a Vault,
 }
 
-/// What identifies one state of the head: opaque, from the store that gave it. It remembers whether this host may write
-/// over that state, so that no caller can forget to ask.
+/// An opaque version of the state record, issued by a store. It also records whether this host may overwrite that version, so that no
+/// caller can skip the check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeadVersion {
     /// Identifies this version in its store, such as a `resourceVersion`.
     pub token: String,
     newer_host: Option<(String, String)>,
-    /// The object as it was read, when a tool applies it from Git: then only a part of it is this host's to write.
+    /// The object as it was read, if a GitOps tool applies it. In that case, this host may write only part of the object.
     pub from_git: Option<Arc<Value>>,
 }
 
 impl HeadVersion {
-    /// The version `token` of a head that was read or written.
+    /// Creates the version of a state record that was just read or written.
     pub fn of(token: impl Into<String>, head: &Head) -> Self {
         Self {
             token: token.into(),
@@ -62,7 +66,7 @@ impl HeadVersion {
         }
     }
 
-    /// The version after this one: `head` was written over it, and got the version `token`.
+    /// Returns the version that results from overwriting this version with `head`. `token` is the store's new token.
     #[must_use]
     pub fn next(&self, token: impl Into<String>, head: &Head) -> Self {
         Self {
@@ -71,15 +75,12 @@ impl HeadVersion {
         }
     }
 
-    /// Whether a tool such as Argo CD or Flux applies this head from Git, and would put back what is changed here.
+    /// Returns whether a tool such as Argo CD or Flux applies the state record from Git, and would revert direct changes.
     pub fn is_from_git(&self) -> bool {
         self.from_git.is_some()
     }
 
-    /// Whether this host may write over it.
-    ///
-    /// # Errors
-    /// [`StoreError::Newer`].
+    /// Fails with [`StoreError::Newer`] if this host may not overwrite this version.
     pub fn check(&self) -> Result<(), StoreError> {
         match &self.newer_host {
             None => Ok(()),
@@ -92,78 +93,78 @@ impl HeadVersion {
     }
 }
 
-/// A head with the version under which it was read.
+/// A state record and the version at which it was read.
 #[derive(Debug, Clone, PartialEq)]
 pub struct StoredHead {
-    /// The head.
+    /// The state record.
     pub head: Head,
-    /// Give it back to `put_head`.
+    /// The version to pass to `put_head`.
     pub version: HeadVersion,
 }
 
-/// The result of creating a head.
+/// The result of creating a state record.
 #[derive(Debug, Clone, PartialEq)]
 #[must_use]
 pub enum HeadCreation {
-    /// It was created, so the name of the chain belongs to this run.
+    /// The record was created, so this run owns the chain's name.
     Created(HeadVersion),
-    /// A head was there before: somebody else's, an earlier run's, or a tombstone.
+    /// A record already exists. It belongs to another command, an earlier run or a deleted chain.
     Exists(Box<StoredHead>),
 }
 
-/// The result of replacing a head.
+/// The result of replacing a state record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub enum HeadPut {
-    /// Written, under this version.
+    /// The record was written and has this new version.
     Written(HeadVersion),
-    /// Somebody changed or deleted it since it was read: load it again.
+    /// The record was changed or deleted since it was read. The caller must load it again.
     Conflict,
 }
 
-/// The result of creating a vault.
+/// The result of creating a key Secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub enum VaultCreation {
-    /// Written.
+    /// The Secret was created.
     Created,
-    /// A vault of that name was there: this is what it holds. The caller compares digests and, if the chain's UID is
-    /// its own, goes on with what is there.
+    /// A Secret with this name and these contents already exists. The caller compares digests, and adopts the existing Secret if it has
+    /// the same chain UID.
     Exists(Box<Vault>),
 }
 
-/// Another chain that holds an exclusive claim already.
+/// Another chain that already holds an exclusive claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CurrentHolder {
-    /// What both chains claim.
+    /// The claim that both chains make.
     pub claim: String,
-    /// The other chain.
+    /// The other chain's name.
     pub chain: String,
-    /// Its home.
+    /// The other chain's primary namespace.
     pub namespace: String,
 }
 
-/// The storage of one chain: one store is one chain in one (cluster, namespace) or folder.
+/// The storage for one chain, in either a namespace of a cluster or a folder.
 pub trait Store: Send + Sync {
-    /// The chain's name.
+    /// Returns the chain's name.
     fn chain(&self) -> &str;
 
-    /// The time that all users of this store share, in milliseconds since 1970. Locks expire by it.
+    /// Returns the time that all users of this store share, in milliseconds since 1970. Lock expiry is based on this time.
     fn now_ms(&self) -> u64 {
         chain_process::clock::now_ms()
     }
 
-    /// Reads the head; `None` if the chain is not known here. A head of a newer host can be read.
+    /// Reads the state record, or returns `None` if the chain does not exist here. Records from newer hosts are readable.
     fn load_head(&self) -> impl Future<Output = Result<Option<StoredHead>, StoreError>> + Send;
 
-    /// Claims the name. Exactly one of several callers gets `Created`.
+    /// Creates the state record, which reserves the chain's name. Exactly one of several concurrent callers gets `Created`.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_head(
         &self,
         head: &Head,
     ) -> impl Future<Output = Result<HeadCreation, StoreError>> + Send;
 
-    /// Replaces the head that was read under `version`.
+    /// Replaces the state record if it is still at `version`.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn put_head(
         &self,
@@ -171,17 +172,16 @@ pub trait Store: Send + Sync {
         version: &HeadVersion,
     ) -> impl Future<Output = Result<HeadPut, StoreError>> + Send;
 
-    /// Deletes the head: the last step of `delete --purge`. Does nothing if there is none; a conflict if it is not the
-    /// one that was read.
+    /// Deletes the state record, as the last step of `delete --purge`. Does nothing if the record is missing. Returns a conflict if the
+    /// record is no longer at `version`.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn delete_head(
         &self,
         version: &HeadVersion,
     ) -> impl Future<Output = Result<HeadPut, StoreError>> + Send;
 
-    /// Writes a home reference into each of these namespaces but the home; each comes with the kinds of its objects
-    /// there. Does nothing where this store knows that an equal one stands. A store without namespaces, such as a
-    /// folder, needs none.
+    /// Writes a [`HomeReference`] with the given object kinds to each namespace except the primary one. Skips references that the store
+    /// knows to be up to date. A store without namespaces, such as a folder, does nothing.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_home_references(
         &self,
@@ -192,9 +192,8 @@ pub trait Store: Send + Sync {
         async { Ok(()) }
     }
 
-    /// Finds another chain that holds one of these claims. The caller must have written its own claims before: then of
-    /// two chains that claim the same at the same moment, at least one finds the other. A folder has one chain, so
-    /// there is none.
+    /// Finds another chain that holds one of these claims. The caller must write its own claims first. This ensures that if two chains
+    /// make the same claim concurrently, at least one finds the other. A folder holds only one chain, so it always returns `None`.
     fn find_claim_holder(
         &self,
         head: &Head,
@@ -204,7 +203,7 @@ pub trait Store: Send + Sync {
         async { Ok(None) }
     }
 
-    /// Reads a vault that the head lists for `subject`, and checks that it is the subject's and has the digest.
+    /// Reads a key Secret that the state record lists for `subject`, and verifies its subject and digest.
     fn read_vault(
         &self,
         location: ClusterNamespace<'_>,
@@ -212,14 +211,14 @@ pub trait Store: Send + Sync {
         vault: &VaultRef,
     ) -> impl Future<Output = Result<Vault, StoreError>> + Send;
 
-    /// Looks for a vault that an interrupted run may have left under `name`, before the head lists it.
+    /// Looks for a key Secret that an interrupted run may have written but not yet listed in the state record.
     fn find_vault(
         &self,
         location: ClusterNamespace<'_>,
         name: &str,
     ) -> impl Future<Output = Result<Option<Vault>, StoreError>> + Send;
 
-    /// Writes a vault under a new name; never over another.
+    /// Creates a key Secret. Never overwrites an existing Secret.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_vault(
         &self,
@@ -242,13 +241,13 @@ pub trait Store: Send + Sync {
         results.collect::<Vec<_>>().map(Result::from_iter)
     }
 
-    /// Reads a public part by its digest (64 hex digits), and checks it.
+    /// Reads public data by its digest (64 hex digits), and verifies the digest.
     fn read_public(
         &self,
         digest: &str,
     ) -> impl Future<Output = Result<PublicData, StoreError>> + Send;
 
-    /// Writes a public part under its own digest, which is returned. Writing it twice is no fault.
+    /// Writes public data under its digest, and returns the digest. This is idempotent.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_public(
         &self,
@@ -269,19 +268,19 @@ pub trait Store: Send + Sync {
         number: u32,
     ) -> impl Future<Output = Result<Revision, StoreError>> + Send;
 
-    /// Writes a revision, before the head moves to it. What an interrupted run left under a number that the head does
-    /// not know yet is replaced; a revision that the head knows never is.
+    /// Writes a revision before the state record points to it. Replaces a leftover from an interrupted run, but never a revision that
+    /// the state record has already reached.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_revision(
         &self,
         revision: &Revision,
     ) -> impl Future<Output = Result<(), StoreError>> + Send;
 
-    /// The numbers of the revisions that are there, in order.
+    /// Returns the numbers of the stored revisions in ascending order.
     fn list_revisions(&self) -> impl Future<Output = Result<BTreeSet<u32>, StoreError>> + Send;
 
-    /// Deletes the [obsolete](super::revision::obsolete) revisions up to `current`, and the public parts and folders
-    /// that none of the rest names.
+    /// Deletes the [obsolete](super::revision::obsolete) revisions up to `current`, and the public data and folders that no remaining
+    /// revision refers to.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn collect_revisions(
         &self,
@@ -289,11 +288,8 @@ pub trait Store: Send + Sync {
     ) -> impl Future<Output = Result<(), StoreError>> + Send;
 }
 
-/// Changes the head by `change` and retries when somebody else was first. `change` sees the head as it is now, and may
-/// refuse. Returns the head as written.
-///
-/// # Errors
-/// No head, a newer host's head, what `change` says, or [`StoreError::Busy`].
+/// Applies `change` to the current state record, retries on conflicts, and returns the written record. Fails if the record is missing
+/// or from a newer host, or if `change` fails. Too many conflicts result in [`StoreError::Busy`].
 #[deprecated(note = "write through `chain_transaction::Transaction`")]
 pub async fn update_head<S, E, F>(store: &S, mut change: F) -> Result<StoredHead, E>
 where
@@ -327,10 +323,8 @@ where
     .into())
 }
 
-/// SHA-256 of the JSON of a public part, 64 hex digits: its address.
-///
-/// # Errors
-/// A value cannot be written as JSON (a map with keys that are no strings).
+/// Returns the address of public data: the SHA-256 digest of its JSON, as 64 hex digits. Fails if the data cannot be serialized, as
+/// with a map that has non-string keys.
 pub fn public_digest(public: &PublicData) -> Result<String, StoreError> {
     Ok(digest_of(&to_json("the public data", public)?))
 }
@@ -347,7 +341,7 @@ impl Head {
     }
 }
 
-/// Fails when this host may not write over a home reference.
+/// Fails if this host may not overwrite the given reference.
 pub fn check_home_reference(there: &HomeReference) -> Result<(), StoreError> {
     match newer_host(there.schema, &there.minimum_host) {
         None => Ok(()),
@@ -359,7 +353,7 @@ pub fn check_home_reference(there: &HomeReference) -> Result<(), StoreError> {
     }
 }
 
-/// Why this host may not write over a record of this schema and minimum host, if it may not.
+/// Returns the reason if this host is too old to overwrite a record with the given schema and minimum host version.
 fn newer_host(schema: u32, minimum_host: &str) -> Option<String> {
     if schema > SCHEMA {
         Some(format!("schema {schema} > {SCHEMA}"))
@@ -370,7 +364,8 @@ fn newer_host(schema: u32, minimum_host: &str) -> Option<String> {
     }
 }
 
-/// The three numbers of a version. What is no version counts as the newest: it is safer not to write.
+/// Parses a version into its three numbers and a flag that is false for prereleases. An invalid version counts as the newest, because
+/// refusing to write is safer.
 fn semver(text: &str) -> (u64, u64, u64, bool) {
     let text = text.trim_start_matches('v');
     if text.is_empty() {
@@ -422,7 +417,7 @@ pub fn verified(what: &str, digest: &str, bytes: Vec<u8>) -> Result<Vec<u8>, Sto
     }
 }
 
-/// Checks that a vault which was read is the one that the head lists.
+/// Verifies that a key Secret matches its entry in the state record.
 pub fn check_vault(
     vault: &Vault,
     subject: &str,

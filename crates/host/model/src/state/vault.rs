@@ -1,18 +1,19 @@
-//! The vault: keys and other items that a subject keeps for ever, in one immutable Secret per subject and version.
+//! A [`Vault`] holds the keys and other items that a subject keeps permanently. Each version of a subject's vault is stored in one
+//! immutable key Secret.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use sha2::{Digest, Sha256};
 
-/// One kept item. `Debug` never shows its bytes.
+/// An item that a subject keeps, such as a key. `Debug` never shows the bytes.
 #[derive(Clone, PartialEq, Eq)]
 pub struct KeptItem {
-    /// The bytes as the plugin made them.
+    /// The item's contents, as the plugin generated them.
     pub bytes: Vec<u8>,
-    /// Whether it may be seen only by its maker and by those with whom it is shared.
+    /// Whether the item is visible only to the plugin that created it and to plugins that it is shared with.
     pub secret: bool,
-    /// Media type, e.g. `application/x-pem-file`; informative.
+    /// The media type, such as `application/x-pem-file`. This is informational only.
     pub media: String,
 }
 
@@ -27,24 +28,24 @@ impl fmt::Debug for KeptItem {
     }
 }
 
-/// Identity of an item within a subject: role, instance, name.
+/// Identifies an item within a subject by role, instance and name.
 pub type ItemKey = (String, String, String);
 
-/// The address of something that a plugin made in a chain: a kept item, a configured file or a rendered file.
+/// Identifies a plugin's output within a chain: a kept item, a configured file or a rendered file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ItemAddress {
-    /// The subject's id.
+    /// The subject's ID.
     pub subject: String,
-    /// Role of the maker.
+    /// The role of the plugin that created the item.
     pub role: String,
-    /// Instance of the maker.
+    /// The instance of the plugin that created the item.
     pub instance: String,
-    /// Name that the maker gave.
+    /// The name that the plugin gave the item.
     pub name: String,
 }
 
 impl ItemAddress {
-    /// What `instance` of `role` made for `subject` under `name`.
+    /// Creates the address of the item `name` that `instance` of `role` created for `subject`.
     pub fn new(subject: &str, role: &str, instance: &str, name: &str) -> Self {
         Self {
             subject: subject.to_owned(),
@@ -54,27 +55,27 @@ impl ItemAddress {
         }
     }
 
-    /// Its identity within the subject.
+    /// Returns the key that identifies the item within its subject.
     pub fn key(&self) -> ItemKey {
         (self.role.clone(), self.instance.clone(), self.name.clone())
     }
 }
 
-/// What one subject keeps (one version of it).
+/// One version of a subject's kept items.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Vault {
-    /// UID of the chain it belongs to.
+    /// The UID of the chain that the subject belongs to.
     pub chain_uid: String,
-    /// The subject.
+    /// The subject's ID.
     pub subject: String,
-    /// 1 at birth; a later version adds items or renews them.
+    /// The version, starting at 1. Later versions add or renew items.
     pub version: u32,
-    /// By role, instance and name.
+    /// The items, by role, instance and name.
     pub items: BTreeMap<ItemKey, KeptItem>,
 }
 
 impl Vault {
-    /// SHA-256 over chain, subject, version and every item with its length, as 64 hex digits.
+    /// Returns the SHA-256 digest of the chain UID, subject, version and length-prefixed items, as 64 hex digits.
     pub fn digest(&self) -> String {
         let mut hash = Sha256::new();
         let mut put = |bytes: &[u8]| {
@@ -94,9 +95,8 @@ impl Vault {
         hex::encode(hash.finalize())
     }
 
-    /// The key under which an item lies in the Secret's data: `role.name`, or `role..instance.name` when the instance
-    /// is not the role's only one (its name then differs from the role's). Characters that Kubernetes refuses in a
-    /// key become `-`, with a short hash at the end so that two names never meet.
+    /// Returns an item's key in the Secret's data: `role.name`, or `role..instance.name` if the instance name differs from the role.
+    /// Characters that Kubernetes does not allow in a key become `-`, and a short hash is then appended to prevent collisions.
     pub fn data_key((role, instance, name): &ItemKey) -> String {
         let plain = if instance == role {
             format!("{role}.{name}")

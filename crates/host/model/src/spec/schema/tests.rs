@@ -3,7 +3,7 @@ use serde_json::Map;
 
 use super::*;
 
-/// Calls `each` with a whole file for every example.
+/// Wraps every example in the schema in a complete chain file, and passes the file to `each`.
 fn examples(schema: &Value, around: &dyn Fn(Value) -> Value, each: &mut dyn FnMut(Value)) {
     if let Some(example) = schema.pointer("/examples/0") {
         each(around(example.clone()));
@@ -11,10 +11,10 @@ fn examples(schema: &Value, around: &dyn Fn(Value) -> Value, each: &mut dyn FnMu
     for (name, below) in schema["properties"].as_object().into_iter().flatten() {
         let in_map = |value: Value| {
             let needed = schema["required"].as_array().into_iter().flatten();
-            let example = |it: &Value| {
-                let it = it.as_str().unwrap().to_owned();
-                let example = schema["properties"][&it]["examples"][0].clone();
-                (it, example)
+            let example = |key: &Value| {
+                let key = key.as_str().unwrap().to_owned();
+                let example = schema["properties"][&key]["examples"][0].clone();
+                (key, example)
             };
             let mut map: Map<String, Value> = needed.map(example).collect();
             map.insert(name.clone(), value);

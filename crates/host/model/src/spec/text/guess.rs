@@ -6,24 +6,24 @@ use encoding_rs::{Encoding, UTF_8};
 use crate::spec::raw::line_excerpt;
 use crate::spec::redact::is_sensitive_at;
 
-/// What bytes look like that are not UTF-8.
+/// The likely content of a file that is not UTF-8.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Guess {
-    /// No text.
+    /// Binary data.
     Binary,
     /// Text in an encoding that cannot be guessed.
     Unknown,
-    /// Text of a code page.
+    /// Text in a recognized code page.
     Like {
-        /// Its name, which `iconv` knows.
+        /// The code page, named as in `iconv`.
         name: &'static str,
-        /// The line with the first odd byte, decoded with it.
+        /// The line with the first invalid byte, decoded with this code page.
         line: String,
     },
 }
 
 impl Guess {
-    /// What `bytes` look like, of which the one at `at` is not UTF-8.
+    /// Guesses the encoding of `bytes`. `at` is the offset of a byte that is not valid UTF-8.
     pub(super) fn of(bytes: &[u8], at: usize) -> Self {
         let control = |byte: &&u8| **byte < 0x20 && !matches!(**byte, b'\t' | b'\n' | b'\r' | 0x0c);
         let odd = bytes.iter().filter(control).count();
@@ -42,7 +42,7 @@ impl Guess {
         let to = after
             .iter()
             .position(ends)
-            .map_or(bytes.len(), |it| at + it);
+            .map_or(bytes.len(), |offset| at + offset);
         let line = bytes.get(from..to).unwrap_or_default();
         let preceding = String::from_utf8_lossy(bytes.get(..to).unwrap_or_default());
         let in_secret = is_sensitive_at(&preceding, usize::MAX);
@@ -56,7 +56,7 @@ impl Guess {
     }
 }
 
-/// The name of an encoding as `iconv` has it.
+/// Returns the `iconv` name of an encoding.
 fn name(encoding: &'static Encoding) -> &'static str {
     match encoding.name() {
         "Shift_JIS" => "CP932",

@@ -1,4 +1,4 @@
-//! Bytes as editors of all kinds write them.
+//! Tests decoding of the files that various editors write.
 
 use super::*;
 
@@ -90,7 +90,7 @@ fn a_code_page_is_read_when_a_comment_names_it() {
         let file = [first.as_bytes(), b"\na: ", bytes, b"\n"].concat();
         assert_eq!(text(&file), format!("{first}\na: {said}\n"));
     }
-    // What a comment says is not taken against the bytes.
+    // A declared encoding is ignored if the bytes are invalid in that encoding.
     assert!(decode(b"# coding: utf-8\na: \xb1\n".to_vec()).is_err());
 }
 

@@ -1,20 +1,20 @@
-//! Decodes UTF-16 and UTF-32, recognised by the byte order mark or by the zeros of the first character, which is ASCII
-//! in every file that is read here.
+//! Decodes UTF-16 and UTF-32. They are recognized by the byte order mark, or by the zero bytes of the first character, which is ASCII
+//! in every supported file.
 
 use super::{DecodeError, line_and_column};
 
-/// How the letters of a text are stored.
+/// A variant of UTF-16 or UTF-32.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct TextEncoding {
-    /// Bytes of a unit.
+    /// The size of a code unit in bytes.
     width: usize,
-    /// Whether the last byte of a unit is the highest.
+    /// Whether the byte order is little-endian.
     little: bool,
-    /// Bytes of the byte order mark; 0 without one.
+    /// The length of the byte order mark in bytes, or 0 if it is absent.
     mark: usize,
 }
 
-/// The text, if the bytes are of one of these encodings.
+/// Decodes UTF-16 or UTF-32. Returns `None` for any other encoding.
 pub(super) fn decode(bytes: &[u8]) -> Result<Option<String>, DecodeError> {
     let Some(encoding) = detect(bytes) else {
         return Ok(None);
@@ -62,7 +62,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Option<String>, DecodeError> {
     };
     match fault {
         None => Ok(Some(text)),
-        // Without a byte order mark the zeros may be there by chance.
+        // Without a byte order mark, the zero bytes may be a coincidence.
         Some(_) if encoding.mark == 0 => Ok(None),
         Some(what) => {
             let (line, column) = line_and_column(text.as_bytes(), text.len());
@@ -96,10 +96,10 @@ fn detect(bytes: &[u8]) -> Option<TextEncoding> {
     })
 }
 
-/// Characters in a row that are two ASCII bytes each: real text has fewer.
+/// The number of consecutive characters that must each consist of two ASCII bytes. Real UTF-16 text has shorter runs.
 const MIN_APPENDED_CHARS: usize = 8;
 
-/// Where ASCII text was appended to a UTF-16 file: two of its bytes then read as one character of another script.
+/// Finds the offset at which ASCII text was appended to a UTF-16 file. Each pair of appended bytes decodes as one non-Latin character.
 fn appended_text(text: &str) -> Option<usize> {
     let ascii = |byte: u8| {
         byte.is_ascii_lowercase() || byte.is_ascii_digit() || b" :\n\r-_./\"#".contains(&byte)

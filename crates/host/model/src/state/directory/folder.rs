@@ -1,7 +1,7 @@
 //! A folder in which files are written atomically and symbolic links are not followed.
 //!
-//! All paths are names beneath one directory handle. A file is written under a temporary name, synced, and renamed (or,
-//! to create and never overwrite, linked). A folder that others can write to is refused.
+//! All paths are resolved relative to one directory handle. A file is written under a temporary name, synced, and then renamed. To
+//! create a file without overwriting, it is hard-linked instead. A folder that other users can write to is rejected.
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
@@ -16,35 +16,32 @@ use chain_process::{crash, parallel};
 
 const LOCK_FILE: &str = ".lock";
 
-/// No file of a chain is larger; a larger one was not written by this program.
+/// The maximum file size. This program never writes a larger file.
 const LARGEST_FILE: u64 = 256 << 20;
 
-/// Mode of files without secrets. They are for the owner alone, too.
+/// The mode of files without secrets. These are also readable only by the owner.
 pub const DEFAULT_MODE: u32 = 0o600;
-/// Mode of files with secrets.
+/// The mode of files with secrets.
 pub const SECRET_MODE: u32 = 0o600;
 
-/// A folder, opened once.
+/// An open directory handle, and its path for messages.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
     root: Dir,
 }
 
-/// What to do if the file exists already.
+/// What to do if the file already exists.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Existing {
-    /// Replace it.
+    /// Replace the existing file.
     Replace,
-    /// Leave it as it is.
+    /// Keep the existing file.
     Keep,
 }
 
 impl Folder {
-    /// Opens the folder, making it (0700) if it is not there.
-    ///
-    /// # Errors
-    /// The folder cannot be made or opened, is a link, or others can write to it.
+    /// Opens the folder, creating it with mode 0700 if needed. Fails if it is a symbolic link or other users can write to it.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
         let file_error = |action| {
             move |source| StoreError::File {
@@ -82,8 +79,8 @@ impl Folder {
         Ok(folder)
     }
 
-    /// Removes temporary files of processes that died while they wrote: they may hold keys. Does nothing on systems
-    /// without `/proc`, where it is not known which processes live.
+    /// Removes the temporary files of processes that died while writing, because the files may contain keys. Does nothing on systems
+    /// without `/proc`, which is needed to find out whether a process is running.
     fn remove_stale_files(&self) {
         if !Path::new("/proc/self").exists() {
             return;
@@ -103,14 +100,14 @@ impl Folder {
                         pid.parse::<u32>().is_ok() && !Path::new("/proc").join(pid).exists()
                     });
                 if dead {
-                    // An error does no harm: the next run tries again.
+                    // Ignore errors, because the next run tries again.
                     let _ = dir.remove_file(&name);
                 }
             }
         }
     }
 
-    /// Refuses a folder that its group or the world can write to.
+    /// Fails if the folder is group-writable or world-writable.
     #[cfg(unix)]
     fn check_folder(&self, folder: &Dir, path: &Path) -> Result<(), StoreError> {
         use cap_std::fs::MetadataExt as _;
@@ -148,17 +145,17 @@ impl Folder {
         }
     }
 
-    /// A file, for messages.
+    /// Returns the path of a file, for use in messages.
     pub fn show(&self, name: &str) -> String {
         self.path.join(name).display().to_string()
     }
 
-    /// A sub-folder, for messages.
+    /// Describes a subfolder, for use in messages.
     pub fn place(&self, folder: &str) -> String {
         format!("folder {}", self.path.join(folder).display())
     }
 
-    /// A sub-folder, made if missing; `None` if missing and not to be made.
+    /// Opens a subfolder. If it is missing, creates it with the mode in `make`, or returns `None` if no mode is given.
     fn folder(&self, name: &str, make: Option<u32>) -> Result<Option<Dir>, StoreError> {
         let path = Path::new(name);
         match self.root.symlink_metadata(path) {
@@ -194,7 +191,7 @@ impl Folder {
         Ok(Some(folder))
     }
 
-    /// Reads a file; `None` if it is not there.
+    /// Reads a file, or returns `None` if it does not exist.
     pub fn read(&self, folder: &str, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
         let relative = Path::new(folder).join(name);
         let dir = if folder.is_empty() {
@@ -223,7 +220,7 @@ impl Folder {
         Ok(Some(bytes))
     }
 
-    /// Writes a file whole or not at all. Returns false if one was there and `existing` is `Keep`.
+    /// Writes a file atomically. Returns false if the file exists and `existing` is `Keep`.
     pub fn write(
         &self,
         folder: &str,
@@ -297,7 +294,7 @@ impl Folder {
         Ok(())
     }
 
-    /// Holds the folder's lock until the file is dropped; the system lets go of it when the process dies.
+    /// Locks the folder until the returned file is dropped. The operating system releases the lock if the process dies.
     pub fn lock(&self) -> Result<File, StoreError> {
         let path = Path::new(LOCK_FILE);
         let mut options = OpenOptions::new();
@@ -313,7 +310,7 @@ impl Folder {
         Ok(file)
     }
 
-    /// The names in a sub-folder that are not temporary.
+    /// Lists the file names in a subfolder, except for temporary files.
     pub fn names(&self, folder: &str) -> Result<Vec<String>, StoreError> {
         let Some(dir) = self.folder(folder, None)? else {
             return Ok(Vec::new());

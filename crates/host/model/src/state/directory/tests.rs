@@ -1,4 +1,4 @@
-//! Every store keeps the same promises; a folder keeps some more.
+//! Tests the guarantees that all stores share, and the additional guarantees of the folder store.
 #![allow(deprecated, reason = "these tests write to the store directly")]
 
 use std::collections::BTreeMap;
@@ -63,7 +63,7 @@ fn revision(number: u32, by: &str, public: &str) -> Revision {
     }
 }
 
-/// What every store promises.
+/// Checks the guarantees that every store must provide.
 async fn keeps_its_promises<S: Store>(store: &S) {
     let HeadCreation::Created(first) = store.create_head(&head()).await.unwrap() else {
         panic!("the name was free");

@@ -1,171 +1,171 @@
-//! Errors of a store, and what to do about them.
+//! Store errors and their hints.
 
 use crate::state::home_reference::HomeReference;
 
-/// An error of reading or writing what is stored of a chain.
+/// An error from reading or writing a chain's stored records.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The head was written by a newer host.
+    /// A newer host wrote the state record.
     #[error(
         "chain {chain:?} was last written by a newer version of kubectl-chain ({why}); this is version {this}"
     )]
     Newer {
-        /// The chain.
+        /// The chain's name.
         chain: String,
-        /// Schema or minimum version.
+        /// The schema or minimum version that the record requires.
         why: String,
         /// This host's version.
         this: &'static str,
     },
-    /// The chain uses this namespace, but its head is in another one.
+    /// The chain uses this namespace, but its state record is in another namespace.
     #[error("chain {chain:?} is not managed from namespace {namespace:?}, but from {}", .home_reference.home)]
     HomeElsewhere {
-        /// The chain.
+        /// The chain's name.
         chain: String,
-        /// Where its head was looked for.
+        /// The namespace that was searched for the state record.
         namespace: String,
-        /// The home reference that was found there.
+        /// The reference that was found instead.
         home_reference: Box<HomeReference>,
     },
     /// A namespace that the chain needs belongs to another chain.
     #[error("chain {chain:?} cannot use {place}: configmap {name:?} {whose}")]
     NamespaceTaken {
-        /// The chain.
+        /// The chain's name.
         chain: String,
-        /// Namespace and cluster.
+        /// The namespace and cluster.
         place: String,
-        /// Name of the `ConfigMap` that reserves the namespace.
+        /// The name of the `ConfigMap` that reserves the namespace.
         name: String,
-        /// To whom it belongs.
+        /// A description of the current owner.
         whose: String,
-        /// What to do.
+        /// A suggested fix.
         hint: String,
     },
-    /// A vault that the head lists is not there.
+    /// A key Secret that the state record lists is missing.
     #[error("key Secret {name:?} of {subject:?} is missing in {place}")]
     VaultMissing {
-        /// The subject whose keys it holds.
+        /// The subject that owns the keys.
         subject: String,
-        /// Name of the Secret or file.
+        /// The name of the Secret or file.
         name: String,
-        /// Namespace or folder.
+        /// The namespace or folder.
         place: String,
     },
-    /// A vault that the head lists may not be read.
+    /// A key Secret that the state record lists cannot be read.
     #[error("cannot read key Secret {name:?} of {subject:?} in {place}")]
     VaultUnreadable {
-        /// The subject whose keys it holds.
+        /// The subject that owns the keys.
         subject: String,
-        /// Name of the Secret or file.
+        /// The name of the Secret or file.
         name: String,
-        /// Namespace or folder.
+        /// The namespace or folder.
         place: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
-        /// What to do.
+        /// A suggested fix.
         hint: Option<String>,
     },
-    /// A vault does not hold what the head says.
+    /// A key Secret does not match the state record.
     #[error(
         "key Secret {name:?} of {subject:?} in {place} does not match the chain's state: {why}"
     )]
     VaultDiffers {
-        /// The subject whose keys it should hold.
+        /// The subject that the state record expects.
         subject: String,
-        /// Name of the Secret or file.
+        /// The name of the Secret or file.
         name: String,
-        /// Namespace or folder.
+        /// The namespace or folder.
         place: String,
-        /// What differs; digests, never contents.
+        /// A description of the mismatch. It may include digests, but never contents.
         why: String,
     },
-    /// Something stored is not what it should be.
+    /// A stored record is corrupted.
     #[error("{what} is corrupted: {why}")]
     Damaged {
         /// The object or file.
         what: String,
-        /// What is wrong with it; never contents.
+        /// A description of the problem. It never includes the record's contents.
         why: String,
     },
-    /// A revision or its public part is not there.
+    /// A revision or its public data is missing.
     #[error("{what} of chain {chain:?} is missing")]
     Missing {
-        /// `revision 3`, `public part ...`.
+        /// The missing record, such as `revision 3`.
         what: String,
-        /// The chain.
+        /// The chain's name.
         chain: String,
     },
-    /// A revision of that number was written by somebody else.
+    /// Another command wrote a revision with the same number.
     #[error("revision {number} of chain {chain:?} was written by another command at the same time")]
     RevisionTaken {
-        /// The chain.
+        /// The chain's name.
         chain: String,
-        /// The number.
+        /// The revision number.
         number: u32,
     },
-    /// It does not fit into one object of the cluster.
+    /// A record exceeds the size limit of a Kubernetes object.
     #[error("{what} is too large: {bytes} bytes exceeds the limit of {limit} bytes per object")]
     TooLarge {
-        /// What.
+        /// A description of the record.
         what: String,
-        /// Its size.
+        /// The record's size in bytes.
         bytes: usize,
-        /// The limit.
+        /// The maximum size in bytes.
         limit: usize,
     },
-    /// It cannot be written as it is.
+    /// A record cannot be stored in its current form.
     #[error("{what} cannot be stored: {why}")]
     CannotStore {
-        /// What.
+        /// A description of the record.
         what: String,
-        /// Why not.
+        /// The reason for the failure.
         why: String,
     },
-    /// The folder is writable by others, who could replace files in it.
+    /// Other users can write to the folder, so they could replace its files.
     #[error("directory {path} is writable by other users (mode {mode:04o})")]
     WritableByOthers {
-        /// The folder.
+        /// The folder's path.
         path: String,
-        /// Its mode.
+        /// The folder's permission bits.
         mode: u32,
     },
-    /// Each attempt to change the head lost against another writer.
+    /// Every attempt to update the state record conflicted with another writer.
     #[error(
         "cannot update the state of chain {chain:?}: another command changed it {attempts} times in a row"
     )]
     Busy {
-        /// The chain.
+        /// The chain's name.
         chain: String,
-        /// How often it was tried.
+        /// The number of attempts.
         attempts: u32,
     },
     /// Reading or writing a file failed.
     #[error("cannot {action} {path}")]
     File {
-        /// `read`, `write`, ...
+        /// The failed action, such as `read` or `write`.
         action: &'static str,
-        /// The file.
+        /// The file's path.
         path: String,
-        /// Why.
+        /// The underlying I/O error.
         #[source]
         source: std::io::Error,
     },
-    /// The cluster failed.
+    /// A request to the cluster failed.
     #[error("cannot {action}")]
     Backend {
-        /// What was attempted.
+        /// The failed action.
         action: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
-        /// What to do.
+        /// A suggested fix.
         hint: Option<String>,
     },
 }
 
 impl StoreError {
-    /// What to do next, if there is something that always helps.
+    /// Returns a suggested fix, if the error has a reliable one.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Newer { .. } => Some(
