@@ -13,7 +13,10 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use chain_runtime::addon::{CONNECT, CREDENTIALS};
 
 fn requests(plugin: &Descriptor, permission: &str) -> bool {
-    plugin.permissions.iter().any(|it| it == permission)
+    plugin
+        .permissions
+        .iter()
+        .any(|requested| requested == permission)
 }
 
 /// Returns whether an add-on requests the chain's connection settings.

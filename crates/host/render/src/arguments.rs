@@ -33,7 +33,7 @@ const COPY: &str = r#"cd "$0" && old=$(mktemp -d "$1/.replaced.XXXXXX") && for e
 struct Rule {
     /// The values that the plugin itself uses, which are harmless.
     values: Vec<String>,
-    /// The option that sets the flag. Its value is harmless too.
+    /// The option that sets the flag. The flag may also have this option's value.
     option: Option<String>,
     /// Whether a patch of `args` must keep the flag.
     required: bool,
@@ -392,7 +392,7 @@ impl MisplacedLedger {
             })
     }
 
-    /// Returns the steps that move the ledger to the volume. `node` is the example, and `context` is that of its cluster.
+    /// Returns the steps that move the ledger to the volume. The example commands use `node`, and `context` selects its cluster.
     pub fn steps(&self, node: &Subject, context: &str) -> String {
         let cause = if self.path.is_some() {
             &self.flag

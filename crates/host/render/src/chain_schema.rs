@@ -1,4 +1,4 @@
-//! The JSON schema of chain.yaml for editors: the keys of the host, and what the plugins in a catalog add to them.
+//! Builds the JSON schema of chain.yaml for editors, from the host's keys and the keys that a catalog's plugins add.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,12 +11,12 @@ use chain_model::spec::schema::{host_schema, service, services};
 use chain_model::spec::shared_keys;
 use chain_runtime::{Catalog, SharedPlugin};
 
-/// The whole schema. `options` are those of the stack that the file names, and of the plugin that fills a role there.
+/// Returns the complete schema. The allowed `options` depend on the stack that the file names and on the plugin of each role.
 pub fn chain_schema(catalog: &Catalog) -> Value {
     let mut schema = host_schema();
     let spec = schema.pointer_mut("/properties/spec");
     if let Some(Value::Object(spec)) = spec {
-        let stacks: Vec<&Descriptor> = catalog.stacks().map(|it| &it.descriptor).collect();
+        let stacks: Vec<&Descriptor> = catalog.stacks().map(|plugin| &plugin.descriptor).collect();
         if let Some(Value::Object(keys)) = spec.get_mut("properties") {
             add_keys(keys, &stacks, catalog);
         }
@@ -45,14 +45,14 @@ pub fn chain_schema(catalog: &Catalog) -> Value {
 /// Adds the stacks, their kinds and their roles to the keys of `spec`.
 fn add_keys(keys: &mut Map<String, Value>, stacks: &[&Descriptor], catalog: &Catalog) {
     if let Some(Value::Object(stack)) = keys.get_mut("stack") {
-        let names: Vec<&str> = stacks.iter().map(|it| it.stack.as_str()).collect();
+        let names: Vec<&str> = stacks.iter().map(|stack| stack.stack.as_str()).collect();
         stack.insert(
             "anyOf".to_owned(),
             json!([{"enum": names}, {"pattern": "\\.wasm$"}]),
         );
     }
     for stack in stacks {
-        for kind in stack.kinds.iter().filter(|it| !it.key.is_empty()) {
+        for kind in stack.kinds.iter().filter(|kind| !kind.key.is_empty()) {
             let summary = format!("{} ({})", kind.summary, stack.stack);
             let added = || json!({"description": summary.trim()});
             if shared_keys::is_shared(&kind.key)
@@ -67,7 +67,7 @@ fn add_keys(keys: &mut Map<String, Value>, stacks: &[&Descriptor], catalog: &Cat
     let mut roles: BTreeMap<&str, Vec<(&Descriptor, &Role)>> = BTreeMap::new();
     for &stack in stacks {
         let mut seen = BTreeSet::new();
-        for role in stack.releases.values().flat_map(|it| &it.roles) {
+        for role in stack.releases.values().flat_map(|release| &release.roles) {
             if seen.insert(&role.name) {
                 roles.entry(&role.name).or_default().push((stack, role));
             }
@@ -86,7 +86,7 @@ fn add_keys(keys: &mut Map<String, Value>, stacks: &[&Descriptor], catalog: &Cat
     }
 }
 
-/// The containers of the stack itself. Its plugin and its options stand under `spec`.
+/// Returns the schema for the stack's own containers. The stack's plugin and options are set directly under `spec`.
 fn stack_service() -> Value {
     let mut schema = service(&json!({}));
     if let Some(Value::Object(keys)) = schema.get_mut("properties") {
@@ -95,15 +95,15 @@ fn stack_service() -> Value {
     schema
 }
 
-/// What a role takes: a plugin by its name, or a service whose options are those of its plugin.
+/// Returns the schema of a role, which accepts a plugin name or a service with that plugin's options.
 fn role_schema(name: &str, of: &[(&Descriptor, &Role)], catalog: &Catalog) -> Value {
     let defaults: BTreeSet<&str> = of.iter().map(|(_, role)| role.default.as_str()).collect();
     let mut seen = BTreeSet::new();
     let plugins: Vec<&SharedPlugin> = of
         .iter()
         .flat_map(|(stack, _)| catalog.of_role(&stack.stack, name))
-        // One stack may take the plugins of another.
-        .filter(|it| seen.insert(it.name()))
+        // Several stacks may share a plugin.
+        .filter(|plugin| seen.insert(plugin.name()))
         .collect();
     let mut one = service(&json!({"type": "object"}));
     let options = |plugin: &SharedPlugin| json!({"properties": {"options": options_schema(&plugin.descriptor.options)}});
@@ -115,8 +115,10 @@ fn role_schema(name: &str, of: &[(&Descriptor, &Role)], catalog: &Catalog) -> Va
             json!({"if": is_named, "then": options(plugin)})
         })
         .collect();
-    let usual = plugins.iter().filter(|it| defaults.contains(it.name()));
-    let usual: Vec<Value> = usual.map(|it| options(it)).collect();
+    let usual = plugins
+        .iter()
+        .filter(|plugin| defaults.contains(plugin.name()));
+    let usual: Vec<Value> = usual.map(|plugin| options(plugin)).collect();
     if !usual.is_empty() {
         let is_default = json!({"not": {"required": ["plugin"]}});
         rules.push(json!({"if": is_default, "then": {"anyOf": usual}}));
@@ -126,7 +128,7 @@ fn role_schema(name: &str, of: &[(&Descriptor, &Role)], catalog: &Catalog) -> Va
     }
     let mut schema = services(&one);
     if let Value::Object(map) = &mut schema {
-        let names: Vec<&str> = plugins.iter().map(|it| it.name()).collect();
+        let names: Vec<&str> = plugins.iter().map(|plugin| plugin.name()).collect();
         let stacks: Vec<&str> = of.iter().map(|(stack, _)| stack.stack.as_str()).collect();
         let text = format!("{}: {}", stacks.join(", "), names.join(", "));
         map.insert("description".to_owned(), text.into());
@@ -134,7 +136,7 @@ fn role_schema(name: &str, of: &[(&Descriptor, &Role)], catalog: &Catalog) -> Va
     schema
 }
 
-/// What holds when the file names this stack, or none and it is the default.
+/// Returns the rule that applies if the file names this stack. The default stack's rule also applies if the file names no stack.
 fn of_stack(stack: &Descriptor, is_default: bool) -> Value {
     let named = json!({"properties": {"stack": {"const": stack.stack}}, "required": ["stack"]});
     let condition = if is_default {
@@ -145,7 +147,7 @@ fn of_stack(stack: &Descriptor, is_default: bool) -> Value {
     let mut releases: Vec<Value> = Vec::new();
     for name in stack.releases.keys() {
         releases.push(name.as_str().into());
-        // YAML takes `2.5` for a number, and so does an editor.
+        // YAML parsers, including those in editors, read `2.5` as a number.
         if let Ok(number) = name.parse::<f64>()
             && number.to_string() == *name
         {
@@ -158,7 +160,7 @@ fn of_stack(stack: &Descriptor, is_default: bool) -> Value {
     }}})
 }
 
-/// The options as a file may have them: a secret may also come from a file or from the environment.
+/// Returns the schema of options as written in a file, where a secret may also come from a file or an environment variable.
 pub fn options_schema(schema: &Value) -> Value {
     let mut schema = if schema.is_object() {
         schema.clone()
@@ -170,7 +172,7 @@ pub fn options_schema(schema: &Value) -> Value {
         .map(|(name, _)| name.clone())
         .collect();
     if let Value::Object(map) = &mut schema {
-        // What is needed may be given by another key.
+        // A required secret may be supplied through its `File` or `Env` key instead.
         if !secrets.is_empty() {
             map.remove("required");
         }

@@ -1,4 +1,4 @@
-//! Creates a chain or changes it, up to its records: the head, the vaults with its keys, and a revision.
+//! Computes the records of a new or changed chain: the state record, the key Secrets and a revision.
 //!
 //! [`prepare`] reads the records, runs the pipeline and writes nothing, so that errors in the spec or in a plugin leave no
 //! trace. A transaction then stores [`Prepared::records`]. The next run completes an interrupted commit: the state lists the new
@@ -54,73 +54,73 @@ pub use differs::differs;
 pub use error::ChainUpdateError;
 pub use head::record_clusters;
 
-/// How many vaults are read or written at the same time.
+/// The maximum number of key Secrets to read or write concurrently.
 const MAX_CONCURRENT: usize = 64;
 
-/// Which command is run: what may already exist, and what may change.
+/// The command being run, which determines what may already exist and what may change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verb {
-    /// `create` with a spec: the chain does not exist yet, or its last revision has the same spec.
+    /// `create` with a spec. The chain must not exist yet, or its last revision must have the same spec.
     Create,
-    /// `create` of a chain that exists or was deleted: it keeps the spec of its last revision, and a deleted one is restored.
+    /// `create` for an existing or deleted chain. The spec of the last revision is kept, and a deleted chain is restored.
     KeepRecordedSpec,
-    /// `apply`: the chain is created, or changed to the given spec.
+    /// `apply`, which creates the chain or changes it to match the spec.
     Apply,
 }
 
-/// What a run needs besides the spec and the records.
+/// The inputs of a run other than the spec and the stored records.
 pub struct RunSettings<'a> {
-    /// The engine.
+    /// The WebAssembly runtime that runs the plugins.
     pub runtime: &'a Runtime,
-    /// Time, seed, consents, threads.
+    /// The time, random seed, consents and thread count.
     pub run_inputs: &'a RunInputs,
-    /// Permissions by plugin.
+    /// The granted permissions, by plugin.
     pub granted: &'a BTreeMap<String, BTreeSet<String>>,
-    /// A fresh UID, for a chain that is not there yet.
+    /// The UID to use if the chain does not exist yet.
     pub fresh_uid: String,
-    /// Who runs the command, `user@host`; shown to people.
+    /// The user who runs the command, as `user@host`. Used only for display.
     pub by: String,
-    /// Whether rendered files are wanted beside the objects, for a folder.
+    /// Whether to keep the rendered files in addition to the objects, for an output folder.
     pub keep_files: bool,
     /// Another party that joins or leaves.
     pub party: Option<&'a PartyChange>,
-    /// The other clusters, as they are known now.
+    /// The current records of the chain's additional clusters.
     pub clusters: &'a BTreeMap<String, ClusterRecord>,
-    /// Whether addresses between clusters that are not known yet are replaced by a placeholder, see [`cluster_addresses`].
+    /// Whether to use a placeholder for cross-cluster addresses that are not yet known. See [`cluster_addresses`].
     pub placeholder_addresses: bool,
 }
 
-/// Everything that was computed, before the first write.
+/// The complete result of a run, computed before anything is written.
 pub struct Prepared {
-    /// The head as it was read; none for a new chain.
+    /// The state record as it was read, or `None` for a new chain.
     pub stored: Option<StoredHead>,
-    /// The head as it is written first: with the new subjects in it.
+    /// The state record to write first, which includes the new subjects.
     pub head: Head,
-    /// What plugins gave.
+    /// The output of the plugins.
     pub outcome: Outcome,
     /// The final objects.
     pub objects: Vec<Finished>,
-    /// Values that no other chain may have, such as node ports.
+    /// The values that no other chain may use, such as node ports.
     pub claims: BTreeSet<String>,
-    /// The revision as it will be; its number is that of the current one if nothing changed.
+    /// The resulting revision. If nothing changed, it keeps the current revision's number.
     pub revision: Revision,
     /// Whether the revision is new.
     pub changed: bool,
-    /// The chain's phase once all is written.
+    /// The chain's phase after all records are written.
     pub phase: Phase,
-    /// Objects that earlier revisions applied and whose pruning is not certain.
+    /// The objects that earlier revisions applied and that may not have been pruned yet.
     pub previous: Inventory,
-    /// Which nodes are added, removed, stopped and started.
+    /// The nodes that are added, removed, stopped or started.
     pub changes: NodeChanges,
-    /// The options until now of each service that gets others, by the service's key; none for a new chain.
+    /// The previous options of each service whose options change, by service key. Empty for a new chain.
     pub changed_options: BTreeMap<String, Value>,
     /// Like `changed_options`, but compared with the last revision whose rollout finished.
     pub applied_options: BTreeMap<String, Value>,
     /// Whether the stack's entries or options, or the other parties, differ from the last revision.
     pub changes_entries: bool,
-    /// The hosts in the spec that the last revision does not have.
+    /// The hosts that are in the spec but not in the last revision.
     pub added_hosts: BTreeSet<String>,
-    /// The voters of each consensus, as the records have them.
+    /// The voters of each consensus group, according to the stored records.
     pub quorums: Vec<Group>,
     /// The builds of third-party plugins that the chain does not store yet.
     pub builds: Vec<Vec<u8>>,
@@ -128,7 +128,7 @@ pub struct Prepared {
     pub changed_defaults: Vec<String>,
 }
 
-/// Reads what is known and computes everything. Writes nothing.
+/// Reads the stored records and computes the update, without writing anything.
 pub async fn prepare<S: Store>(
     store: &S,
     resolved: &Resolved,
@@ -139,7 +139,7 @@ pub async fn prepare<S: Store>(
     Box::pin(prepare_from(stored, store, resolved, verb, settings)).await
 }
 
-/// As [`prepare`], with a head that was read already. When there is none, nothing is read from the store.
+/// Like [`prepare`], but takes a state record that was already read. If `stored` is `None`, the store is not read.
 pub async fn prepare_from<S: Store>(
     stored: Option<StoredHead>,
     store: &S,

@@ -1,8 +1,8 @@
-//! A chain in several clusters: the addresses by which its nodes reach each other from one into the other.
+//! Manages the addresses at which the nodes of a multi-cluster chain reach each other across clusters.
 //!
-//! Where neither the user's file nor the stack has an address, the cluster assigns one to the node's Service. So the Services of
-//! a new node are applied first, rendered with a placeholder for each unknown address. Then the assigned addresses are read from
-//! the clusters, stored in the head, and everything is rendered again with them.
+//! If neither the user's file nor the stack provides an address, the cluster assigns one to the node's Service. A new node's Services
+//! are therefore applied first, rendered with a placeholder for each unknown address. The assigned addresses are then read from the
+//! clusters and stored in the state record, and everything is rendered again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,17 +12,17 @@ use super::resolve::ResolvedService;
 use chain_model::state::Head;
 use chain_runtime::contract::Subject;
 
-/// Stands for an address that is not known yet; it is from a range for documentation (RFC 5737). Of what is rendered with it only
-/// Services are applied, since they contain no addresses of other nodes.
+/// The placeholder for an unknown address, from the documentation range of RFC 5737. If a render uses the placeholder, only its
+/// Services are applied, because they contain no addresses of other nodes.
 pub const PLACEHOLDER: &str = "192.0.2.1:1";
 
-/// Addresses by subject and port.
+/// Addresses by subject ID and port name.
 pub type Observed = BTreeMap<String, BTreeMap<String, String>>;
 
-/// Whether the chain's own pods run in more than one cluster.
+/// Returns whether the chain's own pods run in more than one cluster.
 pub fn is_multi_cluster(subjects: &[Subject]) -> bool {
-    let own = subjects.iter().filter(|it| is_own(it));
-    let clusters: BTreeSet<&str> = own.map(|it| it.cluster.as_str()).collect();
+    let own = subjects.iter().filter(|subject| is_own(subject));
+    let clusters: BTreeSet<&str> = own.map(|subject| subject.cluster.as_str()).collect();
     clusters.len() > 1
 }
 
@@ -30,14 +30,14 @@ fn is_own(subject: &Subject) -> bool {
     !subject.foreign && subject.workload.is_some()
 }
 
-/// Whether nodes in other clusters must reach this port. Metrics are only read within a cluster.
+/// Returns whether nodes in other clusters must reach this port. Metrics are scraped only within a cluster.
 pub fn is_for_peers(port: &Port) -> bool {
     port.reach == "peers" && port.purpose != "metrics"
 }
 
-/// Sets the outside addresses that were read from the clusters, where neither the spec nor the stack has one.
+/// Fills in the external addresses that were read from the clusters, unless the spec or the stack provides an address.
 pub fn restore_observed(subjects: &mut [Subject], head: &Head) {
-    for subject in subjects.iter_mut().filter(|it| !it.foreign) {
+    for subject in subjects.iter_mut().filter(|subject| !subject.foreign) {
         let Some(record) = head.subjects.get(&subject.id) else {
             continue;
         };
@@ -49,7 +49,7 @@ pub fn restore_observed(subjects: &mut [Subject], head: &Head) {
     }
 }
 
-/// Sets the placeholder where an address is needed and not known.
+/// Sets the placeholder on each endpoint that needs an external address but has no known address.
 pub fn add_placeholders<'a>(
     subjects: &mut [Subject],
     services: impl Iterator<Item = &'a ResolvedService>,
@@ -62,7 +62,7 @@ pub fn add_placeholders<'a>(
         .filter(|port| is_for_peers(port))
         .map(|port| port.name.as_str())
         .collect();
-    for subject in subjects.iter_mut().filter(|it| is_own(it)) {
+    for subject in subjects.iter_mut().filter(|subject| is_own(subject)) {
         for endpoint in &mut subject.endpoints {
             if endpoint.outside.is_none() && peers.contains(endpoint.port.as_str()) {
                 endpoint.outside = Some(PLACEHOLDER.to_owned());
@@ -71,15 +71,18 @@ pub fn add_placeholders<'a>(
     }
 }
 
-/// The endpoints, by subject and port, whose addresses come from a cluster: those that were observed before, and those
-/// that have the placeholder.
+/// Returns the endpoints whose addresses a cluster assigns, each with its subject. These have a previously observed address or the
+/// placeholder.
 pub fn assigned<'a>(
     subjects: &'a [Subject],
     head: &'a Head,
 ) -> impl Iterator<Item = (&'a Subject, &'a chain_runtime::contract::Endpoint)> {
-    let own = subjects.iter().filter(|it| is_own(it));
+    let own = subjects.iter().filter(|subject| is_own(subject));
     own.flat_map(move |subject| {
-        let before = head.subjects.get(&subject.id).map(|it| &it.observed);
+        let before = head
+            .subjects
+            .get(&subject.id)
+            .map(|record| &record.observed);
         let endpoints = subject.endpoints.iter().filter(move |endpoint| {
             let outside = endpoint.outside.as_deref();
             outside == Some(PLACEHOLDER)
@@ -92,7 +95,7 @@ pub fn assigned<'a>(
     })
 }
 
-/// Stores observed addresses in the head. Returns whether any of them changed.
+/// Stores observed addresses in the state record. Returns whether any address changed.
 pub fn remember(head: &mut Head, observed: &Observed) -> bool {
     let mut changed = false;
     for (id, record) in &mut head.subjects {
@@ -166,7 +169,7 @@ mod tests {
         restore_observed(&mut two, &known);
         assert_eq!(two[1].endpoints[0].outside.as_deref(), Some("b.example:7"));
         let found: Vec<&str> = assigned(&two, &known)
-            .map(|(it, _)| it.id.as_str())
+            .map(|(subject, _)| subject.id.as_str())
             .collect();
         assert_eq!(found, ["node/b"], "the user said the other one");
         two[1].endpoints[0].outside = Some(PLACEHOLDER.to_owned());

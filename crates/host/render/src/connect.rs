@@ -112,8 +112,8 @@ pub async fn describe_for<S: Store>(
         let prefix = Prefix::of(service, services);
         let own_arguments = json!(prefix.arguments(arguments));
         let mut loaded = LoadedKeys::default();
-        // The hook is pure, so it can run again after the secrets that it missed are loaded. This reads only the key Secrets
-        // of one identity, instead of those of every subject.
+        // The hook is pure, so it can run again after its missing secrets are loaded. This reads only one identity's key Secrets
+        // instead of every subject's.
         let report = loop {
             let call = OperationCall {
                 service,

@@ -1,8 +1,8 @@
-//! Files of other tools, read by a plugin's `convert`.
+//! Reads other tools' files through a plugin's `convert` function.
 //!
-//! The host only finds out which plugin understands a file; what the file means is the plugin's. It gets the text as it was
-//! typed, since a reader that decides on types first destroys values: an unquoted `0x` address becomes a number. But it gets
-//! clean UTF-8 of one document, with each line where the user has it.
+//! The host only determines which plugin understands a file, and the plugin interprets it. The plugin receives unparsed text, because
+//! type inference would corrupt values: an unquoted `0x` address would become a number. The text is a single document in valid UTF-8,
+//! with the original line numbers.
 
 mod beside;
 pub mod layout;
@@ -29,49 +29,49 @@ use chain_runtime::contract::{Blob, Diagnostic, Subject};
 use chain_runtime::sandbox::EmptyView;
 use chain_runtime::{Catalog, PluginError, Runtime, Sandbox, SharedPlugin};
 
-/// Why another tool's file is not read.
+/// An error from reading or writing another tool's file.
 #[derive(Debug, thiserror::Error)]
 pub enum ConvertError {
-    /// No plugin knows it.
+    /// No plugin reads the format.
     #[error("{file}: no plugin reads the format `{format}`{}\nhint: pass a plugin's .wasm file with --stack, or list the available plugins: {}", shown(.known), suggest!("plugin", "list"))]
     Unknown {
-        /// The file.
+        /// The file's path.
         file: String,
-        /// What was asked for, or "of this file".
+        /// The requested format, or "of this file".
         format: String,
-        /// Formats that are known.
+        /// The supported formats.
         known: Vec<String>,
     },
-    /// The plugin refused it.
+    /// The plugin rejected the file.
     #[error("{file}: {source}")]
     Plugin {
-        /// The file.
+        /// The file's path.
         file: String,
-        /// What it says.
+        /// The plugin's error.
         #[source]
         source: PluginError,
     },
-    /// What the plugin made is no chain.
+    /// The plugin's output is not a valid chain or bundle.
     #[error("{file}: plugin {plugin} did not convert the file to a valid chain or bundle: {cause}")]
     NoChain {
-        /// The file.
+        /// The file's path.
         file: String,
-        /// The plugin.
+        /// The plugin's name.
         plugin: String,
-        /// What does not fit.
+        /// The reason why the output is invalid.
         cause: String,
     },
-    /// A format that the stack does not write.
+    /// The stack cannot write the requested format.
     #[error("stack `{stack}` cannot write the format `{format}`{}", shown(.known))]
     Unwritten {
-        /// The stack.
+        /// The stack's name.
         stack: String,
-        /// What was asked for.
+        /// The requested format.
         format: String,
-        /// What it writes.
+        /// The formats that the stack can write.
         known: Vec<String>,
     },
-    /// The file itself.
+    /// The file is unreadable or invalid.
     #[error(transparent)]
     Spec(#[from] SpecError),
 }
@@ -86,26 +86,26 @@ fn shown(formats: &[String]) -> String {
 
 /// The result of a conversion.
 pub enum ConvertedFile {
-    /// A chain, as if it had been written as one.
+    /// A chain, equivalent to a parsed chain.yaml.
     Chain(Box<LoadedSpec>),
     /// The bundle of another party.
     Bundle(Box<Bundle>),
 }
 
-/// A converted file, with the plugin's remarks.
+/// A converted file and the plugin's notes.
 pub struct Converted {
     /// A chain or a bundle.
     pub made: ConvertedFile,
-    /// The plugin's remarks, such as keys that it ignores.
+    /// The plugin's notes, such as warnings about ignored keys.
     pub notes: Vec<Diagnostic>,
-    /// The plugin.
+    /// The name of the plugin that converted the file.
     pub plugin: String,
 }
 
 /// A plugin and one format that it reads.
 pub type Reader<'a> = (&'a SharedPlugin, &'a Format);
 
-/// All of them; a file that several can read is for the first.
+/// Returns all readers in order of precedence. If several can read a file, the first is used.
 pub fn readers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
     recognizers(catalog).filter(|(_, format)| format.read)
 }
@@ -128,10 +128,7 @@ pub fn prefer_stack<'a>(reader: Reader<'a>, stack: &str, catalog: &'a Catalog) -
         .unwrap_or(reader)
 }
 
-/// The plugin that reads the format `name`.
-///
-/// # Errors
-/// There is none.
+/// Returns the reader for the format `name`. Fails if no plugin reads that format.
 pub fn reader<'a>(
     name: &str,
     file: &Path,
@@ -146,7 +143,7 @@ pub fn reader<'a>(
         })
 }
 
-/// The names of all formats that can be read.
+/// Returns the names of all readable formats.
 pub fn formats(catalog: &Catalog) -> Vec<String> {
     let mut names: Vec<String> = readers(catalog)
         .map(|(_, format)| format.name.clone())
@@ -156,10 +153,8 @@ pub fn formats(catalog: &Catalog) -> Vec<String> {
     names
 }
 
-/// Has the plugin read `files`: the first is the one that the user named, the others belong to it.
-///
-/// # Errors
-/// The plugin refuses them, or returns something that is not a chain.
+/// Converts `files` with the plugin. The first file is the one that the user named, and the rest are its companion files. Fails if the
+/// plugin rejects the files or returns an invalid chain.
 pub fn convert(
     reader: Reader<'_>,
     files: Vec<RawFile>,
@@ -279,10 +274,8 @@ fn is_named(path: &str, words: &BTreeSet<PathBuf>) -> bool {
         .any(|named| words.contains(named))
 }
 
-/// Has the plugin write `subjects` of a chain, with their public facts, as files of another tool.
-///
-/// # Errors
-/// No plugin in sight writes that format, or the plugin refuses.
+/// Exports `subjects` and their public facts as another tool's files, using the stack plugin. Fails if the plugin does not write
+/// `format` or returns an error.
 pub fn write(
     format: &str,
     resolved: &Resolved,
@@ -292,14 +285,17 @@ pub fn write(
 ) -> Result<Vec<Blob>, ConvertError> {
     let stack = &resolved.stack;
     let formats = &stack.plugin.descriptor.formats;
-    let Some(known) = formats.iter().find(|it| it.write && it.name == format) else {
+    let Some(known) = formats
+        .iter()
+        .find(|candidate| candidate.write && candidate.name == format)
+    else {
         return Err(ConvertError::Unwritten {
             stack: stack.plugin.descriptor.stack.clone(),
             format: format.to_owned(),
             known: formats
                 .iter()
-                .filter(|it| it.write)
-                .map(|it| it.name.clone())
+                .filter(|candidate| candidate.write)
+                .map(|writable| writable.name.clone())
                 .collect(),
         });
     };
@@ -309,7 +305,7 @@ pub fn write(
     };
     let run_state = RunState::new(&subjects, HashMap::new(), None);
     for (subject, all) in facts {
-        // Facts that stood in a revision do not contradict each other.
+        // Facts that were stored in one revision cannot conflict with each other.
         restore_facts(&run_state, subject, all).ok();
     }
     let view = ServiceView::new(

@@ -1,7 +1,7 @@
-//! Groups of workloads of which only some may be down at once, and their `PodDisruptionBudget` objects.
+//! Computes how many workloads of a group may be down at once, and the group's `PodDisruptionBudget` objects.
 //!
-//! For voters the quorum decides: their budget has `minAvailable`, the number of pods that must run. With `maxUnavailable`
-//! Kubernetes counts the replicas that controllers want, so a node that was stopped on purpose would count as running.
+//! A budget for voters follows from the quorum and uses `minAvailable`. With `maxUnavailable`, Kubernetes counts the replicas that
+//! controllers want, so a deliberately stopped node would not count as down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +12,16 @@ use chain_verdict::{View, count_within, margin};
 use crate::manifest::input::{Budget, DisruptionGroup, Limit};
 use chain_runtime::contract::Subject;
 
-/// The description of a budget that allows no eviction: what to do to drain a node.
+/// The description of a budget that allows no eviction. It explains how to drain a node.
 const NO_EVICTION: &str = "all of these pods must run, since others of their group may be evicted elsewhere; to drain a node: kubectl chain stop NODE, and kubectl chain start NODE afterwards";
 
-/// How many more voters may be down, besides those that are stopped on purpose.
+/// The number of voters that may be down in addition to those that are deliberately stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AllowedDown {
-    /// So many can be down, and the quorum is kept.
+    /// This many voters can be down without losing quorum.
     KeepsQuorum(usize),
-    /// The next one loses the quorum, or it is lost already. One may be down at a time all the same: a chain of one or two nodes
-    /// only pauses until the pod runs again. To forbid it would block every `kubectl drain` for ever.
+    /// Quorum is already lost, or would be lost with the next voter. One voter at a time may still be down, because a chain of one or
+    /// two nodes only pauses until the pod is back. Forbidding this would block `kubectl drain` forever.
     LosesQuorum,
 }
 
@@ -33,8 +33,8 @@ impl AllowedDown {
         }
     }
 
-    /// The number for a quorum. `has_node` tells whether a voter is a node of this chain's own. Kubernetes may evict any of
-    /// the pods, so with weights the number holds for the heaviest voters.
+    /// Computes the limit for a quorum. `has_node` returns whether a voter is one of this party's nodes. Kubernetes may evict any pod,
+    /// so with weighted votes the limit assumes that the heaviest voters go down.
     pub fn of(quorum: &Group, has_node: impl Fn(&str) -> bool, stopped: &BTreeSet<String>) -> Self {
         let Some(margin) = Margin::of(quorum, &has_node, stopped) else {
             return Self::LosesQuorum;
@@ -48,7 +48,7 @@ impl AllowedDown {
         Self::KeepsQuorum(margin.count(weights))
     }
 
-    /// The stricter of two. A quorum that can still be kept counts more than one that is lost.
+    /// Returns the stricter of two limits. A quorum that can still be kept takes precedence over a lost quorum.
     fn and(self, other: Self) -> Self {
         match (self, other) {
             (Self::KeepsQuorum(one), Self::KeepsQuorum(other)) => Self::KeepsQuorum(one.min(other)),
@@ -73,7 +73,7 @@ impl Margin {
         has_node: impl Fn(&str) -> bool,
         stopped: &BTreeSet<String>,
     ) -> Option<Self> {
-        // A budget cannot follow a node that runs without taking part, so every own node counts.
+        // A budget cannot detect a node that runs but does not participate, so count all of this party's nodes.
         let mut quorum = quorum.clone();
         quorum.away.retain(|id| !has_node(id));
         let without = |down: &BTreeSet<String>| {
@@ -88,7 +88,7 @@ impl Margin {
         (spare > 0).then_some(Self { spare, room })
     }
 
-    /// Whether a voter can be down without a halt only after the stopped nodes are started.
+    /// Returns whether the stopped nodes use up the margin that a voter with this weight needs to go down without halting the chain.
     pub fn blocks(self, weight: u128) -> bool {
         self.room < weight && weight <= self.spare
     }
@@ -99,7 +99,7 @@ impl Margin {
     }
 }
 
-/// The subjects of a group.
+/// Returns the chain's own subjects that belong to `group` and have a workload.
 pub fn members<'a>(
     group: &'a Rollout,
     subjects: &'a [Subject],
@@ -109,7 +109,7 @@ pub fn members<'a>(
     })
 }
 
-/// How many of `members` the stack allows to be down at once: at least 1.
+/// Returns how many of `members` the stack allows to be down at once. The result is at least 1.
 pub fn max_unavailable(group: &Rollout, members: usize) -> usize {
     let spare = spare(group, members);
     spare
@@ -117,7 +117,7 @@ pub fn max_unavailable(group: &Rollout, members: usize) -> usize {
         .max(1)
 }
 
-/// How many of `members` may be down by the fraction that the stack names; none where it names a number.
+/// Returns how many of `members` may be down if the stack gives the limit as a fraction, or `None` if it gives a number.
 fn spare(group: &Rollout, members: usize) -> Option<usize> {
     match group.max_unavailable.as_str() {
         "minority" => Some(members.saturating_sub(1) / 2),
@@ -126,7 +126,7 @@ fn spare(group: &Rollout, members: usize) -> Option<usize> {
     }
 }
 
-/// The groups that the stack declares, each with its members and its budgets.
+/// Returns the groups that the stack declares, each with its members and budgets.
 pub fn groups(
     rollout: &[Rollout],
     subjects: &[Subject],
@@ -144,7 +144,7 @@ pub fn groups(
         });
         (!members.is_empty()).then(|| DisruptionGroup {
             name: group.name.clone(),
-            subjects: members.iter().map(|it| it.id.clone()).collect(),
+            subjects: members.iter().map(|member| member.id.clone()).collect(),
             budgets: budgets(group, &members, quorums, stopped, is_shared),
         })
     };
@@ -154,9 +154,9 @@ pub fn groups(
 /// The pods of a group in one namespace.
 #[derive(Debug, Default)]
 struct NamespacePods {
-    /// Pods that are not stopped.
+    /// The number of pods that are not stopped.
     running: usize,
-    /// Those of them that vote; all of them when the group has no voters.
+    /// The number of running pods that vote. If the group has no voters, all running pods count.
     voting: usize,
 }
 
@@ -169,20 +169,23 @@ fn budgets(
     stopped: &BTreeSet<String>,
     is_shared: bool,
 ) -> Vec<Budget> {
-    let is_member = |id: &str| members.iter().any(|it| it.id == id);
+    let is_member = |id: &str| members.iter().any(|member| member.id == id);
     let voting = quorums
         .iter()
-        .filter(|it| it.voters.iter().any(|id| is_member(id)));
+        .filter(|quorum| quorum.voters.iter().any(|id| is_member(id)));
     let voting: Vec<&Group> = voting.collect();
     let voters: BTreeSet<&str> = voting
         .iter()
-        .flat_map(|it| &it.voters)
+        .flat_map(|quorum| &quorum.voters)
         .map(String::as_str)
         .collect();
     let limits = voting
         .iter()
-        .map(|it| AllowedDown::of(it, is_member, stopped));
-    let off = members.iter().filter(|it| stopped.contains(&it.id)).count();
+        .map(|quorum| AllowedDown::of(quorum, is_member, stopped));
+    let off = members
+        .iter()
+        .filter(|member| stopped.contains(&member.id))
+        .count();
     let allowed = if is_shared {
         Some(AllowedDown::KeepsQuorum(usize::from(off == 0)))
     } else {
@@ -216,7 +219,7 @@ fn budgets(
                     (share == 0 && !whole).then_some(NO_EVICTION),
                 )
             }
-            // None of these pods votes, or the stack gives a number for the group.
+            // None of these pods votes, or the stack gives a fixed number for the group.
             _ => (
                 Limit::MaxUnavailable(max_unavailable(group, members.len())),
                 None,
@@ -232,8 +235,8 @@ fn budgets(
     namespaces.iter().map(budget).collect()
 }
 
-/// Shares the allowed number out over the namespaces, one by one, those with most voters first: a budget only sees the pods of
-/// its own namespace.
+/// Distributes the allowed disruptions round-robin over the namespaces, starting with the namespace that has the most voters. This is
+/// needed because a budget covers only the pods in its own namespace.
 fn shares<'a>(
     allowed: usize,
     namespaces: &BTreeMap<(&'a str, &'a str), NamespacePods>,
@@ -312,7 +315,7 @@ mod tests {
             let nobody = budget.limit != Limit::MinAvailable(0) && budget.description.is_some();
             assert_eq!(nobody, budget.description.is_some());
         }
-        budgets.into_iter().map(|it| it.limit).collect()
+        budgets.into_iter().map(|budget| budget.limit).collect()
     }
 
     fn least(needed: Rule, nodes: usize, stopped: &[usize]) -> usize {
@@ -331,7 +334,7 @@ mod tests {
     #[test]
     fn a_budget_says_how_many_must_run() {
         let all = |needed| [1, 2, 3, 4, 7].map(|nodes| least(needed, nodes, &[]));
-        // One at a time where none can be spared.
+        // If no voter can be spared, one at a time may still be down.
         assert_eq!(all(Rule::TwoThirds), [0, 1, 2, 3, 5]);
         assert_eq!(all(Rule::Majority), [0, 1, 2, 3, 4]);
         assert_eq!(least(Rule::TwoThirds, 6, &[]), 4);
@@ -347,7 +350,7 @@ mod tests {
         };
         let least = |pods| [Limit::MinAvailable(pods)];
         assert_eq!(with_first(1, &[]), least(7));
-        // Of the weight 11, 3 may be down: the first voter and one more.
+        // The total weight is 11, and a weight of 3 may be down: the first voter and one other voter.
         assert_eq!(with_first(2, &[]), least(8));
         assert_eq!(with_first(2, &[1, 2]), least(8), "all that run");
         // The chain always pauses without the first voter, so pods are evicted one at a time.
@@ -356,12 +359,15 @@ mod tests {
 
     #[test]
     fn a_stopped_node_blocks_only_the_voters_that_no_longer_fit() {
-        // Of the weight 11, 3 may be down.
+        // The total weight is 11, and a weight of 3 may be down.
         let mut five = quorum(Rule::MoreThanTwoThirds, 5);
         five.weights = (0..3).map(|at| (format!("node/{at}"), 3)).collect();
         let stopped = BTreeSet::from(["node/4".to_owned()]);
         let margin = Margin::of(&five, |_| true, &stopped).unwrap();
-        assert_eq!([1, 3, 4].map(|it| margin.blocks(it)), [false, true, false]);
+        assert_eq!(
+            [1, 3, 4].map(|weight| margin.blocks(weight)),
+            [false, true, false]
+        );
     }
 
     #[test]
@@ -432,13 +438,13 @@ mod tests {
             limits("third", &places, &seven, &[]),
             [least(2), least(1), least(2)]
         );
-        // Where none can be spared, each may drain.
+        // If no voter can be spared, each namespace may still drain.
         let two = [quorum(Rule::TwoThirds, 2)];
         assert_eq!(
             limits("third", &["a", "b"], &two, &[]),
             [least(0), least(0)]
         );
-        // One that only follows is nobody's reserve, and may go.
+        // A non-voting node does not count toward quorum and may be evicted.
         let found = limits("third", &["a", "a", "a", "a", "b"], &four, &[]);
         assert_eq!(found, [least(3), Limit::MaxUnavailable(1)]);
     }

@@ -1,8 +1,8 @@
-//! Values that no two chains may share, and that the user may leave open: the first node port, a number such as a chain id.
+//! Handles optional settings that must be unique across chains, such as the first node port or a chain ID.
 //!
-//! Plugins have a default for each, which docs and scripts use, and the first chain gets it. When another chain has it already,
-//! the host chooses a free value, as if the user had set it. The head stores it (`chosen`), so the chain keeps it when the file
-//! does not set it, and after `delete`.
+//! The first chain gets the plugin's default, which docs and scripts rely on. If another chain already uses the default, the host
+//! chooses a free value and treats it as if the user had set it. The state record stores the value in `chosen`, so the chain keeps it
+//! when the file omits it, and after `delete`.
 
 use std::collections::BTreeMap;
 
@@ -17,43 +17,43 @@ use chain_model::spec::{ChainSpec, Services};
 use chain_model::state::Head;
 use chain_runtime::flags::kebab;
 
-/// The key in an option's schema that names the kind of claim which the option's value decides, such as `nodeport`.
+/// The key in an option's schema that names the kind of claim that the option controls, such as `nodeport`.
 pub const CLAIM_KEY: &str = "x-chain-claim";
 
-/// The kind of claims on node ports: `nodeport/CLUSTER/PORT`.
+/// The claim kind for node ports, whose claims have the form `nodeport/CLUSTER/PORT`.
 pub const NODE_PORT: &str = "nodeport";
 
-/// Where the first node port stands in the spec.
+/// The JSON pointer of the first node port in the spec.
 pub const FIRST_PORT: &str = "/expose/port";
 
-/// How far a chosen number is from the default at most.
+/// The maximum distance between a chosen number and the default.
 const SPREAD: u64 = 1_000_000;
 
-/// Values by their JSON pointers below `spec`.
+/// The values that the host chose, by JSON pointer relative to `spec`.
 pub type ChosenValues = BTreeMap<String, Value>;
 
-/// Where the user sets the value that decides a claim.
+/// The setting that controls a claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Source {
-    /// In the spec: `/expose/port`, `/services/client/options/chainId`.
+    /// The JSON pointer in the spec, such as `/expose/port` or `/services/client/options/chainId`.
     pub place: String,
-    /// On the command line: `--expose-port`.
+    /// The command-line flag, such as `--expose-port`.
     pub flag: String,
-    /// Whether the user set it; if not, the host may choose another value.
+    /// Whether the user set the value. If not, the host may choose another value.
     pub given: bool,
 }
 
-/// The kind of a claim: the part before the first `/`.
+/// Returns the kind of a claim, which is the part before the first `/`.
 fn claim_kind(claim: &str) -> &str {
     claim.split('/').next().unwrap_or(claim)
 }
 
-/// Whether a claim is about a node port: the server itself sees to it that a port is given once.
+/// Returns whether a claim is for a node port. The API server itself ensures that node ports are unique.
 pub fn is_node_port(claim: &str) -> bool {
     claim_kind(claim) == NODE_PORT
 }
 
-/// Whether the chain has a claim of this kind already. Clients may rely on its value, so it must not change.
+/// Returns whether the chain already holds a claim of this kind. Clients may rely on the value, so it must not change.
 pub fn is_settled(claim: &str, head: Option<&Head>) -> bool {
     head.is_some_and(|head| {
         let written = if is_node_port(claim) {
@@ -65,20 +65,22 @@ pub fn is_settled(claim: &str, head: Option<&Head>) -> bool {
             && head
                 .claims
                 .iter()
-                .any(|it| claim_kind(it) == claim_kind(claim))
+                .any(|recorded| claim_kind(recorded) == claim_kind(claim))
     })
 }
 
-/// The claims for all node ports that are fixed in objects, also where the plugins do not declare them.
+/// Returns a claim for every node port that the objects set explicitly, including ports that no plugin declares.
 pub fn node_port_claims(objects: &[Finished]) -> impl Iterator<Item = String> {
-    let services = objects.iter().filter_map(|it| it.of_kind("Service"));
+    let services = objects
+        .iter()
+        .filter_map(|finished| finished.of_kind("Service"));
     services.flat_map(|object| {
         let ports = fixed_node_ports(&object.value).into_iter();
         ports.map(move |port| format!("{NODE_PORT}/{}/{port}", object.cluster))
     })
 }
 
-/// The option of a service whose value decides claims of this kind.
+/// Returns the name and schema of the service's option that controls claims of this kind.
 fn option_for_claim<'a>(
     service: &'a ResolvedService,
     claim_kind: &str,
@@ -97,7 +99,7 @@ pub fn place_of(service: &ResolvedService, option: &str) -> String {
     }
 }
 
-/// The service's key, "" for the stack, and the option's name of a place that [`place_of`] made.
+/// Splits a pointer from [`place_of`] into the service key ("" for the stack) and the option name.
 fn split_place(place: &str) -> Option<(&str, &str)> {
     match place.strip_prefix("/options/") {
         Some(option) => Some(("", option)),
@@ -105,7 +107,7 @@ fn split_place(place: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// The options of a service as they stand in the spec.
+/// Returns the options of a service in the spec.
 fn options_in<'a>(spec: &'a mut ChainSpec, key: &str) -> Option<&'a mut Map<String, Value>> {
     if key.is_empty() {
         return Some(&mut spec.options);
@@ -113,7 +115,7 @@ fn options_in<'a>(spec: &'a mut ChainSpec, key: &str) -> Option<&'a mut Map<Stri
     let (role, instance) = split_key(key);
     if role == chain_runtime::addon::ROLE && spec.addon(instance).is_some() {
         let mut addons = spec.addons.iter_mut();
-        let entry = addons.find(|it| it.name.as_deref() == Some(instance))?;
+        let entry = addons.find(|addon| addon.name.as_deref() == Some(instance))?;
         return Some(&mut entry.options);
     }
     match spec.services.get_mut(role)? {
@@ -121,14 +123,14 @@ fn options_in<'a>(spec: &'a mut ChainSpec, key: &str) -> Option<&'a mut Map<Stri
         Services::One(one) => Some(&mut one.options),
         Services::Many(many) => many
             .iter_mut()
-            .find(|it| it.name.as_deref().unwrap_or(role) == instance)
-            .map(|it| &mut it.options),
+            .find(|service| service.name.as_deref().unwrap_or(role) == instance)
+            .map(|service| &mut service.options),
     }
 }
 
 impl Resolved {
-    /// Where the user can set the value that decides `claim`; none when no option does. The spec of a chain that `exists` has the
-    /// stack's defaults written out, so only a value that differs from its default counts as set by the user.
+    /// Returns the setting that controls `claim`, or `None` if no option controls it. If the chain `exists`, its spec includes the
+    /// stack's defaults, so only a non-default value counts as set by the user.
     pub fn source_of(&self, claim: &str, exists: bool) -> Option<Source> {
         if is_node_port(claim) {
             return Some(self.source_of_ports(exists));
@@ -166,7 +168,7 @@ impl Resolved {
         }
     }
 
-    /// The first node port, if the user sets it by an option of the stack.
+    /// Returns the name and value of the stack option for the first node port, if the user set that option.
     fn stack_port_option(&self, exists: bool) -> Option<(&str, &Value)> {
         let (name, schema) = option_for_claim(&self.stack, NODE_PORT)?;
         let value = self.stack.options.public.get(name)?;
@@ -174,7 +176,7 @@ impl Resolved {
         (self.given.contains(name) && !(exists && usual)).then_some((name, value))
     }
 
-    /// The first node port, if the spec or an option of the stack has it.
+    /// Returns the first node port, if the spec or a stack option sets it.
     pub fn first_port(&self) -> Option<u16> {
         self.spec.expose.port.or_else(|| {
             let (name, _) = option_for_claim(&self.stack, NODE_PORT)?;
@@ -186,15 +188,23 @@ impl Resolved {
     /// Sets a value, as if the user had set it. Null removes an option.
     pub fn choose(&mut self, place: &str, value: &Value) {
         if place == FIRST_PORT {
-            self.spec.expose.port = value.as_u64().and_then(|it| u16::try_from(it).ok());
+            self.spec.expose.port = value.as_u64().and_then(|port| u16::try_from(port).ok());
         } else if let Some((key, option)) = split_place(place) {
             let mut services: Vec<&mut ResolvedService> = Vec::new();
             if key.is_empty() {
                 services.push(&mut self.stack);
             } else {
-                services.extend(self.services.iter_mut().filter(|it| it.key() == key));
+                services.extend(
+                    self.services
+                        .iter_mut()
+                        .filter(|service| service.key() == key),
+                );
                 let of_nodes = self.overrides.iter_mut();
-                services.extend(of_nodes.filter(|((_, of), _)| of == key).map(|(_, it)| it));
+                services.extend(
+                    of_nodes
+                        .filter(|((_, of), _)| of == key)
+                        .map(|(_, service)| service),
+                );
             }
             // Only the user can give an existing object to a plugin.
             if services.iter().any(|service| {
@@ -224,7 +234,7 @@ impl Resolved {
         self.chosen.insert(place.to_owned(), value.clone());
     }
 
-    /// Sets the values that were chosen for the chain earlier, unless the user sets another one or this run has chosen one.
+    /// Restores the values that were previously chosen for the chain, unless the user or this run has set a different value.
     pub fn restore_chosen(&mut self, chosen: &ChosenValues) {
         for (place, value) in chosen {
             if !self.chosen.contains_key(place) && !self.user_sets_other_value(place, value) {
@@ -239,22 +249,22 @@ impl Resolved {
             let port = self.spec.expose.port.map(Value::from);
             let by_option = differs(self.stack_port_option(true).map(|(_, value)| value));
             if by_option && port.as_ref() == Some(value) {
-                // This port comes from the last revision's spec; the user now sets it by the stack's option.
+                // This port comes from the last revision's spec, and the user now overrides it with the stack's option.
                 self.spec.expose.port = None;
             }
             return by_option || differs(port.as_ref());
         }
         let said = split_place(place).and_then(|(key, option)| {
-            let service = self
-                .all()
-                .find(|it| it.key() == key || (key.is_empty() && it.role == STACK_ROLE))?;
+            let service = self.all().find(|service| {
+                service.key() == key || (key.is_empty() && service.role == STACK_ROLE)
+            })?;
             service.options.public.get(option)
         });
         differs(said)
     }
 
-    /// A number to use instead of the one at the end of `claim`, a little above it. It depends on the chain's name and namespace
-    /// only, so that a chain that is created again gets the same one. None when it would be above the option's `maximum`.
+    /// Returns a number slightly above the number at the end of `claim`, or `None` if that would exceed the option's `maximum`. The
+    /// offset depends only on the chain's name and namespace, so a recreated chain gets the same number.
     pub fn another(&self, claim: &str) -> Option<Value> {
         let taken: u64 = claim.rsplit('/').next()?.parse().ok()?;
         let digest = Sha256::digest(format!("{}/{}", self.namespace, self.chain));
@@ -265,7 +275,7 @@ impl Resolved {
         let number = taken.checked_add(1 + hash % SPREAD)?;
         let schema = self
             .all()
-            .find_map(|it| option_for_claim(it, claim_kind(claim)))?
+            .find_map(|service| option_for_claim(service, claim_kind(claim)))?
             .1;
         let most = schema.get("maximum").and_then(Value::as_u64);
         (number <= most.unwrap_or(u64::MAX)).then(|| Value::from(number))

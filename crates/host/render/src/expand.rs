@@ -1,4 +1,4 @@
-//! Has the stack plugin turn the user's spec into subjects, and checks that existing ones keep what must never change.
+//! Calls the stack plugin to expand the user's spec into subjects, and checks that existing subjects keep their immutable fields.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use chain_runtime::contract::{Subject, Topology};
 use chain_runtime::sandbox::EmptyView;
 use chain_runtime::{PluginError, Runtime, Sandbox};
 
-/// An existing subject as the head records it: the stack gets these, and keeps their ordinals and creation times.
+/// Converts a stored record into a subject. The stack receives the existing subjects and preserves their ordinals and creation times.
 pub(super) fn recorded_subject(id: &str, record: &SubjectRecord) -> Subject {
     Subject {
         id: id.to_owned(),
@@ -48,8 +48,8 @@ pub(super) fn recorded_subject(id: &str, record: &SubjectRecord) -> Subject {
     }
 }
 
-/// Runs the stack's `expand` and checks the subjects: ids, parents, names, and that existing ones are unchanged. The subjects of
-/// add-ons follow, and those of other parties (`foreign`) come last.
+/// Runs the stack's `expand`. Validates the IDs, parents and names of the subjects, and checks that existing subjects are unchanged.
+/// The result lists the stack's subjects, then the add-ons' subjects, and then the other parties' subjects (`foreign`).
 pub fn expand(
     resolved: &Resolved,
     head: Option<&Head>,
@@ -99,7 +99,7 @@ pub fn expand(
     Ok(subjects)
 }
 
-/// The user's spec as the stack gets it.
+/// Converts the user's spec into the form that the stack receives.
 pub fn spec_for_stack(resolved: &Resolved, foreign: &[Subject]) -> ExpandSpec {
     let spec = &resolved.spec;
     ExpandSpec {
@@ -131,7 +131,7 @@ pub fn spec_for_stack(resolved: &Resolved, foreign: &[Subject]) -> ExpandSpec {
     }
 }
 
-/// Replaces the JSON pointers in a stack's errors by the lines of the user's file.
+/// Replaces the JSON pointers in a stack's errors with line numbers in the user's file.
 fn with_source_lines(mut fault: PluginError, source: &Source) -> PluginError {
     if let PluginError::Diagnosed { diagnostics, .. } = &mut fault {
         for diagnostic in diagnostics {
@@ -143,7 +143,7 @@ fn with_source_lines(mut fault: PluginError, source: &Source) -> PluginError {
     fault
 }
 
-/// Where a subject lives.
+/// Returns the cluster and namespace of a subject.
 pub fn site_of(subject: &Subject) -> ClusterNamespace<'_> {
     ClusterNamespace {
         cluster: &subject.cluster,
@@ -163,12 +163,16 @@ fn foreign_spec(subject: &Subject) -> ForeignSpec {
 /// The services that fill the stack's roles.
 fn stack_services(resolved: &Resolved) -> impl Iterator<Item = ServiceSpec> {
     let services = resolved.services.iter();
-    services.filter(|it| !it.is_addon()).map(service_spec)
+    services
+        .filter(|service| !service.is_addon())
+        .map(service_spec)
 }
 
 /// The topology of the whole chain. A plugin receives [its part](super::addons::view::topology_for) of it.
 pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
-    let services: Vec<Value> = stack_services(resolved).map(|it| json!(it)).collect();
+    let services: Vec<Value> = stack_services(resolved)
+        .map(|service| json!(service))
+        .collect();
     Topology {
         chain: resolved.chain.clone(),
         stack: resolved.stack.plugin.descriptor.stack.clone(),
@@ -215,7 +219,7 @@ fn check(
     kinds.extend(["chain", "node"]);
     let ids: BTreeSet<&str> = subjects.iter().map(|subject| subject.id.as_str()).collect();
     let mut seen = BTreeSet::new();
-    // Subjects without a pod may share a folder with the chain; the files of two pods would overwrite each other.
+    // Subjects without a pod may share a folder with the chain, but the files of two pods would overwrite each other.
     let mut folders: BTreeMap<&str, &str> = BTreeMap::new();
     let mut ordinals: BTreeMap<(&str, u32), &str> = BTreeMap::new();
     for subject in subjects {
@@ -342,7 +346,11 @@ fn invalid_place(resolved: &Resolved, head: Option<&Head>, subject: &Subject) ->
     } = subject;
     let texts = [&subject.id, &subject.kind, &subject.name, &subject.folder];
     let endpoints = subject.endpoints.iter();
-    let endpoints = endpoints.flat_map(|it| [&it.port, &it.service].into_iter().chain(&it.outside));
+    let endpoints = endpoints.flat_map(|endpoint| {
+        [&endpoint.port, &endpoint.service]
+            .into_iter()
+            .chain(&endpoint.outside)
+    });
     let mut texts = texts
         .into_iter()
         .chain([cluster, namespace])

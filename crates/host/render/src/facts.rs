@@ -1,4 +1,4 @@
-//! Checks facts against the schemas that the stack has for each role and kind of subject.
+//! Validates facts against the stack's schemas for each role and subject kind.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,7 +11,7 @@ use chain_process::parallel;
 use chain_runtime::PluginError;
 use chain_runtime::contract::Subject;
 
-/// Checks all facts of a run: other plugins read them, so they must fit the stack's schema for their role and kind.
+/// Validates all facts of a run. Other plugins read the facts, so they must match the stack's schema for their role and kind.
 pub fn check(
     resolved: &Resolved,
     services: &[ResolvedService],
@@ -50,7 +50,7 @@ pub fn check(
             let role = key.split('/').next().unwrap_or_default();
             let fault = validators
                 .get(&(role, kind))
-                .and_then(|it| it.iter_errors(facts).next());
+                .and_then(|validator| validator.iter_errors(facts).next());
             if let Some(fault) = fault {
                 let plugin = services.iter().find(|service| service.key() == *key);
                 let pointer = fault.instance_path().to_string();
@@ -60,7 +60,8 @@ pub fn check(
                     format!("{pointer}: ")
                 };
                 return Err(PluginError::Refused {
-                    plugin: plugin.map_or_else(|| key.clone(), |it| it.plugin.name().to_owned()),
+                    plugin: plugin
+                        .map_or_else(|| key.clone(), |service| service.plugin.name().to_owned()),
                     what: format!("facts about {subject}"),
                     why: format!(
                         "{place}{fault} (schema of stack `{}`)",

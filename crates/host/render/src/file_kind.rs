@@ -1,5 +1,4 @@
-//! Finds out what kind of file the user gave: a chain, a bundle of another party, or a file of another tool, and which plugin
-//! reads it.
+//! Detects whether a file is a chain, another party's bundle or another tool's file, and which plugin reads it.
 
 use std::collections::BTreeSet;
 
@@ -13,12 +12,12 @@ use chain_model::spec::{RawFile, SpecError};
 use chain_model::state::bundle;
 use chain_runtime::Catalog;
 
-/// How `apiVersion` of a chain begins.
+/// The prefix of a chain's `apiVersion`.
 const GROUP: &str = "chain.dev/";
 
 /// The kind of a document.
 pub enum FileKind<'a> {
-    /// A chain's file, which may have errors in it.
+    /// A chain file, which may contain errors.
     Chain,
     /// A bundle that another party exported.
     Bundle,
@@ -26,11 +25,12 @@ pub enum FileKind<'a> {
     Other(Reader<'a>),
     /// YAML with a syntax error.
     Faulty(SpecError),
-    /// Neither of these, and no plugin reads it.
+    /// A file that neither the host nor any plugin recognizes.
     Unknown,
 }
 
-/// What `raw` is, a document: a chain's own file by its keys, another tool's by its name, else by its keys.
+/// Detects the kind of a single document. A chain file is recognized by its keys. Another tool's file is recognized by its name or,
+/// failing that, by its keys.
 pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     let name = raw.path.file_name().and_then(|name| name.to_str());
     let named = |format: &Format| {
@@ -73,7 +73,11 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
             };
         }
     };
-    let keys: BTreeSet<&str> = tree.entries().iter().map(|it| it.key.as_str()).collect();
+    let keys: BTreeSet<&str> = tree
+        .entries()
+        .iter()
+        .map(|entry| entry.key.as_str())
+        .collect();
     let has = |key: &str| keys.contains(key);
     let own = has("spec") || has("apiVersion");
     if tree.get("kind").and_then(Node::text) == Some(bundle::KIND) || (own && has("checks")) {
@@ -93,7 +97,7 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     if let Some(reader) = tree.text().and_then(|_| by_toml()) {
         return FileKind::Other(reader);
     }
-    // A chain's file with keys in the wrong place counts as one, since its errors then say where they belong.
+    // Treat a file with misplaced chain keys as a chain file, so that the errors explain where the keys belong.
     let own = |key: &&str| ["kind", "metadata"].contains(key) || host_keys().any(|own| own == *key);
     let most = ["metadata", "stack", "nodes"].into_iter().any(has) && keys.iter().all(own);
     if tree.is_null() || most {
@@ -147,7 +151,7 @@ fn has_toml_prefix(text: &str, word: &str) -> bool {
     })
 }
 
-/// Whether a file is meant to be YAML by its name, or has none that says otherwise.
+/// Returns whether a file has a YAML extension or no extension.
 fn is_yaml(raw: &RawFile) -> bool {
     let ending = raw.path.extension();
     ending.is_none_or(|ending| {
@@ -157,10 +161,10 @@ fn is_yaml(raw: &RawFile) -> bool {
     })
 }
 
-/// Endings of YAML, as kubectl knows them.
+/// The extensions that kubectl reads as YAML.
 const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
 
-/// Endings of files that a folder is searched for: those of YAML, and of files that a plugin knows by their names.
+/// Returns the extensions to look for in a folder: the YAML extensions, and the extensions of the file names that plugins recognize.
 pub fn endings(catalog: &Catalog) -> BTreeSet<String> {
     let names = readers(catalog).flat_map(|(_, format)| &format.detect);
     let known = names.filter_map(|name| name.rsplit_once('.'));
@@ -168,8 +172,8 @@ pub fn endings(catalog: &Catalog) -> BTreeSet<String> {
     known.chain(ENDINGS.map(str::to_owned)).collect()
 }
 
-/// The keys and tables at the top of a text, if it is TOML: a table by its name, and as it stands, so that a format can ask
-/// for `[[services]]`.
+/// Returns the top-level keys and tables of a TOML text. Each table is listed both by name and by its literal header, so that a format
+/// can require `[[services]]`.
 fn toml_keys(text: &str) -> BTreeSet<&str> {
     let mut keys = BTreeSet::new();
     let mut top = true;

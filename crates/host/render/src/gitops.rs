@@ -1,10 +1,9 @@
-//! A chain as a folder that Argo CD and Flux apply as it is: the objects of `manifests/` as plain files, with its records,
-//! and without a Secret.
+//! Renders a chain as a folder that Argo CD and Flux can apply directly. The folder contains the objects of `manifests/` and the
+//! chain's records as plain files, but no Secrets.
 //!
-//! `kustomization.yaml` names all of them, in waves for Argo CD; `flux/` has a Kustomization of Flux for each step. Workloads
-//! of which only some may be down at once stand in folders of their own, each with its claim: a claim may wait for its first
-//! pod, and would hold up everything that comes after it. A chain that starts for the first time starts as a whole, since
-//! some nodes are ready only when others are.
+//! `kustomization.yaml` lists all files, ordered by sync waves for Argo CD. `flux/` has one Flux Kustomization per step. Each workload
+//! of a disruption group has its own folder, which includes its PVC. A PVC may wait for its first pod, so it would otherwise block
+//! everything after it. A new chain starts all nodes at once, because some nodes become ready only together with others.
 
 mod external_secrets;
 mod flux;
@@ -29,9 +28,9 @@ use chain_runtime::contract::Subject;
 
 pub use self::previous::{PreviousFolder, PreviousFolderError};
 
-/// The folder with one file for each Secret, beside the other secret files.
+/// The folder with one file per Secret, located next to the other secret files.
 pub const VAULTS: &str = "vaults";
-/// Longest value of a label, and so longest name of a step.
+/// The maximum length of a label value, and therefore of a step name.
 const MAX_NAME: usize = 63;
 /// Annotation with the order in which Argo CD applies objects.
 const SYNC_WAVE: &str = "argocd.argoproj.io/sync-wave";
@@ -41,45 +40,46 @@ pub const FIRST_START: &str = "first-start";
 /// The least number of objects or files that a thread takes.
 const PER_THREAD: usize = 16;
 
-/// What the folder is made of. All objects are sorted by cluster.
+/// The inputs of the GitOps folder. All objects are sorted by cluster.
 pub struct GitOpsSource<'a> {
     /// The chain's name.
     pub chain: &'a str,
-    /// Its home namespace.
+    /// The chain's primary namespace.
     pub namespace: &'a str,
-    /// Namespaces that the chain brings along, its objects, and its records.
+    /// The namespaces that the chain creates, its objects and its records.
     pub objects: Vec<&'a Object>,
     /// All Secrets of the chain.
     pub secrets: &'a [Object],
-    /// Groups of workloads of which only some may be down at once.
+    /// The groups that limit how many workloads may be down at once.
     pub rollout: &'a [Rollout],
     /// The subjects of the chain.
     pub subjects: &'a [Subject],
-    /// Whether the chain was applied before, so that workloads have to wait for each other.
+    /// Whether the chain has been applied before. If so, workloads must wait for each other.
     pub is_running: bool,
 }
 
-/// A namespace, and the name of an object in it.
+/// The namespace and name of an object.
 type Place = (String, String);
 
-/// A workload that restarts alone.
+/// A rollout step, which restarts one workload.
 struct Step {
-    /// Name of its folder, and of its Kustomization.
+    /// The name of the step's folder and Kustomization.
     name: String,
-    /// From 1, in the order of the group.
+    /// The step's position in its group, starting at 1.
     wave: usize,
-    /// The name of the step before it.
+    /// The name of the previous step.
     after: Option<String>,
     objects: Vec<Object>,
 }
 
 impl GitOpsSource<'_> {
-    /// The files of the folder for each cluster.
-    ///
-    /// # Errors
-    /// An object cannot be written as YAML.
+    /// Returns the files of every cluster's folder. Fails if an object cannot be serialized as YAML.
     pub fn files(&self) -> Result<Vec<OutputFile>, yaml::Error> {
-        let clusters: BTreeSet<&str> = self.objects.iter().map(|it| it.cluster.as_str()).collect();
+        let clusters: BTreeSet<&str> = self
+            .objects
+            .iter()
+            .map(|object| object.cluster.as_str())
+            .collect();
         let mut files = Vec::new();
         for cluster in clusters {
             files.extend(self.folder(cluster)?);
@@ -89,16 +89,20 @@ impl GitOpsSource<'_> {
 
     fn folder(&self, cluster: &str) -> Result<Vec<OutputFile>, yaml::Error> {
         let folder = folder_of(cluster);
-        let here = || self.objects.iter().filter(|it| it.cluster == cluster);
+        let here = || {
+            self.objects
+                .iter()
+                .filter(|object| object.cluster == cluster)
+        };
         let workloads: BTreeMap<Place, &Object> = here()
-            .filter(|it| is_workload(it))
-            .map(|it| (place(it), *it))
+            .filter(|object| is_workload(object))
+            .map(|workload| (place(workload), *workload))
             .collect();
         let mut steps = self.steps(cluster, &workloads);
         let claims = claims(&workloads, &steps);
-        let last = steps.values().map(|it| it.wave).max().unwrap_or(0) + 1;
+        let last = steps.values().map(|step| step.wave).max().unwrap_or(0) + 1;
         let mut common = Vec::new();
-        let public = here().copied().filter(|it| it.kind() != "Secret");
+        let public = here().copied().filter(|object| object.kind() != "Secret");
         for mut object in parallel::map(public, PER_THREAD, annotated) {
             let at = place(&object);
             let owner = match object.kind() {
@@ -141,7 +145,10 @@ impl GitOpsSource<'_> {
         }
         files.push(kustomization_file(&folder, &resources)?);
         files.push(file(format!("{folder}/flux/kustomizations.yaml"), &flux)?);
-        let secrets = self.secrets.iter().filter(|it| it.cluster == cluster);
+        let secrets = self
+            .secrets
+            .iter()
+            .filter(|secret| secret.cluster == cluster);
         let external: Vec<Object> = secrets
             .map(|secret| plain(external_secret(self.chain, secret)))
             .collect();
@@ -151,12 +158,13 @@ impl GitOpsSource<'_> {
         Ok(files)
     }
 
-    /// The workloads of groups, without their objects.
+    /// Returns a step for each workload in a group. The caller adds the objects.
     fn steps(&self, cluster: &str, workloads: &BTreeMap<Place, &Object>) -> BTreeMap<Place, Step> {
         let mut steps = BTreeMap::new();
         for group in self.rollout {
             let (mut wave, mut before) = (0, None);
-            for subject in members(group, self.subjects).filter(|it| it.cluster == cluster) {
+            for subject in members(group, self.subjects).filter(|member| member.cluster == cluster)
+            {
                 let workload = subject.workload.as_deref().unwrap_or_default();
                 let Some((_, workload)) = workload.split_once('/') else {
                     continue;
@@ -194,8 +202,8 @@ impl GitOpsSource<'_> {
         let addons = self
             .subjects
             .iter()
-            .filter(|it| chain_runtime::addon::addon_of(it).is_some());
-        let mut workloads = addons.filter_map(|it| it.workload.as_deref()?.split_once('/'));
+            .filter(|subject| chain_runtime::addon::addon_of(subject).is_some());
+        let mut workloads = addons.filter_map(|addon| addon.workload.as_deref()?.split_once('/'));
         workloads.any(
             |(_, name)| match (object.kind(), object.name().strip_prefix(name)) {
                 ("StatefulSet" | "Deployment", Some("")) | ("Service", Some("-outside")) => true,
@@ -205,7 +213,7 @@ impl GitOpsSource<'_> {
         )
     }
 
-    /// Has Argo CD apply an object in this wave.
+    /// Sets the Argo CD sync wave of an object, unless the chain is new.
     fn set_wave(&self, object: &mut Object, wave: usize) {
         if self.is_running {
             set_annotation(object, SYNC_WAVE, &wave.to_string());
@@ -222,10 +230,7 @@ pub fn folder_of(cluster: &str) -> String {
     }
 }
 
-/// Each Secret in a file of its own, for tools that encrypt file by file.
-///
-/// # Errors
-/// An object cannot be written as YAML.
+/// Returns one file per Secret, for tools that encrypt individual files. Fails if a Secret cannot be serialized as YAML.
 pub fn vault_files(secrets: &[Object]) -> Result<Vec<OutputFile>, yaml::Error> {
     let one = |secret: &Object| {
         let object = annotated(secret);
@@ -263,7 +268,7 @@ fn is_workload(object: &Object) -> bool {
     matches!(object.kind(), "StatefulSet" | "Deployment")
 }
 
-/// An object that is written as it is.
+/// Wraps a value as an object, without adding annotations.
 fn plain(value: Value) -> Object {
     Object {
         cluster: String::new(),
@@ -275,7 +280,7 @@ fn place(object: &Object) -> Place {
     (object.namespace().to_owned(), object.name().to_owned())
 }
 
-/// The workload of each claim that a step has.
+/// Maps each PVC that a step mounts to the step's workload.
 fn claims(
     workloads: &BTreeMap<Place, &Object>,
     steps: &BTreeMap<Place, Step>,
@@ -291,7 +296,7 @@ fn claims(
     claims
 }
 
-/// The name of a workload that is unique in a cluster.
+/// Returns a step name for the workload that is unique within a cluster.
 fn step_name(namespace: &str, workload: &str) -> String {
     let name = format!("{workload}.{namespace}");
     if name.len() <= MAX_NAME {
@@ -307,9 +312,9 @@ fn annotated(object: &Object) -> Object {
     object
 }
 
-/// Tells the tools what they may do with an object.
+/// Adds the annotations that control how Argo CD and Flux handle an object.
 fn annotate(object: &mut Object) {
-    // Scripts have variables of their own.
+    // Disable Flux's variable substitution, because scripts use their own variables.
     set_annotation(object, FOLDER_ANNOTATION, "disabled");
     // Client-side apply copies the object into an annotation, which is limited to 256 KiB.
     let binary = object.value.get("binaryData").and_then(Value::as_object);
@@ -323,7 +328,7 @@ fn annotate(object: &mut Object) {
     }
     let is_head = text(&object.value, &["metadata", "labels", RECORD]) == HEAD;
     if is_head {
-        // What commands write beside `head.json` stays.
+        // Preserve the keys that commands write next to `head.json`.
         set_annotation(object, "kustomize.toolkit.fluxcd.io/ssa", "Merge");
     }
     if is_head

@@ -1,22 +1,22 @@
-//! The order of provision and configure: a graph of (phase, service), from what each descriptor needs.
+//! Orders the `provision` and `configure` calls by a dependency graph of (phase, service), built from each descriptor's `needs`.
 //!
-//! The order of roles in a stack only decides the order of containers and of help. Services that do not need each other run in
-//! parallel; a cycle is an error that names its plugins.
+//! The order of a stack's roles affects only the order of containers and help text. Independent services run in parallel. A cycle is an
+//! error that names the plugins involved.
 
 use chain_plugin_sdk::descriptor::Phase;
 
 use super::resolve::{ResolvedService, STACK_ROLE};
 
-/// One node of the graph: a phase, and the index of the service.
+/// A node of the graph: a phase and the index of a service.
 pub type Task = (Phase, usize);
 
-/// Why services cannot be ordered.
+/// An error from ordering the services.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GraphError {
-    /// The needs have a cycle.
+    /// The dependencies form a cycle.
     #[error("dependency cycle between plugins: {}", path.join(" -> "))]
     Loop {
-        /// `plugin (phase)`, the first again at the end.
+        /// The tasks in the cycle, each as `plugin (phase)`. The first task is repeated at the end.
         path: Vec<String>,
     },
     /// A plugin needs a role that has no plugin in this chain.
@@ -25,16 +25,16 @@ pub enum GraphError {
          hint: choose a plugin with `--{role} PLUGIN` or `spec.services.{role}`; to list the plugins, run: kubectl chain plugin list"
     )]
     Missing {
-        /// Who needs it.
+        /// The plugin that needs the role.
         plugin: String,
-        /// The role.
+        /// The missing role.
         role: String,
-        /// The phase.
+        /// The phase in which the role is needed.
         phase: String,
     },
 }
 
-/// Levels of tasks: all tasks of a level may run in parallel once the levels before it are done.
+/// Groups the tasks into levels. The tasks of a level may run in parallel once all earlier levels have finished.
 pub fn levels(services: &[ResolvedService]) -> Result<Vec<Vec<Task>>, GraphError> {
     let phases = [Phase::Provision, Phase::Configure];
     let mut pending: Vec<(Task, Vec<Task>)> = Vec::new();
@@ -85,7 +85,7 @@ fn needs(
         return Ok(Vec::new());
     };
     let mut tasks = Vec::new();
-    // A plugin's `configure` may read what its own `provision` made.
+    // A plugin's `configure` may read the output of its own `provision`.
     if phase == Phase::Configure {
         tasks.push((Phase::Provision, index));
     }
@@ -114,7 +114,7 @@ fn needs(
     Ok(tasks)
 }
 
-/// The names along a cycle of needs: follows the first open need of each task until a task comes up again.
+/// Returns the task names along a cycle, found by following each task's first unmet dependency until a task repeats.
 fn find_cycle(pending: &[(Task, Vec<Task>)], services: &[ResolvedService]) -> Vec<String> {
     let shown = |(phase, index): Task| {
         let plugin = services
@@ -139,7 +139,7 @@ fn find_cycle(pending: &[(Task, Vec<Task>)], services: &[ResolvedService]) -> Ve
     path.into_iter().map(shown).collect()
 }
 
-/// A phase as the descriptor spells it.
+/// Returns the name of a phase as written in a descriptor.
 pub fn phase_name(phase: Phase) -> &'static str {
     match phase {
         Phase::Provision => "provision",

@@ -1,8 +1,8 @@
-//! The pipeline from a chain's spec to its Kubernetes objects, in the order in which its modules are called:
+//! The pipeline that turns a chain's spec into Kubernetes objects. It has these stages:
 //!
 //! 1. [`resolve()`] finds the plugin of each role, and checks the options.
-//! 2. [`expand`] has the stack plugin turn the spec into subjects: the chain, its nodes, and so on.
-//! 3. [`run()`] calls `provision` and `configure` of all plugins in the order of their needs, then `render`.
+//! 2. [`expand`] calls the stack plugin to turn the spec into subjects: the chain, its nodes, and so on.
+//! 3. [`run()`] calls `provision` and `configure` on all plugins in dependency order, and then `render`.
 //! 4. [`shape`] and [`crate::manifest::assemble()`] check what was rendered against the granted permissions and merge it into
 //!    objects.
 //!

@@ -1,4 +1,4 @@
-//! Operations that need no cluster: they make something of their arguments, time and fresh random bytes, and ask nobody.
+//! Runs operations that need no cluster. Their only inputs are their arguments, the time and fresh random bytes.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,8 @@ use chain_model::state::PublicData;
 use chain_runtime::Runtime;
 use chain_runtime::contract::operate::Report;
 
-/// Runs an operation whose descriptor says `offline`, for a chain that is nowhere.
-///
-/// # Errors
-/// The plugin refuses, or wants a step.
+/// Runs an operation that its descriptor marks as `offline`, without a stored chain. Fails if the plugin returns an error or requests a
+/// step.
 pub async fn run_offline(
     call: OperationCall<'_>,
     resolved: &Resolved,

@@ -1,8 +1,8 @@
-//! Options of plugins: checked against the JSON schema of the descriptor, defaults filled in, secrets taken out.
+//! Validates plugin options against the descriptor's JSON schema, fills in defaults, and separates out secrets.
 //!
-//! A property with `x-chain-secret` never stays in the spec: its value may stand under its own name, or come from a file
-//! (`<name>File`, `-` for standard input) or from the environment (`<name>Env`). With `contentEncoding: base64` its file may
-//! have any bytes. A property with `format: file` names a file whose text takes its place.
+//! A property with `x-chain-secret` is never stored in the spec. Its value may be given directly, in a file (`<name>File`, with `-` for
+//! standard input), or in an environment variable (`<name>Env`). With `contentEncoding: base64`, the file may be binary. A property
+//! with `format: file` names a file, and the file's text replaces the path.
 
 mod bulk;
 mod file;
@@ -31,14 +31,14 @@ pub use list_file::KEYWORD as LIST_FILE;
 pub use typed::from_text;
 pub use violations::describe_violation;
 
-/// What is wrong with one option.
+/// An error in one option.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OptionFault {
-    /// JSON pointer below the options.
+    /// The JSON pointer of the value, relative to the options.
     pub pointer: String,
-    /// What is wrong.
+    /// A description of the problem.
     pub message: String,
-    /// What to do.
+    /// A suggested fix.
     pub hint: Option<String>,
 }
 
@@ -50,7 +50,7 @@ fn fault(pointer: impl Into<String>, message: impl Into<String>) -> OptionFault 
     }
 }
 
-/// Whether a property's schema says that it is a secret.
+/// Returns whether a property's schema marks it as a secret.
 pub fn is_secret(schema: &Value) -> bool {
     schema
         .get("x-chain-secret")
@@ -58,8 +58,8 @@ pub fn is_secret(schema: &Value) -> bool {
         .unwrap_or(false)
 }
 
-/// The key in an option's schema for a hint: what to do when another chain has objects of the same names already. For stacks
-/// whose object names do not begin with the chain's name.
+/// The key in an option's schema for the hint to show if another chain already has objects with the same names. It is for stacks whose
+/// object names do not start with the chain's name.
 pub const NAME_TAKEN: &str = "x-chain-name-taken";
 
 /// The key in an option's schema for its default in earlier releases. A chain that has this value keeps it.
@@ -111,14 +111,14 @@ pub(crate) fn existing_kind(schema: &Value, option: &str) -> Option<&'static str
     }
 }
 
-/// The stack's hint under [`NAME_TAKEN`]; empty when it has none.
+/// Returns the stack's hint under [`NAME_TAKEN`], or "" if it has no such hint.
 pub fn name_taken(schema: &Value) -> &str {
     properties(schema)
         .find_map(|(_, property)| property.get(NAME_TAKEN)?.as_str())
         .unwrap_or_default()
 }
 
-/// The properties of an options schema.
+/// Returns the properties of an options schema.
 pub fn properties(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
     schema
         .get("properties")
@@ -127,7 +127,7 @@ pub fn properties(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
         .flatten()
 }
 
-/// Checks `given`, which must come from the user, against `schema`. Relative files count from `folder`.
+/// Validates `given`, which must come from the user, against `schema`. Relative paths are resolved against `folder`.
 pub fn check(
     schema: &Value,
     given: &Map<String, Value>,
@@ -176,7 +176,10 @@ pub(crate) fn check_in(
             Ok(ParsedOption::Public(mut value)) => {
                 let property = known.get(name.as_str()).copied().unwrap_or(&Value::Null);
                 typed::unquote(schema, property, &mut value);
-                if let Some(text) = value.as_str().and_then(|it| bulk::abridge(property, it)) {
+                if let Some(text) = value
+                    .as_str()
+                    .and_then(|content| bulk::abridge(property, content))
+                {
                     options.abridged.insert(name.clone(), text.into());
                 }
                 options.public.insert(name.clone(), value);
@@ -215,11 +218,12 @@ pub(crate) fn check_in(
     }
 }
 
-/// What [`check`] gives, without compiling the schema, which takes most of its time. None unless `given` says no more than the
-/// defaults and the schema has no rule beyond single options. The defaults are taken to fit: `plugin check` sees to that.
+/// A fast path for [`check`] that skips the slow schema compilation. Returns `None` unless `given` contains only default values and the
+/// schema has no rules that span several options. The defaults are assumed to be valid, which `plugin check` verifies.
 pub fn unchanged_defaults(schema: &Value, given: &Map<String, Value>) -> Option<Options> {
     let is_simple = |key: &String| matches!(&**key, "type" | "additionalProperties" | "properties");
-    let has_file_default = |(_, it): (_, &Value)| is_file(it) && it.get("default").is_some();
+    let has_file_default =
+        |(_, property): (_, &Value)| is_file(property) && property.get("default").is_some();
     let public: Map<String, Value> = defaults(schema).collect();
     let is_unchanged = schema.as_object()?.keys().all(is_simple)
         && !properties(schema).any(has_file_default)
@@ -233,7 +237,7 @@ pub fn unchanged_defaults(schema: &Value, given: &Map<String, Value>) -> Option<
     })
 }
 
-/// The options that have a default, with it. A secret has none.
+/// Returns the default value of each option that has one. Secrets have no defaults.
 fn defaults(schema: &Value) -> impl Iterator<Item = (String, Value)> {
     let public = properties(schema).filter(|(_, property)| !is_secret(property));
     public.filter_map(|(name, property)| {
@@ -309,7 +313,7 @@ fn read_key_folder(
     }
 }
 
-/// An option as it was given, after files and variables were read.
+/// An option's value, after files and environment variables have been read.
 enum ParsedOption {
     Public(Value),
     Secret(String, String),
@@ -340,7 +344,7 @@ fn parse_option(
             let path = value
                 .as_str()
                 .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a path")))?;
-            // A spec that was stored or printed holds the text: no path has a line end.
+            // A stored or printed spec holds the file's text instead of its path. Only the text can contain a line break.
             if path.contains('\n') {
                 // The text may have gained a line break.
                 file::check_size(path.len() - 1, bulk::MAX_BYTES)
@@ -362,7 +366,7 @@ fn parse_option(
     for (suffix, from_file) in [("File", true), ("Env", false)] {
         let Some(property) = name
             .strip_suffix(suffix)
-            .filter(|base| known.get(base).is_some_and(|it| is_secret(it)))
+            .filter(|base| known.get(base).is_some_and(|declared| is_secret(declared)))
         else {
             continue;
         };
@@ -373,7 +377,7 @@ fn parse_option(
         let schema = known.get(property).copied().unwrap_or(&Value::Null);
         let is_encoded = schema
             .get("contentEncoding")
-            .is_some_and(|it| it == "base64");
+            .is_some_and(|encoding| encoding == "base64");
         let text = if from_file && is_encoded {
             let bytes = file::read(&input, file::MAX_BYTES);
             BASE64.encode(bytes.map_err(|cause| cannot_read(source, name, &cause))?)
@@ -423,20 +427,17 @@ fn read(input: &UserInput<'_>, name: &str, property: &Value) -> Result<String, O
     Ok(text)
 }
 
-/// Compiles a schema. Its patterns run in linear time, and remote references are not fetched.
-///
-/// # Errors
-/// It is no schema.
+/// Compiles a JSON schema, or fails if it is invalid. Patterns run in linear time, and remote references are not fetched.
 pub fn validator(schema: &Value) -> Result<Validator, ValidationError<'static>> {
     jsonschema::options()
         .with_pattern_options(PatternOptions::regex())
         .build(schema)
 }
 
-/// Has another thread do what the first [`validator`] would: compiling the schema of schemas takes as long as reading the command
-/// line. Without a thread it is done when it is needed.
+/// Compiles the meta-schema on a background thread, so that this overlaps with parsing the command line, which takes about as long. If
+/// no thread can be spawned, the first call to [`validator`] does the work.
 pub fn prepare_validators() {
-    // An empty schema would not do: it is taken as valid without a look.
+    // An empty schema would be accepted without compiling the meta-schema.
     let schema = serde_json::json!({"type": "object"});
     let _ = std::thread::Builder::new().spawn(move || validator(&schema).is_ok());
 }

@@ -1,4 +1,4 @@
-//! Other parties of a chain: adds their subjects to our own, and checks that a bundle belongs to the same chain.
+//! Adds other parties' subjects to a chain, and checks that a bundle belongs to the same chain.
 
 pub(crate) mod guard;
 pub mod rules;
@@ -14,54 +14,54 @@ use chain_model::state::bundle::{Bundle, Party};
 use chain_model::state::{Head, PublicData, SubjectRecord};
 use chain_runtime::contract::{Endpoint, Subject};
 
-/// Id and kind of the chain itself.
+/// The subject ID and kind of the chain itself.
 const CHAIN: &str = "chain";
 
-/// A bundle that does not fit the chain.
+/// An error from adding or removing a party.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PartyError {
-    /// It is of another chain, stack or release.
+    /// The bundle belongs to a different chain, stack or release.
     #[error(
         "the bundle of party `{party}` does not match this chain: {field} is `{theirs}`, expected `{ours}`\nhint: {hint}"
     )]
     Differs {
-        /// The party.
+        /// The party's name.
         party: String,
-        /// Which field.
+        /// The field that differs.
         field: &'static str,
         /// The value in the bundle.
         theirs: String,
-        /// The value of this chain.
+        /// The value in this chain.
         ours: String,
-        /// What to do.
+        /// A suggested fix.
         hint: &'static str,
     },
-    /// It is our own.
+    /// The bundle was exported from this chain.
     #[error(
         "the bundle of party `{party}` was exported from this chain\nhint: send this bundle to the other party, and \
          use the bundle that they export"
     )]
     Own {
-        /// The party.
+        /// The party's name.
         party: String,
     },
-    /// Nobody of that name is a party.
+    /// No party with this name has joined.
     #[error(
         "no party `{party}` has joined this chain\nhint: {}",
         if known.is_empty() { "this chain has no other parties".to_owned() } else { format!("known parties: {}", known.join(", ")) }
     )]
     Unknown {
-        /// The party.
+        /// The requested name.
         party: String,
-        /// Those that have.
+        /// The names of the parties that have joined.
         known: Vec<String>,
     },
-    /// The name is taken.
+    /// Another party has already joined under this name.
     #[error(
         "another party has already joined as `{party}`\nhint: choose a different name with --party"
     )]
     Taken {
-        /// The party.
+        /// The requested name.
         party: String,
     },
 }
@@ -71,12 +71,12 @@ pub enum PartyError {
 pub enum PartyChange {
     /// The party joins with this bundle.
     Joins(Box<Bundle>),
-    /// The party of this name leaves.
+    /// The party with this name leaves.
     Leaves(String),
 }
 
-/// The id of a foreign subject here: `node/node0` of party `beta` is `node/beta/node0`. What all parties share, the chain
-/// and what has no name of its own, keeps its id.
+/// Returns the local ID of another party's subject: `node/node0` of party `beta` becomes `node/beta/node0`. An ID without a name part,
+/// such as `chain`, is shared by all parties and stays the same.
 pub fn foreign_id(party: &str, id: &str) -> String {
     match id.split_once('/') {
         Some((kind, rest)) => format!("{kind}/{party}/{rest}"),
@@ -84,24 +84,24 @@ pub fn foreign_id(party: &str, id: &str) -> String {
     }
 }
 
-/// The subjects of all other parties, as plugins see them.
+/// Returns the subjects of all other parties, in the form that plugins receive.
 pub fn subjects(parties: &BTreeMap<String, Party>) -> Vec<Subject> {
     let of_party = |(name, party): (&String, &Party)| {
         party
             .subjects
             .iter()
-            .map(|it| Subject {
-                id: foreign_id(name, &it.id),
-                kind: it.kind.clone(),
-                name: format!("{name}-{}", it.name),
-                parent: it.parent.as_ref().map(|id| foreign_id(name, id)),
-                ordinal: it.ordinal,
-                born_ms: it.born_ms,
+            .map(|subject| Subject {
+                id: foreign_id(name, &subject.id),
+                kind: subject.kind.clone(),
+                name: format!("{name}-{}", subject.name),
+                parent: subject.parent.as_ref().map(|id| foreign_id(name, id)),
+                ordinal: subject.ordinal,
+                born_ms: subject.born_ms,
                 foreign: true,
                 cluster: String::new(),
                 namespace: String::new(),
                 workload: None,
-                endpoints: it
+                endpoints: subject
                     .endpoints
                     .iter()
                     .map(|endpoint| Endpoint {
@@ -112,10 +112,10 @@ pub fn subjects(parties: &BTreeMap<String, Party>) -> Vec<Subject> {
                     })
                     .collect(),
                 folder: String::new(),
-                extra: if it.extra.is_null() {
+                extra: if subject.extra.is_null() {
                     "{}".to_owned()
                 } else {
-                    it.extra.to_string()
+                    subject.extra.to_string()
                 },
             })
             .collect::<Vec<_>>()
@@ -130,7 +130,7 @@ fn port_of(address: &str) -> u16 {
         .unwrap_or_default()
 }
 
-/// Adds the facts about the subjects of other parties.
+/// Adds the facts about other parties' subjects to the run state.
 pub fn restore_party_facts(
     run_state: &RunState,
     parties: &BTreeMap<String, Party>,
@@ -143,11 +143,8 @@ pub fn restore_party_facts(
     Ok(())
 }
 
-/// Adds the party of a bundle to the chain. A chain that is being created takes over what the party configured, such as the
-/// genesis block.
-///
-/// # Errors
-/// The bundle is of another chain, of another stack, or our own.
+/// Adds a bundle's party to the chain. A chain that is being created adopts the party's configured results, such as the genesis block.
+/// Fails if the bundle belongs to another chain or stack, or was exported from this chain.
 pub fn join(
     public: &mut PublicData,
     head: &mut Head,
@@ -211,11 +208,8 @@ pub fn join(
     Ok(())
 }
 
-/// Removes a party with its subjects and their facts. What the chain was configured with stays, also if it came from this
-/// party.
-///
-/// # Errors
-/// There is no such party, and no earlier run is to be finished that may have taken it out.
+/// Removes a party with its subjects and their facts. The chain keeps its configured results, even if they came from this party. Fails
+/// if the party is unknown, unless an `unfinished` earlier run may already have removed it.
 pub fn leave(public: &mut PublicData, party: &str, unfinished: bool) -> Result<(), PartyError> {
     if public.parties.remove(party).is_none() && !unfinished {
         return Err(PartyError::Unknown {
@@ -226,7 +220,7 @@ pub fn leave(public: &mut PublicData, party: &str, unfinished: bool) -> Result<(
     Ok(())
 }
 
-/// Records the chain itself with the creation time that its first party gave it: our own subjects are younger.
+/// Records the chain subject with the creation time from the chain's first party. This party's own subjects get later times.
 fn add_chain_record(head: &mut Head, born_ms: u64, namespace: &str) {
     if born_ms == 0 {
         return;

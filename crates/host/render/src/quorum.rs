@@ -1,5 +1,5 @@
-//! Which nodes vote, and how many of them must run for the chain to make progress: the hook `quorum` of plugins, which asks the
-//! running nodes or reads the records.
+//! Determines which nodes vote, and how many must run for the chain to make progress. The plugins' `quorum` hooks provide this
+//! information, from the running nodes or from the stored records.
 //!
 //! Running nodes know best, since voters change while a chain runs. The host knows no consensus algorithm: it passes the
 //! numbers of the plugins to [`chain_verdict`].
@@ -42,19 +42,17 @@ pub fn amount(quorum: &Group, weight: u128) -> String {
     chain_verdict::amount(quorum, weight)
 }
 
-/// The answers of all plugins.
+/// The combined results of all `quorum` hooks.
 #[derive(Debug, Default)]
 pub struct PluginQuorums {
-    /// One for each consensus.
+    /// The voters of each consensus group.
     pub quorums: Vec<Group>,
-    /// Remarks, each with the plugin's name.
+    /// The plugins' notes, each with the plugin's name.
     pub notes: Vec<(String, Diagnostic)>,
 }
 
-/// Calls all `quorum` hooks. They may ask the nodes in `ready`; without any they answer from the records.
-///
-/// # Errors
-/// A plugin failed, or its answer is none.
+/// Calls all `quorum` hooks. They may query the nodes in `ready`, and use the stored records if `ready` is empty. Fails if a plugin
+/// fails or returns an invalid result.
 pub async fn ask<A: StepExecutor>(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,
@@ -80,10 +78,8 @@ pub async fn ask<A: StepExecutor>(
     Ok(all)
 }
 
-/// The answers from the records alone, for the pod disruption budgets that are being rendered.
-///
-/// # Errors
-/// A plugin failed, or its answer is none.
+/// Calls the `quorum` hooks with only the stored records, to render the pod disruption budgets. Fails if a plugin fails or returns an
+/// invalid result.
 pub async fn recorded_quorums(
     resolved: &Resolved,
     outcome: &mut Outcome,
@@ -93,7 +89,7 @@ pub async fn recorded_quorums(
     if hooks(&outcome.services, QUORUM).next().is_none() {
         return Ok(Vec::new());
     }
-    // The hook needs the facts only: to copy all public data would take longer than the hook.
+    // The hook needs only the facts, and copying all public data would take longer than the hook itself.
     let public = PublicData {
         facts: std::mem::take(&mut outcome.public.facts),
         ..PublicData::default()

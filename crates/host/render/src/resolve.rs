@@ -1,4 +1,4 @@
-//! Resolves the user's spec: which plugin fills each role of the stack, with which options and images.
+//! Resolves the user's spec: selects the plugin for each role of the stack, and determines its options and images.
 
 mod addons;
 mod clusters;
@@ -65,18 +65,18 @@ pub fn host_keys() -> impl Iterator<Item = &'static str> {
         .chain(chain_model::spec::shared_keys::keys())
 }
 
-/// Name of a chain when the user gives none.
+/// The default name of a chain.
 pub const DEFAULT_NAME: &str = "test-chain";
 
-/// The name of the role under which the stack plugin itself is called.
+/// The role name of the stack plugin itself.
 pub const STACK_ROLE: &str = "stack";
 
 /// The user's file, with the flags merged into it, and the chain's namespace.
 #[derive(Debug)]
 pub struct Inputs {
-    /// The tree with its source text.
+    /// The parsed spec and its source text.
     pub loaded: LoadedSpec,
-    /// The home namespace.
+    /// The chain's primary namespace.
     pub namespace: String,
 }
 
@@ -85,21 +85,21 @@ pub struct Inputs {
 pub struct Resolved {
     /// The chain's name.
     pub chain: String,
-    /// Its home namespace.
+    /// The chain's primary namespace.
     pub namespace: String,
-    /// Release of the stack.
+    /// The stack's release.
     pub release: String,
     /// The stack plugin, as a service of the role `stack`.
     pub stack: ResolvedService,
     /// The other services, in the order of the stack's roles, and then the add-ons.
     pub services: Vec<ResolvedService>,
-    /// Services that a node configures differently: (index of the node, key of the service) -> service.
+    /// The services that individual nodes override, by node index and service key.
     pub overrides: BTreeMap<(usize, String), ResolvedService>,
     /// The user's spec with stack, release and plugins filled in, and without secrets.
     pub spec: ChainSpec,
     /// The folders that `spec` refers to.
     pub folders: SpecFolders,
-    /// Names that the user wrote in other scripts than Latin, and the ASCII names that `spec` has for them.
+    /// Maps each non-ASCII name that the user wrote to its ASCII form in `spec`.
     pub written: BTreeMap<String, String>,
     /// Labels for every object.
     pub labels: BTreeMap<String, String>,
@@ -107,18 +107,18 @@ pub struct Resolved {
     pub annotations: BTreeMap<String, String>,
     /// The plugin of each service, with version and digest.
     pub lock: BTreeMap<String, PluginPin>,
-    /// Names of the stack's options that the user set; all others have their defaults.
+    /// The names of the stack options that the user set. All other options have their defaults.
     pub given: BTreeSet<String>,
-    /// Values that the host chose because the user did not set them, see [`super::exclusive`].
+    /// The values that the host chose because the user did not set them. See [`super::exclusive`].
     pub chosen: ChosenValues,
-    /// The file as it was read, so that a stack's errors can point into it.
+    /// The original file, so that a stack's errors can refer to its lines.
     pub source: Source,
     /// The values of `--accept-plugin`, and the builds that the spec pins. Only [`outside`] interprets them.
     pub accepted_plugins: BTreeSet<String>,
 }
 
 impl Resolved {
-    /// The stack and the services.
+    /// Returns the stack, followed by all other services.
     pub fn all(&self) -> impl Iterator<Item = &ResolvedService> {
         std::iter::once(&self.stack).chain(&self.services)
     }
@@ -173,7 +173,7 @@ impl Resolved {
         })
     }
 
-    /// The other clusters in the spec, still without the UIDs of their namespaces.
+    /// Returns the additional clusters in the spec. The UIDs of their namespaces are left empty.
     pub fn clusters(&self) -> BTreeMap<String, ClusterRecord> {
         let record = |entry: &ClusterEntry| ClusterRecord {
             context: entry.context.clone(),
@@ -186,13 +186,13 @@ impl Resolved {
             .collect()
     }
 
-    /// How the user names a plugin of this chain: by its file, or by its name when it is built in.
+    /// Returns how the user refers to a plugin: by its path if it was loaded from a file, and otherwise by its name.
     pub fn origin(&self, plugin: &str) -> String {
         let mut files = self.plugin_files();
         files.remove(plugin).unwrap_or_else(|| plugin.to_owned())
     }
 
-    /// Paths of the plugins that are files, by their names.
+    /// Returns the paths of the plugins that were loaded from files, by plugin name.
     pub fn plugin_files(&self) -> BTreeMap<String, String> {
         let services = self.all().chain(self.overrides.values());
         services
@@ -203,18 +203,18 @@ impl Resolved {
     }
 }
 
-/// Why a spec cannot be resolved.
+/// An error from resolving a spec.
 #[derive(Debug, thiserror::Error)]
 pub enum ResolveError {
-    /// The file has an error.
+    /// The spec is invalid.
     #[error(transparent)]
     Spec(#[from] SpecError),
-    /// A plugin.
+    /// A plugin cannot be found or used.
     #[error(transparent)]
     Plugin(#[from] PluginError),
 }
 
-/// Resolves roles, checks options, and fills in what the user left out.
+/// Resolves roles, validates options, and fills in defaults.
 pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, ResolveError> {
     let Inputs {
         mut loaded,
@@ -227,7 +227,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     let stack = match &spec.stack {
         Some(name) if is_file_name(name) => catalog.find_for(&spec, name)?,
         Some(name) => outside::stack(name, &spec.plugins, catalog).map_err(|fault| {
-            // The message has its hint in the last line.
+            // The message already ends with its hint.
             loaded.refuse("/spec/stack", fault.to_string(), None)
         })?,
         None => {
@@ -327,7 +327,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     for (index, node) in spec.node_entries().iter().enumerate() {
         for (key, given) in &node.services {
             let pointer = format!("/spec/nodes/{index}/services/{key}");
-            // The stack keeps secrets of nodes, too, and a node may bring its own.
+            // Include the stack, because it also keeps node secrets, and a node may supply its own.
             let base = std::iter::once(&stack_service)
                 .chain(&services)
                 .find(|service| service.key() == *key)

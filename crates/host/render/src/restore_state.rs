@@ -6,7 +6,8 @@ use chain_model::state::ItemAddress;
 
 pub use chain_operate::restore_state::*;
 
-/// Adds public items and configured files of the revision, and the items of vaults that an interrupted run left.
+/// Loads the revision's public items and configured files into the run state, along with the items in key Secrets from an interrupted
+/// run.
 pub fn restore(run_state: &RunState, known: &Known) {
     restore_public_data(run_state, &known.public);
     for vault in &known.vaults {

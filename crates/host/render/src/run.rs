@@ -1,4 +1,4 @@
-//! Calls the plugins of a chain: `provision` and `configure` in the order of their needs, then `render`, on several threads.
+//! Calls a chain's plugins on several threads: first `provision` and `configure` in dependency order, and then `render`.
 
 mod call;
 mod given;
@@ -36,69 +36,69 @@ use chain_runtime::{PluginError, Runtime, Session};
 pub use call::node_of;
 pub use inputs::{CallOrder, Renewal, RunInputs};
 
-/// What the records have of the chain before the run.
+/// The stored state of the chain before the run.
 #[derive(Clone, Default)]
 pub struct Known {
-    /// The head, when the chain exists or is being formed.
+    /// The state record, if the chain exists or is being created.
     pub head: Option<Head>,
-    /// Facts, configured results and public items of the current revision.
+    /// The facts, configured results and public items of the current revision.
     pub public: PublicData,
-    /// Vaults that an interrupted run wrote: their items are used, not made again.
+    /// The key Secrets that an interrupted run wrote. Their items are reused instead of being generated again.
     pub vaults: Vec<Vault>,
-    /// Reads a secret when a guest that may see it asks.
+    /// Reads secrets on demand for the plugins that may access them.
     pub secrets: Option<Arc<dyn SecretReader>>,
 }
 
-/// What one plugin rendered about one subject.
+/// The output of one plugin for one subject.
 #[derive(Debug)]
 pub struct RenderedPart {
-    /// Index of the service; the stack is 0, the others follow.
+    /// The index of the service. The stack has index 0.
     pub service: usize,
-    /// The subject.
+    /// The subject's ID.
     pub subject: String,
-    /// What it rendered.
+    /// The rendered files, bindings and fragments.
     pub rendered: Rendered,
 }
 
-/// The result of a run, before it becomes objects.
+/// The result of a run, before it is assembled into objects.
 #[derive(Debug)]
 pub struct Outcome {
-    /// All subjects.
+    /// All subjects of the chain.
     pub subjects: Vec<Subject>,
-    /// The stack and the services, as resolved.
+    /// The resolved stack and services.
     pub services: Vec<ResolvedService>,
-    /// New vaults: they must be written before any object that refers to them.
+    /// The new key Secrets. They must be written before any object that refers to them.
     pub vaults: Vec<Vault>,
-    /// Vaults that an interrupted run wrote, and that the head does not list yet.
+    /// The key Secrets that an interrupted run wrote and that the state record does not list yet.
     pub found: Vec<Vault>,
-    /// Facts, configured results, public items.
+    /// The facts, configured results and public items.
     pub public: PublicData,
-    /// All kept items that exist, with the bytes of the public ones.
+    /// All kept items. Only public items include their bytes.
     pub items: HashMap<ItemAddress, Item>,
-    /// Configured files.
+    /// The contents of the files that `configure` returned.
     pub configured: HashMap<ItemAddress, Vec<u8>>,
-    /// What was rendered, in container order.
+    /// The rendered parts, in container order.
     pub parts: Vec<RenderedPart>,
-    /// Rendered files by subject, when they are wanted beside the objects.
+    /// The rendered files by subject, if the caller requested them in addition to the objects.
     pub files: Vec<(String, Vec<chain_runtime::contract::File>)>,
-    /// Warnings and information, each with the plugin's name before it.
+    /// Warnings and informational notes, each with the plugin's name.
     pub notes: Vec<(String, Diagnostic)>,
-    /// Fingerprint of the chain.
+    /// The chain's fingerprint.
     pub fingerprint: Option<String>,
     /// The connection settings that add-ons received in `render`, by the add-on's name.
     pub connect: BTreeMap<String, Value>,
 }
 
-/// Why a run failed.
+/// An error from running the plugins.
 #[derive(Debug, thiserror::Error)]
 pub enum PipelineError {
     /// A plugin failed.
     #[error(transparent)]
     Plugin(#[from] PluginError),
-    /// The needs of the plugins cannot be met.
+    /// The dependencies between plugins cannot be satisfied.
     #[error(transparent)]
     Graph(#[from] GraphError),
-    /// Facts that contradict each other.
+    /// Two facts contradict each other.
     #[error(transparent)]
     Facts(#[from] FactConflict),
     /// An add-on cannot get the connection settings.
@@ -106,7 +106,7 @@ pub enum PipelineError {
     Addon(#[from] AddonConnectError),
 }
 
-/// Calls all plugins for `subjects`, which come from [`expand`](super::expand::expand), and returns what they made and rendered.
+/// Calls all plugins for `subjects`, which come from [`expand`](super::expand::expand), and returns their combined output.
 pub fn run(
     resolved: &Resolved,
     subjects: Vec<Subject>,
@@ -143,7 +143,7 @@ pub fn run(
     let depths = depths(&subjects);
     let deepest = depths.iter().copied().max().unwrap_or(0);
     for level in levels(&services)? {
-        // Parents come before their children: the key of a parent, such as a certificate authority, signs theirs.
+        // Process parents before children, because a parent such as a certificate authority signs its children's keys.
         for depth in 0..=deepest {
             let generation = |index: &usize| depths.get(*index) == Some(&depth);
             run.run_jobs(
@@ -229,8 +229,7 @@ struct Run<'a> {
     new_items: Mutex<NewItems>,
     configured: Mutex<BTreeMap<String, BTreeMap<String, ConfiguredResult>>>,
     notes: Mutex<Vec<(String, Diagnostic)>>,
-    /// Open sessions that are not in use, by service and plugin digest. They are kept for later phases, since opening one costs
-    /// more than most calls.
+    /// The idle sessions, by service and plugin digest. Later phases reuse them, because opening a session costs more than most calls.
     sessions: Mutex<HashMap<(String, String), Vec<Session>>>,
     /// The connection settings that add-ons receive in `render`, by the add-on's name.
     connect: BTreeMap<String, Value>,
@@ -296,7 +295,7 @@ impl Run<'_> {
     }
 }
 
-/// How many ancestors each subject has.
+/// Returns the number of ancestors of each subject.
 fn depths(subjects: &[Subject]) -> Vec<usize> {
     let parents: HashMap<&str, Option<&str>> = subjects
         .iter()

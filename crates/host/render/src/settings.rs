@@ -1,7 +1,7 @@
-//! Tells the defaults in a stored spec from the values that the user has set.
+//! Distinguishes the defaults in a stored spec from the values that the user has set.
 //!
-//! A stored spec has every default written out. Its revision records which values those are, so that an accepted upgrade can take
-//! the new defaults, and a new binary can keep the old images.
+//! A stored spec includes every default. Its revision records which values are defaults, so that an accepted upgrade can take the new
+//! defaults, and a new binary can keep the old images.
 
 pub(crate) mod entries;
 mod reset;
@@ -290,7 +290,7 @@ pub fn remove_defaults(
     });
 }
 
-/// Returns the request with the earlier defaults that must not change by themselves, or `None` if there are none. These are the
+/// Returns the request with the earlier defaults that must not change automatically, or `None` if no such default exists. These are the
 /// fixed options of an upgraded plugin, and the images of a built-in plugin that the user has not accepted.
 pub(crate) fn keep_defaults(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let mut kept: Option<Resolved> = None;

@@ -1,5 +1,5 @@
-//! Turns the outcome of a run into the input of [`manifest::assemble()`](crate::manifest::assemble()): the settings of the spec
-//! for each subject, volumes and images of the plugins, and where secrets are stored.
+//! Converts the outcome of a run into the input of [`manifest::assemble()`](crate::manifest::assemble()): each subject's settings, the
+//! plugins' volumes and images, and the locations of secrets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,8 +20,8 @@ use chain_model::spec::{self, Placement};
 use chain_model::state::{ItemAddress, Vault};
 use chain_runtime::contract::Subject;
 
-/// The name of the Secret that holds version `version` of what `subject` of `chain` keeps: always the same, so that an
-/// interrupted run finds it again.
+/// Returns the name of the key Secret for one version of a subject's kept items. The name is deterministic, so that the next run finds
+/// a Secret from an interrupted run.
 pub fn vault_name(chain: &str, subject: &str, version: u32) -> String {
     let clean = |c: char| {
         if c.is_ascii_alphanumeric() {
@@ -46,22 +46,22 @@ pub(crate) fn is_vault_name(name: &str) -> bool {
         && matches!(words.as_slice(), [.., hash, version] if hash.len() == 6 && hex::decode(hash).is_ok() && version.parse::<u32>().is_ok())
 }
 
-/// What else the objects depend on: the chain's UID, the user's grants, which nodes are stopped, and the voters.
+/// The remaining inputs that the objects depend on: the chain's UID, the user's grants, the stopped nodes and the voters.
 #[derive(Debug, Default)]
 pub struct Identity {
-    /// UID of the chain.
+    /// The chain's UID.
     pub uid: String,
-    /// Subjects whose workloads are scaled to zero on purpose.
+    /// The subjects whose workloads are deliberately scaled to zero.
     pub stopped: BTreeSet<String>,
-    /// Permissions by plugin.
+    /// The granted permissions, by plugin.
     pub granted: BTreeMap<String, BTreeSet<String>>,
-    /// (maker role, taker role, item) to which all agree.
+    /// The secret sharing that both plugins and the user have approved, as (creating role, receiving role, item).
     pub consents: BTreeSet<(String, String, String)>,
-    /// The voters of each consensus: pod disruption budgets keep enough of them running.
+    /// The voters of each consensus group. Pod disruption budgets keep enough of them running.
     pub quorums: Vec<Group>,
 }
 
-/// Splits an outcome into shape and parts. Where secrets lie is taken from `outcome.public.sealed`.
+/// Splits an outcome into the chain's layout and the rendered parts. The locations of secrets come from `outcome.public.sealed`.
 pub fn shape(
     resolved: &Resolved,
     outcome: &mut Outcome,
@@ -69,7 +69,9 @@ pub fn shape(
 ) -> (ChainLayout, Vec<Part>) {
     let owners: Vec<Owner> = outcome.services.iter().map(owner).collect();
     let words = outcome.services.iter();
-    let words: Vec<UserWords<'_>> = words.map(|it| UserWords::of(resolved, it)).collect();
+    let words: Vec<UserWords<'_>> = words
+        .map(|service| UserWords::of(resolved, service))
+        .collect();
     let parts = std::mem::take(&mut outcome.parts)
         .into_iter()
         .filter_map(|mut part| {
@@ -286,7 +288,7 @@ fn expose(spec: &spec::ChainSpec, node: &str) -> Expose {
     }
 }
 
-/// Returns the user's PVC on which a subject has its folder, if it has no PVCs of its own.
+/// Returns the user's shared PVC that holds a subject's folder, if the subject has no dedicated PVCs.
 pub fn shared_claim(
     spec: &spec::ChainSpec,
     subject: &Subject,
@@ -332,7 +334,8 @@ fn apply_addon_settings(
     };
 }
 
-/// Merges the placement of the chain, of the kind and of the node: a later value replaces an earlier one, node selectors add up.
+/// Merges the placement settings of the chain, the kind and the node. Later values override earlier values, and node selectors are
+/// combined.
 pub(crate) fn placement(said: &[&Placement]) -> Value {
     let mut out = Map::new();
     let mut selector = BTreeMap::new();
@@ -366,7 +369,7 @@ pub(crate) fn placement(said: &[&Placement]) -> Value {
     }
 }
 
-/// Secrets that the user made and names in an option with `format: secret-ref`, in each namespace of the chain.
+/// Returns the user-created Secrets that options with `format: secret-ref` name, once for each namespace of the chain.
 fn named_secrets(resolved: &Resolved, outcome: &Outcome) -> BTreeSet<(String, String)> {
     let namespaces: BTreeSet<&str> = outcome
         .subjects
@@ -391,7 +394,7 @@ fn named_secrets(resolved: &Resolved, outcome: &Outcome) -> BTreeSet<(String, St
         .collect()
 }
 
-/// Merges the storage of the chain, of the kind and of the node: a later value replaces an earlier one, annotations add up.
+/// Merges the storage settings of the chain, the kind and the node. Later values override earlier values, and annotations are combined.
 fn storage(said: &[&spec::Storage]) -> Storage {
     let mut out = Storage::default();
     for one in said {

@@ -1,4 +1,4 @@
-//! Which subjects are stopped on purpose: finds those that `spec.stopped` names.
+//! Resolves `spec.stopped` to the subjects that are deliberately stopped.
 
 use std::collections::BTreeSet;
 
@@ -10,42 +10,39 @@ use chain_model::state::{Head, Phase, Revision};
 use chain_runtime::contract::Subject;
 use chain_runtime::nearest;
 
-/// A name that fits no subject, or several.
+/// A name does not match exactly one subject.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum StopError {
     /// No subject has this name.
     #[error("`{name}` not found in the chain\nhint: {hint}")]
     Unknown {
-        /// The name.
+        /// The requested name.
         name: String,
-        /// One that is like it, or all.
+        /// A suggestion of a similar name, or a list of all names.
         hint: String,
     },
     /// Several subjects have this name.
     #[error("`{name}` is ambiguous: it matches {}\nhint: use one of these full names", ids.join(" or "))]
     Ambiguous {
-        /// The name.
+        /// The requested name.
         name: String,
-        /// The ids of all.
+        /// The IDs of all matching subjects.
         ids: Vec<String>,
     },
 }
 
-/// The id of the subject that a name or an id means.
-///
-/// # Errors
-/// See [`StopError`].
+/// Returns the ID of the subject with the given name or ID. Fails unless exactly one subject matches.
 pub fn find<'a>(name: &str, subjects: &'a [Subject]) -> Result<&'a str, StopError> {
-    let own = || subjects.iter().filter(|it| !it.foreign);
-    if let Some(one) = own().find(|it| it.id == name) {
+    let own = || subjects.iter().filter(|subject| !subject.foreign);
+    if let Some(one) = own().find(|subject| subject.id == name) {
         return Ok(&one.id);
     }
-    // A chain may have the name of one of its nodes: the name then means the node.
-    let of_name = |it: &&Subject| it.name == name;
-    let in_chain = own().any(|it| of_name(&it) && it.kind != "chain");
+    // If the chain has the same name as one of its nodes, the name refers to the node.
+    let of_name = |subject: &&Subject| subject.name == name;
+    let in_chain = own().any(|subject| of_name(&subject) && subject.kind != "chain");
     let mut named = own()
         .filter(of_name)
-        .filter(|it| !in_chain || it.kind != "chain");
+        .filter(|subject| !in_chain || subject.kind != "chain");
     match (named.next(), named.next()) {
         (Some(one), None) => Ok(&one.id),
         (Some(one), Some(other)) => Err(StopError::Ambiguous {
@@ -53,14 +50,14 @@ pub fn find<'a>(name: &str, subjects: &'a [Subject]) -> Result<&'a str, StopErro
             ids: [one, other]
                 .into_iter()
                 .chain(named)
-                .map(|it| it.id.clone())
+                .map(|subject| subject.id.clone())
                 .collect(),
         }),
         (None, _) => {
             let known = || {
                 own()
-                    .filter(|it| it.workload.is_some())
-                    .map(|it| it.name.as_str())
+                    .filter(|subject| subject.workload.is_some())
+                    .map(|subject| subject.name.as_str())
             };
             Err(StopError::Unknown {
                 name: name.to_owned(),
@@ -78,8 +75,8 @@ pub fn find<'a>(name: &str, subjects: &'a [Subject]) -> Result<&'a str, StopErro
     }
 }
 
-/// What is stopped after this run: what the spec says, else what the last revision had, without nodes that are gone. A chain that
-/// was deleted starts with all its nodes running.
+/// Returns the stopped subjects after this run. If the spec does not set `stopped`, uses the last revision's value without the removed
+/// nodes. A deleted chain restarts with all nodes running.
 pub fn effective_stopped(
     resolved: &Resolved,
     before: Option<&Head>,
@@ -93,7 +90,7 @@ pub fn effective_stopped(
     let was = last
         .filter(|_| lives)
         .and_then(|last| last.spec.get("stopped"));
-    let was = was.and_then(|it| serde_json::from_value(it.clone()).ok());
+    let was = was.and_then(|value| serde_json::from_value(value.clone()).ok());
     match was.unwrap_or_default() {
         Stopped::Some(names) => Stopped::Some(
             names
@@ -105,7 +102,7 @@ pub fn effective_stopped(
     }
 }
 
-/// The spec for the revision, with `stopped` as it is now in effect.
+/// Returns the spec to store in the revision, with the effective value of `stopped`.
 pub fn spec_with_stopped(resolved: &Resolved, stopped: Stopped) -> Value {
     let mut spec = resolved.spec.clone();
     let none = stopped == Stopped::All(false) || stopped == Stopped::Some(BTreeSet::new());
@@ -113,31 +110,31 @@ pub fn spec_with_stopped(resolved: &Resolved, stopped: Stopped) -> Value {
     serde_json::to_value(&spec).unwrap_or(Value::Null)
 }
 
-/// Ids of all subjects that are stopped: those that are named, and their descendants.
-///
-/// # Errors
-/// See [`StopError`].
+/// Returns the IDs of the named subjects and their descendants. Fails unless each name matches exactly one subject.
 pub fn stopped(said: &Stopped, subjects: &[Subject]) -> Result<BTreeSet<String>, StopError> {
     let names = match said {
         Stopped::All(false) => return Ok(BTreeSet::new()),
-        Stopped::All(true) => return Ok(subjects.iter().map(|it| it.id.clone()).collect()),
+        Stopped::All(true) => {
+            return Ok(subjects.iter().map(|subject| subject.id.clone()).collect());
+        }
         Stopped::Some(names) => names,
     };
     let mut all = BTreeSet::new();
     for name in names {
         all.insert(find(name, subjects)?.to_owned());
     }
-    // Parents may come after their children.
+    // Repeat until nothing changes, because a parent may be listed after its children.
     loop {
         let below: Vec<_> = subjects
             .iter()
-            .filter(|it| !all.contains(&it.id))
-            .filter(|it| {
-                it.parent
+            .filter(|subject| !all.contains(&subject.id))
+            .filter(|subject| {
+                subject
+                    .parent
                     .as_ref()
                     .is_some_and(|parent| all.contains(parent))
             })
-            .map(|it| it.id.clone())
+            .map(|subject| subject.id.clone())
             .collect();
         if below.is_empty() {
             return Ok(all);

@@ -91,8 +91,8 @@ pub fn warnings(
     found.into_values().collect()
 }
 
-/// Returns a warning for each image that a derived plugin adds to those of its base, but that no container runs. Its name is
-/// probably misspelled, so the pods run the base's image instead.
+/// Returns a warning for each image that a derived plugin adds to its base plugin's images, but that no container runs. The image's
+/// name is probably misspelled, so the pods run the base plugin's image instead.
 pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Diagnostic)> {
     let mut notes = Vec::new();
     for service in resolved.all().chain(resolved.overrides.values()) {
@@ -104,7 +104,8 @@ pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Dia
             let quoted = Value::from(image.as_str()).to_string();
             let parts = outcome.parts.iter();
             let mut fragments = parts.flat_map(|part| &part.rendered.fragments);
-            if known.contains(&&**name) || fragments.any(|it| it.body.contains(&quoted)) {
+            if known.contains(&&**name) || fragments.any(|fragment| fragment.body.contains(&quoted))
+            {
                 continue;
             }
             let note = Diagnostic {
@@ -324,7 +325,7 @@ impl Effects<'_> {
                     }
                 }
             }
-            // Every cloud has its own annotation, so none counts as harmless.
+            // Each cloud uses a different annotation for workload identity, so no annotation can be assumed harmless.
             ("ServiceAccount", _) => {
                 self.add_identities(object, "annotations", |key| ![KEEP, IMAGES].contains(&key));
             }

@@ -35,7 +35,10 @@ pub(crate) fn warnings(
     if plugin.is_built_in() {
         return Vec::new();
     }
-    let (foreign, own): (Vec<_>, Vec<_>) = subjects.iter().cloned().partition(|it| it.foreign);
+    let (foreign, own): (Vec<_>, Vec<_>) = subjects
+        .iter()
+        .cloned()
+        .partition(|subject| subject.foreign);
     let spec = spec_for_stack(resolved, &foreign);
     let next: Vec<(String, u32)> = head.next.clone().into_iter().collect();
     // A setting may matter only for new subjects, or only for existing subjects.
@@ -48,7 +51,9 @@ pub(crate) fn warnings(
     // Parsing the objects takes time, and only `expose` needs them.
     let has_expose = spec.expose != json!({});
     let objects = objects.iter().filter(|_| has_expose);
-    let objects: Vec<Value> = objects.map(|it| it.object().into_owned().value).collect();
+    let objects: Vec<Value> = objects
+        .map(|finished| finished.object().into_owned().value)
+        .collect();
     let mut settings = expose_settings(&spec, &objects);
     settings.extend(
         own.iter()
@@ -59,7 +64,7 @@ pub(crate) fn warnings(
     settings.extend(node_settings(&spec));
     // The command line reports the keys that the descriptor lists.
     let declared = &plugin.descriptor.unused;
-    settings.retain(|it| !declared.iter().any(|key| it.is_under(key)));
+    settings.retain(|setting| !declared.iter().any(|key| setting.is_under(key)));
     if settings.is_empty() {
         return Vec::new();
     }
@@ -78,7 +83,9 @@ pub(crate) fn warnings(
         hint: Some(setting.hint.to_owned()),
     };
     let unused = settings.into_iter().filter(is_unused).map(warning);
-    unused.map(|it| (plugin.name().to_owned(), it)).collect()
+    unused
+        .map(|note| (plugin.name().to_owned(), note))
+        .collect()
 }
 
 /// A setting that the user made.
@@ -138,7 +145,11 @@ fn expose_settings(spec: &ExpandSpec, objects: &[Value]) -> Vec<Setting> {
         ("annotations", "", is_exposed, no_service),
         ("port", " (--expose-port)", has_port, no_port),
     ];
-    let is_set = |key: &str| spec.expose.get(key).is_some_and(|it| it != "ClusterIP");
+    let is_set = |key: &str| {
+        spec.expose
+            .get(key)
+            .is_some_and(|value| value != "ClusterIP")
+    };
     let without_trace = keys.into_iter();
     without_trace
         .filter(|(key, _, has_trace, _)| is_set(key) && !has_trace)
@@ -173,7 +184,7 @@ fn node_settings(spec: &ExpandSpec) -> Vec<Setting> {
             .options
             .as_object()
             .into_iter()
-            .flat_map(|it| it.keys())
+            .flat_map(|options| options.keys())
         {
             first_use.entry(key).or_insert(index);
         }
@@ -250,7 +261,7 @@ mod tests {
             ..ExpandSpec::default()
         };
         let settings = expose_settings(&spec, objects).into_iter();
-        settings.map(|it| it.pointer).collect()
+        settings.map(|setting| setting.pointer).collect()
     }
 
     #[test]

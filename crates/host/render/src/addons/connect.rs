@@ -47,8 +47,11 @@ fn failed(addon: &ResolvedService, reason: ConnectError) -> AddonConnectError {
 }
 
 fn readers(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
-    let addons = resolved.services.iter().filter(|it| it.is_addon());
-    addons.filter(|it| reads_connect(&it.plugin.descriptor))
+    let addons = resolved
+        .services
+        .iter()
+        .filter(|service| service.is_addon());
+    addons.filter(|addon| reads_connect(&addon.plugin.descriptor))
 }
 
 /// Returns the services whose hooks an add-on reads. Add-ons do not read each other's settings.
@@ -56,7 +59,7 @@ fn providers(
     resolved: &Resolved,
     addon: &ResolvedService,
 ) -> Result<Vec<ResolvedService>, AddonConnectError> {
-    let services = resolved.all().filter(|it| !it.is_addon());
+    let services = resolved.all().filter(|service| !service.is_addon());
     let services: Vec<ResolvedService> = services.cloned().collect();
     if is_provided(&services) {
         return Ok(services);
@@ -110,8 +113,8 @@ fn to_json(answer: &Answer, arguments: &Arguments) -> Value {
         });
         (endpoint.name.clone(), value)
     });
-    let variables = answer.variables.iter().filter(|it| !it.private);
-    let variables = variables.map(|it| (it.name.clone(), json!(it.value)));
+    let variables = answer.variables.iter().filter(|variable| !variable.private);
+    let variables = variables.map(|variable| (variable.name.clone(), json!(variable.value)));
     let files = answer.files.iter().filter(|file| !file.private);
     json!({
         "endpoints": endpoints.collect::<Map<_, _>>(),
@@ -149,8 +152,10 @@ pub(crate) async fn bindable_settings<S: Store>(
         let described = describe_with(&services, &scope, settings.runtime, &args, Some(&keys));
         let described = described.await.map_err(|reason| failed(addon, reason))?;
         let mut answer = described.answer;
-        answer.variables.retain(|it| credentials || !it.private);
-        answer.files.retain(|it| credentials || !it.private);
+        answer
+            .variables
+            .retain(|variable| credentials || !variable.private);
+        answer.files.retain(|file| credentials || !file.private);
         all.insert(addon.instance.clone(), answer);
     }
     Ok(all)
@@ -165,9 +170,20 @@ pub(crate) fn files(answer: &Answer) -> Vec<File> {
         secret,
     };
     let variables = answer.variables.iter();
-    let variables =
-        variables.map(|it| file(format!("connect/env/{}", it.name), &it.value, it.private));
+    let variables = variables.map(|variable| {
+        file(
+            format!("connect/env/{}", variable.name),
+            &variable.value,
+            variable.private,
+        )
+    });
     let files = answer.files.iter();
-    let files = files.map(|it| file(format!("connect/files/{}", it.path), &it.text, it.private));
+    let files = files.map(|entry| {
+        file(
+            format!("connect/files/{}", entry.path),
+            &entry.text,
+            entry.private,
+        )
+    });
     variables.chain(files).collect()
 }

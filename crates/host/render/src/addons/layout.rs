@@ -21,7 +21,11 @@ pub(crate) fn add(
     resolved: &Resolved,
     settings: &BTreeMap<String, Answer>,
 ) {
-    for addon in resolved.services.iter().filter(|it| it.is_addon()) {
+    for addon in resolved
+        .services
+        .iter()
+        .filter(|service| service.is_addon())
+    {
         let (name, plugin) = (&addon.instance, &addon.plugin.descriptor);
         let owner = crate::shape::owner(addon);
         let uses_node_volumes = rename_volumes(layout, parts, &owner);
@@ -61,7 +65,7 @@ pub(crate) fn add(
             expose: resolved
                 .spec
                 .addon(name)
-                .map(|it| it.expose.clone())
+                .map(|entry| entry.expose.clone())
                 .unwrap_or_default(),
             options: addon.options.public.clone().into(),
             has_sidecars,
@@ -130,7 +134,10 @@ fn permissions(
 /// the add-on binds any other volume.
 fn rename_volumes(layout: &mut ChainLayout, parts: &mut [Part], owner: &Owner) -> bool {
     let mut renamed = BTreeMap::new();
-    let services = layout.services.iter_mut().filter(|it| it.owner == *owner);
+    let services = layout
+        .services
+        .iter_mut()
+        .filter(|service| service.owner == *owner);
     for volume in services.flat_map(|service| &mut service.volumes) {
         let name = format!("{}-{}", owner.instance, volume.name);
         renamed.insert(std::mem::replace(&mut volume.name, name.clone()), name);

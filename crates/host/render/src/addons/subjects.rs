@@ -9,20 +9,25 @@ use chain_runtime::contract::{Endpoint, Subject};
 
 use crate::resolve::{Resolved, ResolvedService};
 
-/// Appends the subjects of all add-ons to those of the stack. Fails if a name is taken.
+/// Appends the subjects of all add-ons to the stack's subjects. Fails if a name is taken.
 pub(crate) fn append(
     subjects: &mut Vec<Subject>,
     resolved: &Resolved,
     head: Option<&Head>,
     now_ms: u64,
 ) -> Result<(), PluginError> {
-    for addon in resolved.services.iter().filter(|it| it.is_addon()) {
+    for addon in resolved
+        .services
+        .iter()
+        .filter(|service| service.is_addon())
+    {
         for kind in own_kinds(&addon.plugin.descriptor) {
             let mut subject = new_subject(resolved, addon, kind, now_ms);
             // Commands accept the name of a subject, so it must be unique across kinds.
             let collides = |other: &&Subject| {
                 (other.name == subject.name && other.kind != "chain")
-                    || workload_name(other).is_some_and(|it| workload_name(&subject) == Some(it))
+                    || workload_name(other)
+                        .is_some_and(|workload| workload_name(&subject) == Some(workload))
             };
             if let Some(other) = subjects.iter().find(collides) {
                 return Err(PluginError::Refused {
@@ -57,7 +62,7 @@ fn new_subject(resolved: &Resolved, addon: &ResolvedService, kind: &str, now_ms:
     let name = subject_name(&addon.instance, kind);
     let object_name = format!("{}-{name}", resolved.chain);
     let rendered = plugin.on.get(&Phase::Render);
-    let has_pod = rendered.is_some_and(|kinds| kinds.iter().any(|it| it == kind));
+    let has_pod = rendered.is_some_and(|kinds| kinds.iter().any(|listed| listed == kind));
     let ports = ports_of(plugin, kind).filter(|_| has_pod);
     let endpoints = ports.map(|port| Endpoint {
         port: port.name.clone(),
@@ -89,7 +94,7 @@ fn new_subject(resolved: &Resolved, addon: &ResolvedService, kind: &str, now_ms:
 fn workload_kind(plugin: &Descriptor, kind: &str) -> &'static str {
     let has_disk = plugin.volumes.iter().any(|volume| {
         matches!(volume.medium.as_str(), "" | "disk")
-            && (volume.kinds.is_empty() || volume.kinds.iter().any(|it| it == kind))
+            && (volume.kinds.is_empty() || volume.kinds.iter().any(|listed| listed == kind))
     });
     if has_disk {
         "statefulset"

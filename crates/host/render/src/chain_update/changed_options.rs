@@ -1,4 +1,4 @@
-//! Which services get other options than they had in the last revision, for the hooks `before-change` and `choose-options`.
+//! Finds the services whose options differ from the last revision, for the `before-change` and `choose-options` hooks.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,8 @@ use super::replacement::replaced_plugin;
 use crate::resolve::Resolved;
 use chain_model::state::{Head, Revision, Store, StoreError};
 
-/// The options until now of the stack and of each service whose options change, by the service's key. A new service or plugin had none.
+/// Returns the previous options of the stack and of each service whose options change, by service key. A new service or plugin has no
+/// previous options.
 pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<String, Value> {
     let services = resolved.services.iter().filter_map(|service| {
         let recorded =
@@ -26,7 +27,7 @@ pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<
     changed.collect()
 }
 
-/// If the last revision is not fully applied, compares the options with the revision that is.
+/// Compares the options with the last fully applied revision, if that differs from the last revision.
 pub(super) async fn applied_options<S: Store>(
     store: &S,
     head: &Head,

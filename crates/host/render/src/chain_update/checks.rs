@@ -1,5 +1,5 @@
-//! What is refused before anything is written: a command that does not fit the state of the chain, a change of an option that
-//! is fixed, and secrets in public objects.
+//! Checks that run before anything is written. They reject a command that conflicts with the chain's state, a change to a fixed option,
+//! and secrets in public objects.
 
 use serde_json::Value;
 
@@ -24,7 +24,7 @@ pub(super) fn check_verb(
             chain: head.chain.clone(),
         });
     }
-    // The nodes of a chain that has a part of its data would begin with that part.
+    // The nodes of a partially restored chain would start with incomplete data.
     if head.restored_backup().is_some() && resolved.spec.stopped != Some(Stopped::All(true)) {
         return Err(ChainUpdateError::HalfRestored {
             chain: head.chain.clone(),
@@ -39,17 +39,20 @@ pub(super) fn check_verb(
     }
 }
 
-/// An option that only provision and configure read cannot change once they ran.
+/// Rejects a change to a fixed option. Only `provision` and `configure` read such an option, and they have already run.
 pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), ChainUpdateError> {
     let stack = std::iter::once((String::new(), &resolved.stack));
-    let services = resolved.services.iter().map(|it| (it.role.clone(), it));
+    let services = resolved
+        .services
+        .iter()
+        .map(|service| (service.role.clone(), service));
     for (role, service) in stack.chain(services) {
         let recorded = if role.is_empty() {
             Some(&last.spec)
         } else {
             recorded_entry(last, service)
         };
-        // A service that comes later was not there to read anything.
+        // A newly added service has no earlier options to compare with.
         let Some(recorded) = recorded else { continue };
         let old = recorded.get("options");
         for (name, property) in crate::options::properties(&service.plugin.descriptor.options) {
@@ -93,7 +96,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
     Ok(())
 }
 
-/// What a revision says of one instance of a role.
+/// Returns the entry of a service in a revision's spec.
 pub(crate) fn recorded_entry<'a>(
     last: &'a Revision,
     service: &crate::ResolvedService,
@@ -108,7 +111,7 @@ pub(crate) fn recorded_entry<'a>(
     all.and_then(|stored| recorded_instance(stored, role, instance))
 }
 
-/// What a stored spec says of one instance of a role; a role that has one instance may have no list.
+/// Finds an instance in a role's stored entry. A role with one instance may be stored without a list.
 fn recorded_instance<'a>(stored: &'a Value, role: &str, instance: &str) -> Option<&'a Value> {
     let Some(all) = stored.as_array() else {
         return Some(stored);
@@ -117,7 +120,7 @@ fn recorded_instance<'a>(stored: &'a Value, role: &str, instance: &str) -> Optio
     all.iter().find(|one| name(one).unwrap_or(role) == instance)
 }
 
-/// The error for a fixed option: its value when the chain was created, the one that is asked for, and what to type.
+/// Builds the error for a changed fixed option, with the original value, the requested value and the flag that reverts it.
 fn changed(
     plugin: &str,
     role: Option<&str>,
@@ -129,7 +132,7 @@ fn changed(
     let flag = format!("--{}{}", role.unwrap_or_default(), kebab(name));
     let option = format!("option `{name}` of {plugin}");
     let another = "create a new chain with a different name";
-    // What is too long to be shown is too long to be typed.
+    // A truncated value cannot be pasted, so suggest only the flag.
     let typed = |was: &str| {
         if was.ends_with('…') {
             flag.clone()
@@ -163,7 +166,7 @@ fn changed(
     ChainUpdateError::Fixed { message, hint }
 }
 
-/// A value on one line: of a long one, such as the content of a file, how it begins.
+/// Formats a value on one line. A long value, such as a file's contents, is truncated.
 fn short(value: &Value) -> String {
     const MOST: usize = 40;
     let text = value
@@ -177,7 +180,7 @@ fn short(value: &Value) -> String {
     format!("{begin}…")
 }
 
-/// The secrets that this run made.
+/// Returns a leak scanner for the secrets that this run generated.
 pub(super) fn new_secrets(outcome: &Outcome) -> leak::Scanner<'_> {
     let secrets = outcome.vaults.iter().flat_map(|vault| {
         vault

@@ -14,19 +14,22 @@ use chain_model::state::{ClusterNamespace, Phase, Revision, Store, StoredHead, V
 use chain_transaction::{Commit, CommitError, Transaction, WhenBusy, has_same_records};
 
 impl Prepared {
-    /// Where each subject lives.
+    /// Returns the cluster and namespace of each subject.
     pub fn locations(&self) -> HashMap<&str, ClusterNamespace<'_>> {
         let subjects = self.outcome.subjects.iter();
-        subjects.map(|it| (it.id.as_str(), site_of(it))).collect()
+        subjects
+            .map(|subject| (subject.id.as_str(), site_of(subject)))
+            .collect()
     }
 
-    /// Where the chain has anything, each with the kinds that its objects there have, had, or may have kept.
+    /// Returns the namespaces that the chain uses, each with the kinds of its current objects and of objects that may still need
+    /// pruning.
     pub fn kinds_by_namespace(&self) -> BTreeMap<ClusterNamespace<'_>, BTreeSet<String>> {
         let objects = self.revision.inventory.iter().chain(&self.previous);
         kinds_by_namespace(&self.head, objects)
     }
 
-    /// Whether committing would write anything.
+    /// Returns whether a commit would write anything.
     pub fn writes(&self) -> bool {
         let same = self
             .stored
@@ -38,7 +41,7 @@ impl Prepared {
             || self.head.phase == Phase::Forming
     }
 
-    /// Fails when somebody else changed the head since [`prepare`](super::prepare) read it.
+    /// Fails if another command has changed the state record since [`prepare`](super::prepare) read it.
     pub async fn check_head_unchanged<S: Store>(&self, store: &S) -> Result<(), ChainUpdateError> {
         match (&self.stored, store.load_head().await?) {
             (Some(then), Some(now)) if has_same_records(&then.head, &now.head) => Ok(()),
@@ -49,10 +52,9 @@ impl Prepared {
         }
     }
 
-    /// Fails when this would change a chain that a tool applies from Git. What is only to be finished, such as hooks, may
-    /// be.
+    /// Fails if this update would change a chain that a GitOps tool applies. Finishing pending work, such as hooks, is allowed.
     pub fn check_not_from_git(&self) -> Result<(), ChainUpdateError> {
-        let is_from_git = |it: &StoredHead| it.version.is_from_git();
+        let is_from_git = |stored: &StoredHead| stored.version.is_from_git();
         if self.changed && self.stored.as_ref().is_some_and(is_from_git) {
             return Err(ChainUpdateError::FromGit {
                 chain: self.head.chain.clone(),

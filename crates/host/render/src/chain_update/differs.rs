@@ -1,4 +1,4 @@
-//! Compares an existing chain with the spec that is asked for, and names the fields that differ.
+//! Compares an existing chain with the requested spec, and reports the fields that differ.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use chain_model::spec::shared_keys::{PREFIX, qualified};
 use chain_model::state::{Head, ObjectMetadata, Phase, PublicData, Revision};
 use chain_process::suggestion::suggest;
 
-/// Differences that are named; the others are counted.
+/// The maximum number of differences to list. The rest are only counted.
 const NAMED: usize = 3;
 
 /// The keys of a spec that cannot change after the chain is created.
@@ -31,11 +31,8 @@ impl fmt::Display for Difference {
     }
 }
 
-/// Fails when the spec of an existing chain (`was`, resolved from its last revision) differs from `asked`. `stopped` is only
-/// compared where `asked` has it.
-///
-/// # Errors
-/// [`ChainUpdateError::Exists`] with what differs.
+/// Fails with [`ChainUpdateError::Exists`] if `asked` differs from `was`, the resolved spec of the chain's last revision. `stopped` is
+/// compared only if `asked` sets it.
 pub fn differs(head: &Head, was: &Resolved, asked: &Resolved) -> Result<(), ChainUpdateError> {
     let [was, asked] = [was, asked].map(|resolved| {
         let (stripped, _) = private_fields::remove(resolved, None, &PublicData::default());
@@ -44,7 +41,7 @@ pub fn differs(head: &Head, was: &Resolved, asked: &Resolved) -> Result<(), Chai
     refuse(head, differences(&was, &asked))
 }
 
-/// As [`differs`], with the spec as the revision has it, without resolving it again.
+/// Like [`differs`], but uses the revision's stored spec without resolving it again.
 pub(super) fn differs_from(
     head: &Head,
     last: &Revision,
@@ -62,7 +59,7 @@ pub(super) fn differs_from(
     refuse(head, differences(&was, &is))
 }
 
-/// The key under which labels and annotations stand beside the spec: no kind of a stack can have it.
+/// The key that holds labels and annotations in the compared tree. No kind of a stack can use this key.
 const METADATA: &str = "metadata";
 
 fn tree(resolved: &Resolved) -> Value {
@@ -74,8 +71,8 @@ fn tree(resolved: &Resolved) -> Value {
     tree
 }
 
-/// Removes what is not compared. Options that are secrets are not recorded, and may leave an empty entry under the `services` of a
-/// node; and the builds of plugins are judged by themselves.
+/// Removes the parts of a spec that are not compared. Secret options are not recorded, so they may leave an empty entry under a node's
+/// `services`. Plugin builds are checked separately.
 fn without_empty(spec: &mut Value) {
     if let Value::Object(spec) = spec {
         spec.remove(&qualified("plugins"))
@@ -85,15 +82,19 @@ fn without_empty(spec: &mut Value) {
     let nodes = spec.get_mut("nodes").and_then(Value::as_array_mut);
     for node in nodes.into_iter().flatten().filter_map(Value::as_object_mut) {
         if let Some(Value::Object(services)) = node.get_mut("services") {
-            services.retain(|_, service| service.as_object().is_none_or(|it| !it.is_empty()));
+            services
+                .retain(|_, service| service.as_object().is_none_or(|fields| !fields.is_empty()));
         }
         node.retain(|key, value| {
-            key != "services" || value.as_object().is_none_or(|it| !it.is_empty())
+            key != "services"
+                || value
+                    .as_object()
+                    .is_none_or(|services| !services.is_empty())
         });
     }
 }
 
-/// What the user's file says of every object.
+/// Returns the labels and annotations that the user's file sets on every object.
 pub(super) fn metadata(resolved: &Resolved) -> ObjectMetadata {
     ObjectMetadata {
         labels: resolved.labels.clone(),
@@ -101,15 +102,14 @@ pub(super) fn metadata(resolved: &Resolved) -> ObjectMetadata {
     }
 }
 
-/// Whether `resolved` is the same chain in a later release, to which the stack lets it go.
+/// Returns whether `resolved` moves the chain to a later release along an upgrade path that the stack supports.
 pub(super) fn is_upgrade(head: &Head, resolved: &Resolved) -> bool {
     let stack = &resolved.stack.plugin.descriptor;
     let next = stack.upgrades.get(&head.release);
     head.stack == stack.stack && next.is_some_and(|all| all.contains(&resolved.release))
 }
 
-/// Fails when the chain has another stack or release than `resolved`: those do not change, but for an
-/// [upgrade](is_upgrade).
+/// Fails if `resolved` has a different stack or release than the chain. Only an [upgrade](is_upgrade) may change the release.
 pub(super) fn check_stack(head: &Head, resolved: &Resolved) -> Result<(), ChainUpdateError> {
     let stack = &resolved.stack.plugin.descriptor.stack;
     let fields = [
@@ -171,7 +171,7 @@ fn refuse(head: &Head, differences: Vec<Difference>) -> Result<(), ChainUpdateEr
     })
 }
 
-/// What is not the same in two specs, by the paths of the file: `nodes is 4, not 5`. A stack that differs comes first.
+/// Lists the differences between two specs by their paths in the file: `nodes is 4, not 5`. A different stack is listed first.
 fn differences(was: &Value, asked: &Value) -> Vec<Difference> {
     let mut all = Vec::new();
     if let (Value::Object(was), Value::Object(asked)) = (was, asked) {

@@ -1,5 +1,5 @@
-//! Keys that cannot change in the entries of a kind, such as the MSP id of an organisation. The stack's descriptor lists them
-//! under `fixed`; the value of the last revision stays, whatever the file says later.
+//! Preserves the immutable keys in a kind's entries, such as an organization's MSP ID. The stack's descriptor lists these keys under
+//! `fixed`. They keep their values from the last revision, even if the file changes them.
 
 use chain_plugin_sdk::descriptor::Kind;
 use serde_json::{Map, Value};
@@ -8,7 +8,8 @@ use crate::resolve::Resolved;
 use chain_model::state::{Head, PublicData, Revision};
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// The spec with the fixed keys as the last revision has them, and a note about each. None where nothing differs.
+/// Returns the spec with its fixed keys reset to the last revision's values, and a note for each reset. Returns `None` if nothing
+/// differs.
 pub(super) fn keep_fixed_keys(
     resolved: &Resolved,
     head: &Head,
@@ -33,7 +34,7 @@ pub(super) fn keep_fixed_keys(
                 continue;
             };
             for key in fixed {
-                // A fact of that name is the value in use, also where no file ever set it.
+                // A fact with the same name holds the effective value, even if no file has ever set the key.
                 let facts = public.facts.get(&format!("{}/{name}", kind.name));
                 let fact = facts.and_then(|all| all.values().find_map(|facts| facts.get(key)));
                 let said = entry.get(key);
@@ -63,7 +64,7 @@ fn name(entry: &Map<String, Value>) -> Option<&str> {
     entry.get("name")?.as_str()
 }
 
-/// The entry of that name in the last spec; an empty one where the spec only gave a number of entries.
+/// Returns the entry named `called` in the last spec. The entry is empty if that spec gave only a count.
 fn last_entry(
     kind: &Kind,
     called: &str,

@@ -1,4 +1,4 @@
-//! Why a chain cannot be formed or changed.
+//! Errors from creating or changing a chain.
 
 use std::collections::BTreeMap;
 
@@ -14,49 +14,49 @@ use chain_process::suggestion::{Suggestion, suggest};
 use chain_runtime::PluginError;
 use chain_transaction::CommitError;
 
-/// Why a chain could not be formed or changed.
+/// An error from creating or changing a chain.
 #[derive(Debug, thiserror::Error)]
 pub enum ChainUpdateError {
-    /// A plugin, or what plugins need of each other.
+    /// A plugin failed, or the dependencies between plugins cannot be satisfied.
     #[error(transparent)]
     Pipeline(#[from] PipelineError),
     /// The records of the chain cannot be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// What another party gave does not fit.
+    /// Another party's bundle is incompatible with the chain.
     #[error(transparent)]
     Party(#[from] PartyError),
     /// A Secret with connection settings cannot be rendered.
     #[error(transparent)]
     ConnectSecret(#[from] crate::connect::secret::SecretError),
-    /// Somebody else is changing the chain.
+    /// Another command is changing the chain.
     #[error(transparent)]
     Lock(#[from] LockError),
-    /// The objects that plugins made do not fit together, or ask for what was not granted.
-    #[error("{}", problems.iter().map(|it| shown(it, files)).collect::<Vec<_>>().join("\n"))]
+    /// The rendered objects conflict with each other, or need permissions that were not granted.
+    #[error("{}", problems.iter().map(|problem| shown(problem, files)).collect::<Vec<_>>().join("\n"))]
     Objects {
-        /// All of them.
+        /// All problems that were found.
         problems: Vec<Problem>,
-        /// Paths of the plugins that are files, by their names.
+        /// The paths of the plugins that were loaded from files, by plugin name.
         files: BTreeMap<String, String>,
     },
-    /// The chain was deleted, and only `create` brings it back.
+    /// The chain was deleted, and only `create` can restore it.
     #[error(
         "chain `{chain}` was deleted, but its keys and volumes are kept\nhint: to create a new chain, use another \
          name; to recreate this one, run: {}",
         suggest!("create", chain)
     )]
     Deleted {
-        /// The chain.
+        /// The chain's name.
         chain: String,
     },
-    /// A backup of the chain is being restored, or was not restored to its end.
+    /// A restore of the chain is in progress or was interrupted.
     #[error(
         "chain `{chain}` is being restored, and its data is incomplete\nhint: if the restore was interrupted, run it again with the same file: {}",
         suggest!("restore", "FILE")
     )]
     HalfRestored {
-        /// The chain.
+        /// The chain's name.
         chain: String,
     },
     /// The spec or a plugin refers to a folder that is not stored with the chain.
@@ -64,7 +64,7 @@ pub enum ChainUpdateError {
         "chain `{chain}` has no stored folder with digest {digest}\nhint: in the chain file, replace `digest` and `files` with the path of the folder"
     )]
     FolderMissing {
-        /// The chain.
+        /// The chain's name.
         chain: String,
         /// The digest of the folder.
         digest: String,
@@ -72,61 +72,61 @@ pub enum ChainUpdateError {
     /// The chain exists, and differs from the given spec.
     #[error("chain `{chain}` {how}\nhint: {hint}")]
     Exists {
-        /// The chain.
+        /// The chain's name.
         chain: String,
-        /// In which state, and what differs.
+        /// The chain's state and the differences.
         how: String,
-        /// What to do.
+        /// A suggested fix.
         hint: String,
     },
     /// An option that cannot change once the chain exists, or a value that only an existing chain may keep.
     #[error("{message}\nhint: {hint}")]
     Fixed {
-        /// What was asked.
+        /// A description of the rejected change.
         message: String,
-        /// What to do.
+        /// A suggested fix.
         hint: String,
     },
-    /// A node is given the address of another party's node.
+    /// A node has the same address as another party's node.
     #[error(
         "the address {address} of {node} is already used by {other} of another party\nhint: set `host` to an address that reaches your node"
     )]
     AddressTaken {
-        /// The node of this party.
+        /// This party's node.
         node: String,
-        /// Host and port.
+        /// The shared address, as `host:port`.
         address: String,
-        /// The other node.
+        /// The other party's node.
         other: String,
     },
     /// `spec.stopped` names a node that does not exist.
     #[error("spec.stopped: {0}")]
     Stopped(#[from] StopError),
-    /// A vault of that name belongs to somebody else.
+    /// A key Secret with the required name exists but does not belong to this chain.
     #[error(
         "key Secret `{name}` of {subject} already exists and does not belong to this chain\nhint: give the chain \
          another name, or delete the Secret if its keys are no longer needed"
     )]
     ForeignVault {
-        /// The Secret.
+        /// The name of the Secret.
         name: String,
-        /// The subject.
+        /// The subject that needs the Secret.
         subject: String,
     },
-    /// Another chain is being made at the same moment, and wants what this one wants for itself.
+    /// Another chain is being created at the same time and claims the same exclusive value.
     #[error(
         "{claim:?} is claimed by chain `{chain}` in namespace `{namespace}`, which is being created at the same \
          time\nhint: run the same command again"
     )]
     Claimed {
-        /// What both want.
+        /// The value that both chains claim.
         claim: String,
-        /// The other chain.
+        /// The other chain's name.
         chain: String,
-        /// Its home.
+        /// The other chain's primary namespace.
         namespace: String,
     },
-    /// A tool applies the chain from Git, and would put back what is changed here.
+    /// A GitOps tool applies the chain, and would revert this change.
     #[error(
         "chain `{chain}` is applied from Git, so the next sync would undo this change\nhint: update the chain's \
          directory and commit it; to stop nodes, pass a file with -f that lists them under `spec.stopped`\nhint: with your flags, and --no-secrets if you use it, \
@@ -135,15 +135,15 @@ pub enum ChainUpdateError {
         Suggestion::kubectl(["annotate", "configmap", &head_name(chain), "chain.dev/gitops-"])
     )]
     FromGit {
-        /// The chain.
+        /// The chain's name.
         chain: String,
     },
-    /// The head changed while the plan was made.
+    /// The state record changed while the plan was being computed.
     #[error(
         "chain `{chain}` is being changed by another command\nhint: run the same command again"
     )]
     HeadConflict {
-        /// The chain.
+        /// The chain's name.
         chain: String,
     },
 }

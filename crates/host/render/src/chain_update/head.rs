@@ -1,4 +1,4 @@
-//! The head of a chain that is created or changed: its subjects, and the clusters in which they run.
+//! Updates the subjects and clusters in the state record of a new or changed chain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,20 +32,21 @@ pub(super) fn new_head(resolved: &Resolved, settings: &RunSettings<'_>) -> Head 
     }
 }
 
-/// The creation time of new subjects: that of the chain itself while it is being created, so that a run which finishes an
-/// interrupted one gives the same result.
+/// Returns the creation time for new subjects. While the chain is being created, this is the chain's own creation time, so that
+/// resuming an interrupted run gives the same result.
 pub(super) fn creation_time(before: Option<&Head>, now_ms: u64) -> u64 {
     before
         .filter(|head| head.phase == Phase::Forming)
         .map_or(now_ms, |head| head.born_ms)
 }
 
-/// Records the other clusters in which subjects run, or have run: their vaults and volumes stay there.
+/// Records the additional clusters in which subjects run or have run. A retired subject's key Secrets and volumes remain in its
+/// cluster.
 pub fn record_clusters(head: &mut Head, known: &BTreeMap<String, ClusterRecord>) {
     let used: BTreeSet<&str> = head
         .subjects
         .values()
-        .map(|it| it.cluster.as_str())
+        .map(|subject| subject.cluster.as_str())
         .collect();
     for (name, record) in known
         .iter()
@@ -61,8 +62,8 @@ pub fn record_clusters(head: &mut Head, known: &BTreeMap<String, ClusterRecord>)
     }
 }
 
-/// Adds new subjects to the head, restores retired ones that are wanted again, and retires those that are not in the spec any
-/// more. The hooks about them become due; `before-add` only when the chain exists already.
+/// Adds new subjects to the state record, restores retired subjects that are back in the spec, and retires subjects that were removed
+/// from it. Marks their hooks as due. `before-add` is due only if the chain already exists.
 pub(super) fn update_subjects(
     head: &mut Head,
     subjects: &[Subject],
@@ -76,7 +77,7 @@ pub(super) fn update_subjects(
     let exists = head.revision > 0;
     for (id, record) in &mut head.subjects {
         let retired = !wanted.contains(id.as_str());
-        // A command that was killed before its revision has announced the subject, but has run no hook for it.
+        // A command that was killed before writing its revision has listed the subject, but has not run any hook for it.
         let is_only_announced =
             (record.pending || record.due.contains("before-add")) && !public.facts.contains_key(id);
         if retired && !record.retired && !is_only_announced && has("before-remove", &record.kind) {

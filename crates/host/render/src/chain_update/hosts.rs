@@ -1,6 +1,6 @@
-//! The hosts at which a change makes nodes reachable from outside: the values of `host` that the last revision does not have.
+//! Checks the external hosts that a change adds: the values of `host` that are not in the last revision.
 //!
-//! Only those are judged. A stored chain may have any, and must stay open to all commands.
+//! Only new hosts are checked, because all commands must keep working on a stored chain, whatever its hosts are.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::ChainUpdateError;
 use chain_runtime::contract::Subject;
 
-/// The hosts of `spec` that `last` does not have; in lower case, without ports.
+/// Returns the hosts that are in `spec` but not in `last`, in lowercase and without ports.
 pub(super) fn added(spec: &Value, last: Option<&Value>) -> BTreeSet<String> {
     let (mut now, mut before) = (BTreeSet::new(), BTreeSet::new());
     collect(spec, &mut now);
@@ -17,7 +17,7 @@ pub(super) fn added(spec: &Value, last: Option<&Value>) -> BTreeSet<String> {
     &now - &before
 }
 
-/// Nodes, clusters and the kinds of stacks have the key `host`. What is below `options` and `patches` means something else.
+/// Collects the `host` values of nodes, clusters and stack kinds. A `host` key under `options` or `patches` has a different meaning.
 fn collect(value: &Value, hosts: &mut BTreeSet<String>) {
     match value {
         Value::Array(list) => list.iter().for_each(|entry| collect(entry, hosts)),
@@ -42,15 +42,20 @@ fn without_port(address: &str) -> String {
     host.trim_matches(['[', ']']).to_ascii_lowercase()
 }
 
-/// Refuses a node that gets the address of another party's node by one of the `added` hosts: it leads to one of them alone.
+/// Fails if one of the `added` hosts gives a node the same address as another party's node. An address can reach only one node.
 pub(super) fn check_parties(
     subjects: &[Subject],
     added: &BTreeSet<String>,
 ) -> Result<(), ChainUpdateError> {
     let addresses = |foreign: bool| {
-        let nodes = subjects.iter().filter(move |it| it.foreign == foreign);
+        let nodes = subjects
+            .iter()
+            .filter(move |subject| subject.foreign == foreign);
         nodes.flat_map(|node| {
-            let outside = node.endpoints.iter().filter_map(|it| it.outside.as_ref());
+            let outside = node
+                .endpoints
+                .iter()
+                .filter_map(|endpoint| endpoint.outside.as_ref());
             outside.map(|address| (address.to_ascii_lowercase(), &node.name))
         })
     };

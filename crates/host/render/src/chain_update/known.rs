@@ -1,5 +1,5 @@
-//! What is read from the store before a run: the last revision, the secrets that new subjects need, and the vaults that an
-//! interrupted run left.
+//! Reads a run's inputs from the store: the last revision, the secrets that new subjects need, and any key Secrets left by an
+//! interrupted run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use chain_model::state::{
 };
 use chain_runtime::contract::Subject;
 
-/// The last revision with its public data; nothing for a chain that has none yet.
+/// Loads the last revision and its public data. Both are empty if the chain has no revision yet.
 pub(super) async fn load_last_revision<S: Store>(
     store: &S,
     head: &Head,
@@ -28,7 +28,7 @@ pub(super) async fn load_last_revision<S: Store>(
     Ok((Some(revision), public))
 }
 
-/// Objects of the last revision, and of earlier ones that may not have been pruned yet.
+/// Returns the objects of the last revision, and of earlier revisions that may not have been pruned yet.
 pub(super) async fn unpruned_objects<S: Store>(
     store: &S,
     head: &Head,
@@ -45,8 +45,8 @@ pub(super) async fn unpruned_objects<S: Store>(
     Ok(all)
 }
 
-/// The secrets of the ancestors of each subject that is new, or of which an item is renewed: the key of a certificate
-/// authority, for example, signs the certificates of its nodes. When there is no such subject, no vault is read.
+/// Reads the secrets of the ancestors of every subject that is new or has an item to renew. For example, a certificate authority's key
+/// is needed to sign the certificates of its nodes. Reads no key Secret if there is no such subject.
 pub(super) async fn ancestor_secrets<S: Store>(
     store: &S,
     head: &Head,
@@ -56,10 +56,11 @@ pub(super) async fn ancestor_secrets<S: Store>(
 ) -> Result<Secrets, ChainUpdateError> {
     let parents: BTreeMap<&str, Option<&str>> = subjects
         .iter()
-        .map(|it| (it.id.as_str(), it.parent.as_deref()))
+        .map(|subject| (subject.id.as_str(), subject.parent.as_deref()))
         .collect();
     let mut wanted = BTreeSet::new();
-    let concerned = |(id, it): &(&String, &SubjectRecord)| it.pending || renew.contains_key(*id);
+    let concerned =
+        |(id, record): &(&String, &SubjectRecord)| record.pending || renew.contains_key(*id);
     for (id, _) in head.subjects.iter().filter(concerned) {
         if renew.contains_key(id) {
             wanted.insert(id.as_str());
@@ -83,7 +84,7 @@ pub(super) async fn ancestor_secrets<S: Store>(
     Ok(secrets)
 }
 
-/// The vaults that an interrupted run wrote for subjects that the head lists as `pending`.
+/// Finds the key Secrets that an interrupted run wrote for the subjects that are marked as `pending`.
 pub(super) async fn find_vaults<S: Store>(
     store: &S,
     resolved: &Resolved,
@@ -95,7 +96,7 @@ pub(super) async fn find_vaults<S: Store>(
     };
     let pending = before.subjects.iter().filter(|(_, record)| record.pending);
     let work = pending.map(|(id, record)| async move {
-        // Where the whole record was lost there may be later ones, with items that were renewed.
+        // If the whole state record was lost, there may be later versions with renewed items.
         let mut found = Vec::new();
         loop {
             let version = u32::try_from(record.vaults.len() + found.len())

@@ -22,9 +22,11 @@ pub(super) async fn run_with_secrets<S: Store>(
     mut secrets: Secrets,
     run: impl Fn(&Known) -> Result<Outcome, PipelineError>,
 ) -> Result<Outcome, ChainUpdateError> {
-    let third_party = resolved.all().filter(|it| !it.plugin.is_built_in());
+    let third_party = resolved
+        .all()
+        .filter(|service| !service.plugin.is_built_in());
     let mut unloaded: BTreeSet<(String, String)> = third_party
-        .map(|it| (it.role.clone(), it.instance.clone()))
+        .map(|service| (service.role.clone(), service.instance.clone()))
         .collect();
     loop {
         known.secrets = Some(Arc::new(secrets.clone()));
@@ -53,7 +55,7 @@ pub(super) async fn run_with_secrets<S: Store>(
             let listed = record
                 .vaults
                 .iter()
-                .filter(|it| !record.retired && names.contains(&it.name));
+                .filter(|vault| !record.retired && names.contains(&vault.name));
             reads.extend(listed.map(|listed| store.read_vault(record.location(), id, listed)));
         }
         let vaults: Vec<_> = stream::iter(reads).buffered(MAX_CONCURRENT).collect().await;

@@ -1,6 +1,7 @@
 //! Chooses the pods whose init container checks a shared PVC before its first write.
 //!
-//! The check changes the pod. So a node gets it only when the node is new, or moves to such a PVC, and keeps it from then on.
+//! Adding the check changes the pod, so a node gets the check only when the node is new or moves to such a PVC. The node then keeps the
+//! check.
 
 use chain_model::state::{Head, Revision};
 

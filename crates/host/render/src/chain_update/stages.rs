@@ -36,7 +36,7 @@ use crate::{addons, cluster_addresses, release_images, stopped};
 /// Warnings, each with the name of its plugin.
 type Notes = Vec<(String, Diagnostic)>;
 
-/// What all stages read.
+/// The inputs that all stages share.
 pub(super) struct Run<'a, S> {
     pub store: &'a S,
     pub settings: &'a RunSettings<'a>,
@@ -51,7 +51,7 @@ pub(super) struct Run<'a, S> {
 /// The subjects after the change, and which of them run.
 pub(super) struct Members {
     subjects: Vec<Subject>,
-    /// The IDs of the subjects before the change, including those of other parties.
+    /// The IDs of all subjects before the change, including other parties' subjects.
     known_ids: BTreeSet<String>,
     pub stopped: BTreeSet<String>,
     pub phase: Phase,

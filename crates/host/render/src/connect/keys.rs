@@ -61,7 +61,7 @@ pub(super) struct LoadedKeys {
 }
 
 impl LoadedKeys {
-    /// Loads the secrets that the hook missed and may read. Returns false if there are none.
+    /// Loads the missing secrets that the hook requested and may read. Returns false if there was nothing to load.
     pub async fn load_missed<S: Store>(
         &mut self,
         source: &KeySource<'_, S>,
@@ -83,8 +83,9 @@ impl LoadedKeys {
                 });
             }
             let mut subjects = scope.topology.subjects.iter();
-            let node = subjects.find(|it| it.id == address.subject && it.workload.is_some());
-            let node = node.filter(|it| chain_runtime::addon::addon_of(it).is_none());
+            let node = subjects
+                .find(|subject| subject.id == address.subject && subject.workload.is_some());
+            let node = node.filter(|subject| chain_runtime::addon::addon_of(subject).is_none());
             if let Some(node) = node.filter(|_| arguments.user.is_none()) {
                 return Err(ConnectError::NodeKey {
                     plugin: plugin(),

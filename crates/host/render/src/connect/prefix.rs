@@ -11,9 +11,9 @@ impl<'a> Prefix<'a> {
     pub fn of(service: &'a ResolvedService, all: &[ResolvedService]) -> Self {
         let first = all
             .iter()
-            .find(|it| it.plugin.name() == service.plugin.name());
+            .find(|other| other.plugin.name() == service.plugin.name());
         let is_later =
-            service.is_addon() && first.is_some_and(|it| it.instance != service.instance);
+            service.is_addon() && first.is_some_and(|first| first.instance != service.instance);
         Self(is_later.then_some(service.instance.as_str()))
     }
 

@@ -46,7 +46,7 @@ pub fn arguments(chain: &str, name: &str, entry: &ConnectSecret) -> Arguments {
 
 /// A Secret could not be rendered.
 #[derive(Debug, thiserror::Error)]
-#[error("spec.connectSecrets.{name}: {reason}{}", remove.as_ref().map(|it| format!("\nhint: to remove the Secret, run: {it}")).unwrap_or_default())]
+#[error("spec.connectSecrets.{name}: {reason}{}", remove.as_ref().map(|command| format!("\nhint: to remove the Secret, run: {command}")).unwrap_or_default())]
 pub struct SecretError {
     name: String,
     reason: Box<ConnectError>,
@@ -165,7 +165,8 @@ fn object(resolved: &Resolved, name: &str, answer: &Answer) -> Object {
     let files = answer.files.iter();
     let files = files.map(|file| (file_key(&file.path), &file.text));
     let data = variables.chain(files);
-    let data: BTreeMap<String, String> = data.map(|(key, it)| (key, BASE64.encode(it))).collect();
+    let data: BTreeMap<String, String> =
+        data.map(|(key, text)| (key, BASE64.encode(text))).collect();
     Object {
         cluster: String::new(),
         value: json!({

@@ -78,7 +78,11 @@ pub(super) fn protect<'a>(
         for file in &mut answer.files {
             file.private |= file.text.contains(secret);
         }
-        if let Some(snippet) = answer.snippets.iter().find(|it| it.text.contains(secret)) {
+        if let Some(snippet) = answer
+            .snippets
+            .iter()
+            .find(|snippet| snippet.text.contains(secret))
+        {
             return Err(InvalidAnswer::SecretInSnippet(snippet.title.clone()));
         }
     }
@@ -171,7 +175,9 @@ fn is_variable_name(name: &str) -> bool {
 fn is_reserved(name: &str) -> bool {
     name.ends_with("_PROXY")
         || RESERVED_NAMES.split(' ').any(|reserved| name == reserved)
-        || RESERVED_PREFIXES.split(' ').any(|it| name.starts_with(it))
+        || RESERVED_PREFIXES
+            .split(' ')
+            .any(|prefix| name.starts_with(prefix))
 }
 
 fn is_safe_path(path: &str) -> bool {

@@ -12,7 +12,7 @@ use crate::resolve::ResolvedService;
 /// The keyword at the top level of `options` that maps the name of a variable to its rule.
 const KEYWORD: &str = "x-chain-variables";
 
-/// The key in a role's `resources` that lists the variables which replace those of the plugin.
+/// The key in a role's `resources` that lists the variables that override the plugin's variables.
 const REPLACING: &str = "\0replacing";
 
 /// How the user may set a variable.
@@ -76,7 +76,7 @@ pub(crate) fn mark_presets(service: &ResolvedService) -> Value {
     resources
 }
 
-/// Removes the mark of [`mark_presets`], and returns the variables that replace those of the plugin.
+/// Removes the mark of [`mark_presets`], and returns the variables that override the plugin's variables.
 pub(crate) fn take_presets(resources: &mut Value) -> Value {
     let fields = resources.as_object_mut();
     let presets = fields.and_then(|fields| fields.remove(REPLACING));

@@ -1,5 +1,5 @@
-//! Lists the files beside the one that is converted, by name and size, in the folders that the plugin's descriptor names. Their
-//! content is only read where an option names such a file, never by `convert`.
+//! Lists the names and sizes of the files next to a converted file, in the folders that the plugin's descriptor names. `convert` never
+//! reads their contents. A file is read only if an option refers to it.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -14,18 +14,15 @@ use plugin_yaml::Node;
 use super::{RawFile, Reader, SpecError};
 use chain_runtime::contract::Blob;
 
-/// Most files that are listed for one folder.
+/// The maximum number of files to list for one folder.
 const MOST: usize = 50_000;
-/// How many levels of folders are searched.
+/// The maximum folder depth to search.
 const DEEPEST: usize = 5;
 /// The prefix of a location `**/PARENT/NAME`, which is searched for if no other location has files.
 const SEARCH: &str = "**/";
 
-/// The listing, as a file for the plugin; none for a format without such folders. The first of `files` is the one that is
-/// converted. Locations are relative to the folder of `path`.
-///
-/// # Errors
-/// A folder exists but cannot be read.
+/// Returns the listing as a file for the plugin, or `None` if the format declares no such folders. The first of `files` is the file
+/// being converted. Locations are relative to the folder of `path`. Fails if a folder exists but cannot be read.
 pub fn listing(
     (plugin, format): Reader<'_>,
     path: &Path,
@@ -49,7 +46,10 @@ fn of(
     sources: &[(&Path, &str)],
 ) -> Result<Option<Blob>> {
     let text = sources.first().map_or("", |source| source.1);
-    let places = descriptor.beside.iter().filter(|it| it.format == format);
+    let places = descriptor
+        .beside
+        .iter()
+        .filter(|place| place.format == format);
     let places: Vec<_> = places.collect();
     if places.is_empty() {
         return Ok(None);
@@ -67,7 +67,7 @@ fn of(
             .iter()
             .find_map(|pointer| at(tree.as_ref()?, pointer));
         let path = said.unwrap_or(&place.usual);
-        // A path in the user's file may lead anywhere; the default of a plugin only below the folder of the file.
+        // A path in the user's file may point anywhere, but a plugin's default path must stay inside the file's folder.
         let files = match path.strip_suffix('*') {
             Some(prefix) if said.is_none() => list_folders(folder, prefix)?,
             _ if said.is_some() || below(Path::new(path)) => list_files(&folder.join(path))?,
@@ -134,7 +134,7 @@ fn search(location: &str, sources: &[(&Path, &str)]) -> Option<String> {
     Some(path.to_str()?.replace(std::path::MAIN_SEPARATOR, "/"))
 }
 
-/// The text under a pointer, when there is one.
+/// Returns the string at `pointer`, unless it is missing or blank.
 fn at<'a>(tree: &'a Node, pointer: &str) -> Option<&'a str> {
     let mut parts = pointer.split('/').skip(1);
     let text = parts.try_fold(tree, |node, part| node.get(part))?.text()?;
@@ -182,7 +182,7 @@ pub fn below(path: &Path) -> bool {
         .all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
-/// The files of a folder with their sizes, by their paths below it; none if it does not exist.
+/// Returns the size of each file in a folder, by relative path. Returns `None` if the folder does not exist.
 fn list_files(place: &Path) -> Result<Option<BTreeMap<String, u64>>> {
     let named = |fault: Error| Error::new(fault.kind(), format!("{}: {fault}", place.display()));
     let about = match fs::metadata(place) {
@@ -212,7 +212,7 @@ fn walk(
         let Ok(name) = entry.file_name().into_string() else {
             continue;
         };
-        // A link that leads nowhere is no file.
+        // Skip broken symbolic links.
         let Ok(about) = fs::metadata(entry.path()) else {
             continue;
         };

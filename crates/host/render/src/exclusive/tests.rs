@@ -5,7 +5,7 @@ use crate::{Inputs, resolve};
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_runtime::{Catalog, Plugin, builtin::Code};
 
-/// A stack whose chains have a first node port, and a role whose plugin has a number.
+/// Returns a catalog in which the stack claims a node port and a role's plugin claims a number.
 fn catalog() -> Catalog {
     let stack = json!({
         "name": "brook", "stack": "brook", "defaultRelease": "v1",
@@ -72,7 +72,7 @@ fn what_the_user_gives_is_told_from_what_is_open() {
         source(&option, "nodeport//30004", false),
         flag("--door", true)
     );
-    // The spec of a chain that lives has its defaults written out.
+    // The spec of an existing chain includes its defaults.
     assert_eq!(
         source(&option, "nodeport//30004", true),
         flag("--expose-port", false)
@@ -95,19 +95,19 @@ fn what_is_chosen_stands_where_the_user_would_have_put_it_and_stays() {
     let talker = first
         .services
         .iter()
-        .find(|it| it.role == "talker")
+        .find(|service| service.role == "talker")
         .unwrap();
     assert_eq!(talker.options.public["number"], 1234);
     let spec = serde_json::to_value(&first.spec).unwrap();
     assert_eq!(spec["services"]["talker"]["options"]["number"], 1234);
     assert!(!source(&first, "brook-number/1234", false).1);
 
-    // A later file that says nothing means the same chain.
+    // A later file that omits the values resolves to the same chain.
     let mut later = resolved(json!({}));
     later.restore_chosen(&first.chosen);
     assert_eq!(serde_json::to_value(&later.spec).unwrap(), spec);
     assert_eq!(later.chosen, first.chosen);
-    // So does the spec as it was stored.
+    // The stored spec also resolves to the same chain.
     let mut stored = resolved(spec);
     stored.restore_chosen(&first.chosen);
     assert_eq!(stored.chosen, first.chosen);
@@ -119,7 +119,7 @@ fn the_users_word_goes_before_what_was_chosen() {
     let mut said = resolved(json!({"expose": {"port": 31000}}));
     said.restore_chosen(&chosen);
     assert_eq!((said.spec.expose.port, said.chosen.len()), (Some(31000), 0));
-    // By the stack's option, laid over the spec as it was stored.
+    // The stack's option overrides the port in the stored spec.
     let mut said = resolved(json!({"expose": {"port": 30104}, "options": {"door": 31000}}));
     said.restore_chosen(&chosen);
     assert_eq!((said.spec.expose.port, said.chosen.len()), (None, 0));
@@ -151,12 +151,12 @@ fn a_chain_keeps_what_it_had_once_it_was_made() {
     let claims = ["nodeport//30004", "brook-number/7"];
     let settled = |claim: &str, head: &Head| is_settled(claim, Some(head));
     assert!(!is_settled("nodeport//30004", None));
-    // Its Services may have been refused, but its number is part of what was made.
+    // The cluster may have rejected the Services, but the number is already part of the stored revision.
     let begun = head(1, 0, &claims);
     assert!(!settled("nodeport//30004", &begun) && settled("brook-number/7", &begun));
     let made = head(1, 1, &claims);
     assert!(settled("nodeport//30009", &made));
-    // Until now it was reached inside alone.
+    // Until now, the chain had no external access.
     assert!(!settled(
         "nodeport//30004",
         &head(1, 1, &["brook-number/7"])

@@ -1,6 +1,6 @@
-//! An `ExternalSecret` for each Secret of a chain: the External Secrets Operator makes the Secret from a store.
+//! Generates an `ExternalSecret` for each Secret of a chain, so that the External Secrets Operator can create it from a secret store.
 //!
-//! A store has one entry for each Secret, under its name: the map `data` of the Secret, with its values in base64.
+//! The store must have one entry per Secret, with the same name. The entry holds the Secret's `data` map, with Base64 values.
 
 use serde_json::{Value, json};
 
@@ -8,8 +8,8 @@ use crate::connect::secret::LABEL;
 use crate::manifest::Object;
 use chain_model::object::{get, text};
 
-/// The `ExternalSecret` that makes `secret`, from the `SecretStore` that has the chain's name. It holds no byte of the
-/// Secret, only what is written on it.
+/// Returns an `ExternalSecret` that recreates `secret` from the `SecretStore` named after the chain. The result contains only the
+/// Secret's metadata, never its data.
 pub(super) fn external_secret(chain: &str, secret: &Object) -> Value {
     let metadata = |field: &str| {
         let found = get(&secret.value, &["metadata", field]);
@@ -28,7 +28,7 @@ pub(super) fn external_secret(chain: &str, secret: &Object) -> Value {
             "target": {
                 "name": secret.name(),
                 "immutable": is_immutable.unwrap_or(false),
-                // They are there for the pods that run, whatever becomes of this object.
+                // Running pods need the Secret, even if this `ExternalSecret` is deleted.
                 "creationPolicy": "Orphan",
                 "deletionPolicy": "Retain",
                 "template": {

@@ -1,6 +1,6 @@
-//! Kustomizations of Flux, one for each step, which wait for each other.
+//! Generates one Flux Kustomization per step, each depending on the previous step.
 //!
-//! Where the folder lies in the repository is for the user to say: the Kustomization that applies these replaces `${folder}`.
+//! The user decides where the folder is in the repository. The user's parent Kustomization substitutes that path for `${folder}`.
 //!
 //! The steps of a new chain do not wait for each other. On the next commit, Flux may reconcile them before it updates their
 //! `dependsOn`, and all nodes would restart together. So these steps read [`FIRST_START`], which the first change deletes. An
@@ -16,7 +16,7 @@ impl GitOpsSource<'_> {
         let dash = if cluster.is_empty() { "" } else { "-" };
         let common = format!("chain-{}{dash}{cluster}", self.chain);
         let common = step_name(self.namespace, &common);
-        // What is outside of groups may need others to become healthy, so nobody waits for that.
+        // Objects outside the groups may need other nodes to become healthy, so no step waits for their health.
         let first = kustomization(&common, &format!("{folder}/chain"), false, &[]);
         let mut all = vec![plain(first)];
         let workloads = if self.is_running {

@@ -37,16 +37,15 @@ pub struct PreviousFolder {
 }
 
 impl PreviousFolder {
-    /// Reads the folders of `clusters` below `root`. A missing file has no objects.
-    ///
-    /// # Errors
-    /// A file cannot be read or is not valid YAML.
+    /// Reads the folders of `clusters` below `root`. A missing file counts as empty. Fails if a file is unreadable or invalid YAML.
     pub fn read(root: &Path, clusters: &BTreeSet<&str>) -> Result<Self, PreviousFolderError> {
         let mut objects = Vec::new();
         for cluster in clusters {
             let folder = root.join(super::folder_of(cluster));
             let kustomization = documents(&folder.join("kustomization.yaml"))?;
-            let resources = kustomization.iter().flat_map(|it| list(it, &["resources"]));
+            let resources = kustomization
+                .iter()
+                .flat_map(|document| list(document, &["resources"]));
             // Users may add other resources.
             let generated = resources.filter_map(Value::as_str).filter(|path| {
                 path.ends_with("/objects.yaml")
@@ -99,7 +98,8 @@ impl PreviousFolder {
         }
         let wanted: BTreeSet<_> = current.iter().map(|object| object.id()).collect();
         let dropped = self.objects.iter();
-        let dropped = dropped.filter(|it| it.kind() == "ConfigMap" && !wanted.contains(&it.id()));
+        let dropped =
+            dropped.filter(|object| object.kind() == "ConfigMap" && !wanted.contains(&object.id()));
         let retain = |object: &Object| {
             let since = if mounted.contains(&(object.cluster.as_str(), place(object))) {
                 revision

@@ -32,7 +32,7 @@ fn object(api: &str, kind: &str, name: &str, more: Value) -> Object {
     plain(value)
 }
 
-/// A chain of two nodes, each with a claim, and something beside them.
+/// Returns the objects of a two-node chain: a workload and a PVC per node, and some shared objects.
 fn objects() -> Vec<Object> {
     let workload = |name: &str| {
         let volumes = json!([{"name": "data", "persistentVolumeClaim": {"claimName": name}}]);
@@ -82,7 +82,7 @@ fn written(is_running: bool) -> BTreeMap<String, String> {
     };
     let files = source.files().unwrap().into_iter();
     files
-        .map(|it| (it.path, String::from_utf8(it.bytes.unwrap()).unwrap()))
+        .map(|file| (file.path, String::from_utf8(file.bytes.unwrap()).unwrap()))
         .collect()
 }
 
@@ -157,5 +157,5 @@ fn long_names_stay_labels_and_differ() {
         step_name("one-namespace", &workload),
         step_name("two-namespace", &workload),
     ];
-    assert!(names.iter().all(|it| it.len() <= MAX_NAME) && names[0] != names[1]);
+    assert!(names.iter().all(|name| name.len() <= MAX_NAME) && names[0] != names[1]);
 }

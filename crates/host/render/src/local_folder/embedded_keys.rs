@@ -20,10 +20,8 @@ const MAX_NAMED: usize = 10;
 /// The number of bytes after a PEM header in which the key must start.
 const WINDOW: usize = 256;
 
-/// Checks the folders that this command read. Returns warnings for the keys that the chain already stores or the user allows.
-///
-/// # Errors
-/// A folder has any other key.
+/// Checks the folders that this command read for keys. Returns warnings for the keys that the chain already stores or the user allows.
+/// Fails if a folder contains any other key.
 pub(crate) fn check(
     resolved: &Resolved,
     public: &PublicData,

@@ -210,7 +210,12 @@ fn services(
         let entries: Vec<Value> = ports.iter().map(entry).collect();
         all.push(service(name, "ClusterIP", &entries));
     }
-    let Some(kind) = addon.expose.kind.as_deref().filter(|it| *it != "ClusterIP") else {
+    let Some(kind) = addon
+        .expose
+        .kind
+        .as_deref()
+        .filter(|kind| *kind != "ClusterIP")
+    else {
         return all;
     };
     // NodePorts are numbered across all pods of the add-on.

@@ -44,9 +44,9 @@ pub enum ArchiveKind {
 pub struct Archive<'a> {
     /// A short hash of the kind and the content.
     pub id: String,
-    /// What it contains.
+    /// The kind of content in the archive.
     pub kind: ArchiveKind,
-    /// The names of the objects that hold its parts.
+    /// The names of the objects that hold the archive's parts.
     pub objects: Vec<String>,
     digest: String,
     compressed: Cow<'a, [u8]>,
@@ -73,7 +73,7 @@ impl<'a> Archive<'a> {
         }
     }
 
-    /// Whether its parts are Secrets.
+    /// Returns whether the archive's parts are Secrets.
     pub fn is_secret(&self) -> bool {
         self.kind == ArchiveKind::SecretFile
     }
@@ -110,7 +110,7 @@ impl<'a> Archive<'a> {
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-    // Writing into memory does not fail.
+    // Writing to a `Vec` cannot fail.
     let _ = encoder.write_all(bytes);
     encoder.finish().unwrap_or_default()
 }

@@ -1,7 +1,8 @@
-//! Turns the parts that plugins rendered into final objects: parses them, plans each pod, makes the `ConfigMaps`,
-//! Secrets, claims and workloads, merges all other objects, and then finishes one object after the other.
+//! Assembles the parts that plugins rendered into final objects. It parses the parts, plans each pod, builds the `ConfigMaps`, Secrets,
+//! PVCs and workloads, merges all other objects, and then finishes each object.
 //!
-//! Pod templates are most of a large chain. Each is made only when its workload is finished, so that few are trees at a time.
+//! Pod templates take most of the memory in a large chain. Each template is built only when its workload is finished, so that few exist
+//! as JSON trees at once.
 
 mod pods;
 
@@ -30,25 +31,25 @@ use chain_model::object::{Object, apply_order, set};
 use chain_model::state::ObjectId;
 use chain_runtime::contract::Diagnostic;
 
-/// For fewer pods another thread costs more than it saves.
+/// The minimum number of pods per thread. For fewer pods, a thread costs more than it saves.
 const PODS_PER_THREAD: usize = 2;
 
-/// The same in objects, of which a pod has five or more.
+/// The minimum number of objects per thread. A pod has at least five objects.
 const OBJECTS_PER_THREAD: usize = PODS_PER_THREAD * 5;
 
-/// The objects of a chain, and what plugins said beside them.
+/// The objects of a chain, with the plugins' notes and claims.
 #[derive(Debug)]
 pub struct Assembled {
-    /// All objects of all clusters, in the order of apply (see [`apply_order`]).
+    /// The objects of all clusters, sorted by [`apply_order`].
     pub objects: Vec<Finished>,
-    /// Diagnostics of plugins, with their owner and subject.
+    /// The plugins' diagnostics, each with its owner and subject.
     pub notes: Vec<(Owner, String, Diagnostic)>,
-    /// Names that this chain claims for itself alone; no other chain may claim the same.
+    /// The names that this chain claims exclusively. No other chain may claim them.
     pub claims: BTreeSet<String>,
 }
 
-/// Makes the final objects of a chain. The order of `parts` does not matter; [`ChainLayout::services`] gives that of
-/// containers. `secrets` must not stand in any object but a Secret. All problems are found, in a fixed order, or none.
+/// Builds the final objects of a chain, or returns all problems in a deterministic order. The order of `parts` does not matter, because
+/// [`ChainLayout::services`] sets the container order. Only a Secret may contain any of the `secrets`.
 pub fn assemble(
     layout: &ChainLayout,
     mut parts: Vec<Part>,
@@ -150,21 +151,21 @@ pub fn assemble(
     })
 }
 
-/// What [`assemble()`] looks up and collects on its way.
+/// The lookup tables and intermediate results of [`assemble()`].
 struct Assembler<'a> {
     layout: &'a ChainLayout,
     services: HashMap<&'a Owner, &'a Service>,
-    /// Disruption group by subject.
+    /// The disruption group of each subject.
     groups: HashMap<&'a str, &'a str>,
     settings: HashMap<&'a str, &'a SubjectSettings>,
-    /// The settings of all other subjects.
+    /// The default settings, for subjects that are not in `settings`.
     usual: &'a SubjectSettings,
     /// Declared volumes by name.
     volumes: BTreeMap<&'a str, &'a VolumeDecl>,
-    /// The one that lies at the root of a shared claim.
+    /// The volume that is stored at the root of a subject's folder on a shared PVC.
     first_disk: Option<&'a str>,
     store: FileObjects<'a>,
-    /// The pods, by their workloads.
+    /// The planned pods, by workload.
     pods: HashMap<ObjectId, PlannedPod<'a>>,
     /// The files that plugins mount into their own objects, such as Jobs, by plugin, cluster, namespace and name.
     object_mounts: HashMap<[&'a str; 4], PodPlan<'a>>,
@@ -172,23 +173,23 @@ struct Assembler<'a> {
     problems: Vec<Problem>,
 }
 
-/// The pod of one subject after the first pass: its files have no object names yet.
+/// A subject's pod after the first pass. The objects that hold its files are not named yet.
 struct PlannedPod<'a> {
     name: &'a str,
     plan: PodPlan<'a>,
     parts: Vec<ParsedPart<'a>>,
 }
 
-/// What the first pass makes of one subject.
+/// The result of the first pass for one subject.
 struct PlannedWorkload<'a> {
     id: ObjectId,
     name: &'a str,
     plan: PodPlan<'a>,
-    /// Its claims, its account, and itself without the pod template.
+    /// The PVCs, the service account, and the workload without its pod template.
     objects: Vec<Object>,
 }
 
-/// Parses the parts of one subject; none if it is not one of this party's.
+/// Parses the parts of one subject. Returns `None` if the subject does not belong to this party.
 fn parse_subject<'a>(
     layout: &'a ChainLayout,
     parts: &'a [Part],
@@ -196,7 +197,7 @@ fn parse_subject<'a>(
     problems: &mut Vec<Problem>,
 ) -> Option<(&'a Subject, Vec<ParsedPart<'a>>)> {
     let id = &parts.first()?.subject;
-    let Some(subject) = subjects.get(id.as_str()).filter(|it| !it.foreign) else {
+    let Some(subject) = subjects.get(id.as_str()).filter(|subject| !subject.foreign) else {
         problems.push(Problem::Layout {
             subject: id.clone(),
             why: "a plugin rendered output for this subject, but the subject does not belong to this party"
@@ -211,7 +212,7 @@ fn parse_subject<'a>(
 }
 
 impl<'a> Assembler<'a> {
-    /// Indexes the disruption groups by subject, and checks them and the name of the chain.
+    /// Indexes the disruption groups by subject, and validates the groups and the chain's name.
     fn check_layout(&mut self) {
         for group in &self.layout.groups {
             for subject in &group.subjects {
@@ -228,7 +229,7 @@ impl<'a> Assembler<'a> {
         }
         let chain = &self.layout.chain;
         let named = names::check_label(chain, names::WORKLOAD_MAX).and_then(|()| {
-            // Head, vaults and revisions of chain NAME are called chain-NAME: another chain's objects must not be.
+            // The records of chain NAME are named chain-NAME, so another chain's objects must not use that prefix.
             if chain.starts_with("chain-") {
                 return Err(format!(
                     "name {chain} starts with chain-, which is reserved for chain state objects"
@@ -251,7 +252,7 @@ impl<'a> Assembler<'a> {
             .unwrap_or(self.usual)
     }
 
-    /// All objects; the workloads of subjects without their pod templates.
+    /// Builds all objects. The workloads of subjects do not have their pod templates yet.
     fn objects(
         &mut self,
         parts: &'a [Part],
@@ -445,20 +446,24 @@ impl<'a> Assembler<'a> {
         })
     }
 
-    /// Keeps the pod of a workload, and notes from which plugins the workload and its containers come.
+    /// Stores a workload's pod, and records which plugins produced the workload and its containers.
     fn record(&mut self, workload: ObjectId, pod: PlannedPod<'a>) {
         let origin = &mut self.origin;
         let containers = origin.containers.entry(workload.clone()).or_default();
         let plugins = origin.plugins.entry(workload.clone()).or_default();
         for part in &pod.parts {
-            containers.extend(part.containers.iter().map(|it| (it.clone(), part.plugin())));
+            containers.extend(
+                part.containers
+                    .iter()
+                    .map(|name| (name.clone(), part.plugin())),
+            );
             plugins.insert(part.plugin());
         }
         origin.from_bindings.insert(workload.clone());
         self.pods.insert(workload, pod);
     }
 
-    /// Sorts the objects, gives workloads their pods, and finishes each.
+    /// Sorts the objects, adds the pod templates to the workloads, and finishes each object.
     fn finish(&mut self, mut objects: Vec<Object>, secrets: &Scanner<'_>) -> Vec<Finished> {
         objects.sort_by_cached_key(apply_order);
         let ids: Vec<ObjectId> = objects.iter().map(Object::id).collect();

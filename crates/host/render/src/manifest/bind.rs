@@ -1,7 +1,7 @@
-//! From bindings to a plan of one pod: which volume, file and variable goes where, and what is copied at start.
+//! Turns bindings into a plan for one pod: where each volume, file and variable goes, and which files are copied at startup.
 //!
-//! This is the first of two passes. It puts the content of every bound file into [`SharedFiles`] and notes where it is
-//! mounted. Once that is done for all subjects, the objects have names, and [`super::mounts`] writes the pods.
+//! This is the first of two passes. It adds the content of every bound file to [`SharedFiles`] and records where the file is mounted.
+//! After all subjects are planned, the objects get their names, and [`super::mounts`] writes the pods.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,111 +23,111 @@ use chain_runtime::contract::{Binding, Change, Delivery, Ref, Source, Target};
 /// Where the content of a file is stored.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ContentLocation<'a> {
-    /// In a `ConfigMap` or Secret that [`super::file_objects`] makes.
+    /// In a `ConfigMap` or Secret that [`super::file_objects`] builds.
     Slot(Slot),
-    /// In a vault: Secret and key.
+    /// In a key Secret, given by Secret name and data key.
     Vault(&'a str, &'a str),
     /// In the volume that [`super::unpack`] fills.
     Unpacked {
         /// The ID of the archive.
         id: String,
-        /// Whether it is secret.
+        /// Whether the archive is secret.
         secret: bool,
     },
 }
 
-/// A volume in a container.
+/// A volume mount in a container.
 #[derive(Debug)]
 pub struct VolumeUse<'a> {
-    /// The container.
+    /// The container's name.
     pub container: &'a str,
-    /// Mount path.
+    /// The mount path.
     pub path: &'a str,
-    /// Name of the declared volume.
+    /// The name of the declared volume.
     pub volume: &'a str,
-    /// Folder within it as the subject sees it, "" for its root.
+    /// The folder within the subject's part of the volume, or "" for the root.
     pub folder: &'a str,
 }
 
-/// A file in a container.
+/// A file to mount in a container.
 #[derive(Debug)]
 pub struct FileMount<'a> {
-    /// The plugin, for messages.
+    /// The plugin that bound the file, for error messages.
     pub plugin: &'a str,
-    /// The container.
+    /// The container's name.
     pub container: &'a str,
-    /// Where it appears.
+    /// The file's path in the container.
     pub path: String,
-    /// The folder that should be mounted whole: of a tree, or of a live file.
+    /// The folder to mount as a whole, if the file is part of a tree or is live.
     pub folder: Option<String>,
-    /// Its service rereads it, so it must not be mounted by subPath.
+    /// Whether the service rereads the file. A live file must not be mounted with `subPath`.
     pub live: bool,
-    /// What it holds.
+    /// The location of the file's content.
     pub content: ContentLocation<'a>,
-    /// Permission bits.
+    /// The permission bits.
     pub mode: u32,
 }
 
-/// An environment variable.
+/// An environment variable to set in a container.
 #[derive(Debug)]
 pub struct Variable<'a> {
-    /// The plugin, for messages.
+    /// The plugin that bound the variable, for error messages.
     pub plugin: &'a str,
-    /// The container.
+    /// The container's name.
     pub container: &'a str,
-    /// Its name.
+    /// The variable's name.
     pub name: &'a str,
-    /// What it holds.
+    /// The location of the variable's value.
     pub content: ContentLocation<'a>,
 }
 
-/// What the init container does on a volume.
+/// A folder that the init container creates on a volume, or a file that it copies there.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InitStep<'a> {
-    /// Name of the declared volume.
+    /// The name of the declared volume.
     pub volume: &'a str,
-    /// 0 for folders, which come first.
+    /// The sort rank. Folders have rank 0, so that they are created first.
     rank: u8,
-    /// Path within the subject's part of the volume.
+    /// The path within the subject's part of the volume.
     pub path: String,
-    /// Permission bits.
+    /// The permission bits.
     pub mode: u32,
-    /// None for a folder; else whether it is copied once only, and from what.
+    /// For a file, whether it is copied only once, and its source. `None` for a folder.
     pub copy: Option<(bool, ContentLocation<'a>)>,
 }
 
-/// The plan of one pod.
+/// The planned volumes, files and variables of one pod.
 #[derive(Debug)]
 pub struct PodPlan<'a> {
-    /// The subject whose pod it is.
+    /// The subject that owns the pod.
     pub subject: &'a Subject,
-    /// Volumes, by container and path.
+    /// The volume mounts, by container and path.
     pub volume_uses: BTreeMap<(&'a str, &'a str), VolumeUse<'a>>,
-    /// Files.
+    /// The files to mount.
     pub mounts: Vec<FileMount<'a>>,
-    /// Variables.
+    /// The environment variables to set.
     pub variables: Vec<Variable<'a>>,
-    /// Empty folders that lie on no volume: container and path.
+    /// The container and path of each empty folder that is not on a volume.
     pub folders: BTreeSet<(&'a str, &'a str)>,
-    /// Copies and folders that the init container makes, in the order of its manifest.
+    /// The steps of the init container, in the order of its manifest.
     pub init_steps: Vec<InitStep<'a>>,
     /// The archives to unpack, by ID, each with its permission bits.
     pub archives: BTreeMap<String, (Arc<Archive<'a>>, u32)>,
-    /// The script and its manifest.
+    /// The locations of the init container's script and manifest.
     pub script: Option<(ContentLocation<'a>, ContentLocation<'a>)>,
     /// The volumes that a backup can copy while the node runs.
     pub checkpoints: Vec<super::checkpoint::Checkpoint<'a>>,
 }
 
-/// What planning the bindings of one subject reads and fills.
+/// The shared inputs and outputs for planning a subject's bindings.
 pub struct BindContext<'s, 'a> {
-    /// Files and items that can be bound.
+    /// The files and items that can be bound.
     pub sources: &'a Sources<'a>,
     /// Collects the content of bound files, for all subjects.
     pub store: &'s SharedFiles<'a>,
-    /// Declared volumes by name.
+    /// The declared volumes by name.
     pub volumes: &'s BTreeMap<&'a str, &'a VolumeDecl>,
-    /// Problems that were found.
+    /// Collects the problems that are found.
     pub problems: &'s mut Vec<Problem>,
 }
 
@@ -159,7 +159,7 @@ pub fn plan_bindings<'a>(
         let all = part.part.rendered.bindings.iter();
         all.filter(|binding| object_of(binding) == object)
     };
-    // Volumes first: whether a file can be seeded depends on them.
+    // Plan the volumes first, because a file can be seeded only onto a volume.
     for part in parts {
         for binding in bindings_of(part) {
             let result = check_binding(part, binding).and_then(|()| match &binding.source {
@@ -298,7 +298,7 @@ impl<'a> PodPlan<'a> {
         }
     }
 
-    /// The volume on which a path of a container lies, and the path on it.
+    /// Returns the volume that contains a container path, and the path within that volume.
     fn on_volume(&self, container: &str, path: &str) -> Option<(&'a str, String)> {
         let volume_use = self
             .volume_uses
@@ -458,7 +458,7 @@ impl<'a> PodPlan<'a> {
 }
 
 impl<'a> PodPlan<'a> {
-    /// Names of the declared volumes that this pod uses.
+    /// Returns the names of the declared volumes that this pod uses.
     pub fn volumes(&self) -> BTreeSet<&'a str> {
         let used = self.volume_uses.values().map(|u| u.volume);
         used.chain(self.init_steps.iter().map(|s| s.volume))
@@ -493,7 +493,7 @@ fn archive_kind(
     Err(format!("the file has {size} bytes, but {limit}"))
 }
 
-/// Path components joined, empty ones left out.
+/// Joins path components with `/`, skipping empty components.
 pub fn join(parts: &[&str]) -> String {
     let parts: Vec<&str> = parts.iter().copied().filter(|p| !p.is_empty()).collect();
     parts.join("/")

@@ -60,9 +60,9 @@ fn parse<'a>(
 ) -> Result<Checkpoint<'a>, String> {
     let rules: Vec<Rule> = serde_json::from_str(rules).map_err(|error| error.to_string())?;
     let mut mounts = plan.volume_uses.values();
-    let mount = mounts.find(|it| it.volume == volume && part.has_container(it.container));
+    let mount = mounts.find(|mount| mount.volume == volume && part.has_container(mount.container));
     let mount = mount
-        .filter(|it| it.folder.chars().all(is_plain) && !it.folder.starts_with('.'))
+        .filter(|mount| mount.folder.chars().all(is_plain) && !mount.folder.starts_with('.'))
         .ok_or("the plugin must mount that volume, or one of its top-level folders")?;
     let call = call(&seed::volume_path(volume), mount.folder, &rules)?;
     Ok(Checkpoint {
@@ -99,7 +99,11 @@ fn call(root: &str, folder: &str, rules: &[Rule]) -> Result<String, String> {
 }
 
 fn regex(pattern: &str) -> Result<String, String> {
-    if pattern.len() > MAX_PATTERN || !pattern.chars().all(|it| is_plain(it) || "/*".contains(it)) {
+    if pattern.len() > MAX_PATTERN
+        || !pattern
+            .chars()
+            .all(|character| is_plain(character) || "/*".contains(character))
+    {
         return Err(format!(
             "invalid pattern {pattern:?}: expected at most {MAX_PATTERN} letters, digits and `._-/*`"
         ));
@@ -118,7 +122,11 @@ fn compact(parts: &[&str]) -> String {
 /// Returns what follows the script of `chain-init`.
 pub fn script(checkpoints: &[Checkpoint<'_>]) -> String {
     let mut parts = vec![ROOM, include_str!("checkpoint/create.sh")];
-    parts.extend(checkpoints.iter().map(|it| it.call.as_str()));
+    parts.extend(
+        checkpoints
+            .iter()
+            .map(|checkpoint| checkpoint.call.as_str()),
+    );
     parts.push("exit 0");
     compact(&parts)
 }
@@ -128,8 +136,8 @@ pub fn add_hooks(checkpoints: &[Checkpoint<'_>], template: &mut Value) {
     for container in super::pod::containers(template.get_mut("spec"), "containers") {
         let own = checkpoints
             .iter()
-            .filter(|it| it.container == text(container, &["name"]));
-        let paths: Vec<&str> = own.map(|it| it.mount_path).collect();
+            .filter(|checkpoint| checkpoint.container == text(container, &["name"]));
+        let paths: Vec<&str> = own.map(|checkpoint| checkpoint.mount_path).collect();
         if !paths.is_empty() && get(container, &["lifecycle", "postStart"]).is_none() {
             let watch = compact(&[ROOM, include_str!("checkpoint/watch.sh")]);
             let command = [&["sh", "-c", &watch, HOOK_NAME], paths.as_slice()].concat();

@@ -1,9 +1,9 @@
 //! The `ConfigMaps` and Secrets that hold the content of bound files.
 //!
-//! A file whose change restarts the pod lies in an immutable object that is named by a hash of its content; any other
-//! file in a mutable object with a fixed name. Files of a workload's own subject lie in objects of that workload; files
-//! of other subjects (the chain, an org, a peer) are stored once per cluster and namespace and shared. An object is
-//! split before it grows beyond what etcd takes. No byte is hashed twice.
+//! If a change to a file must restart the pod, the file goes into an immutable object that is named after a hash of its content. Other
+//! files go into a mutable object with a fixed name. The files of a workload's own subject go into that workload's objects. The files
+//! of other subjects (the chain, an organization, a peer) are stored once per cluster and namespace, and shared. An object is split
+//! before it exceeds etcd's size limit. Content is hashed only once.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -21,44 +21,44 @@ use super::problem::{Problem, in_parallel};
 use super::sources::AddressKey;
 use chain_model::object::Object;
 
-/// An object is split before it has more bytes than this, as stored.
+/// The stored size in bytes at which an object is split.
 const SPLIT_SIZE: usize = 900_000;
-/// What the API server takes in one object.
+/// The maximum object size that the API server accepts.
 const MAX_OBJECT_SIZE: usize = 1_048_576;
 
-/// What the files in one object have in common. The order of groups numbers the volumes of a pod.
+/// The properties that the files in one object share. The sort order of groups determines the numbering of a pod's volumes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Group<'a> {
-    /// Cluster by its name in the spec.
+    /// The cluster's name in the spec.
     pub cluster: &'a str,
-    /// Namespace.
+    /// The namespace of the object.
     pub namespace: &'a str,
-    /// The workload whose own files these are; none for shared ones.
+    /// The workload that owns the files, or `None` for shared files.
     pub workload: Option<&'a str>,
-    /// Of shared ones: subject, role and instance that gave them. Empty for a workload's own.
+    /// The subject, role and instance that produced the shared files. Empty for a workload's own files.
     pub maker: (&'a str, &'a str, &'a str),
-    /// A Secret rather than a `ConfigMap`.
+    /// Whether the object is a Secret rather than a `ConfigMap`.
     pub secret: bool,
-    /// An object with a fixed name that is changed in place.
+    /// Whether the object has a fixed name and is updated in place.
     pub mutable: bool,
 }
 
-/// A file that was added: its group, by index, and its key there.
+/// A handle to an added file: the index of its group, and its key within the group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot {
     group: usize,
-    /// Key in the object's data.
+    /// The key in the object's data.
     pub key: String,
 }
 
 /// The object that holds the file of a [`Slot`].
 #[derive(Debug, Clone, Copy)]
 pub struct SlotLocation<'s, 'a> {
-    /// The group.
+    /// The file's group.
     pub group: &'s Group<'a>,
-    /// Number of the object within its group; 0 but for split ones.
+    /// The index of the object within its group. This is 0 unless the group was split.
     pub chunk: usize,
-    /// Name of the object.
+    /// The object's name.
     pub object: &'s str,
 }
 
@@ -74,7 +74,7 @@ struct GroupFiles<'a> {
     names: Vec<String>,
 }
 
-/// Collects the files of all pods, and makes the `ConfigMaps` and Secrets that hold them.
+/// Collects the files of all pods, and builds the `ConfigMaps` and Secrets that hold them.
 pub struct FileObjects<'a> {
     chain: &'a str,
     groups: Vec<GroupFiles<'a>>,
@@ -85,7 +85,7 @@ pub struct FileObjects<'a> {
 }
 
 impl<'a> FileObjects<'a> {
-    /// No files yet, for a chain.
+    /// Creates an empty collection for a chain.
     pub fn new(chain: &'a str) -> Self {
         Self {
             chain,
@@ -96,7 +96,7 @@ impl<'a> FileObjects<'a> {
         }
     }
 
-    /// Puts a file into a group, once, however many bind it.
+    /// Adds a file to a group. The file is stored only once, even if several bindings use it.
     pub fn put(&mut self, group: Group<'a>, of: AddressKey<'a>, bytes: Cow<'a, [u8]>) -> Slot {
         let at = if let Some(at) = self.index.get(&group) {
             *at
@@ -112,7 +112,7 @@ impl<'a> FileObjects<'a> {
         let (_, role, instance, name) = of;
         let mut key = key_of(of);
         if let Some(files) = self.groups.get_mut(at) {
-            // Whichever of two alike comes first in name order must not matter: any doubt means a hash.
+            // Two different files can map to the same key. Append a hash to keep them apart.
             if files.keys.get(&key).is_some_and(|there| there.of != of) {
                 key = hashed_key(role, instance, name);
             }
@@ -125,7 +125,7 @@ impl<'a> FileObjects<'a> {
         Slot { group: at, key }
     }
 
-    /// Names all objects and makes them. After this, [`Self::location`] answers.
+    /// Names and builds all objects. Call this before [`Self::location`].
     pub fn finish(&mut self, problems: &mut Vec<Problem>) -> Vec<Object> {
         let chain = self.chain;
         let made = in_parallel(&mut self.groups, 32, problems, |files, problems| {
@@ -142,7 +142,7 @@ impl<'a> FileObjects<'a> {
         self.archives.leaks(secrets)
     }
 
-    /// In which object a slot is; none before [`Self::finish`].
+    /// Returns the object that holds a slot, or `None` before [`Self::finish`] has run.
     pub fn location(&self, slot: &Slot) -> Option<SlotLocation<'_, 'a>> {
         let files = self.groups.get(slot.group)?;
         let chunk = files.keys.get(&slot.key)?.chunk;
@@ -154,17 +154,17 @@ impl<'a> FileObjects<'a> {
     }
 }
 
-/// [`FileObjects`] while pods are planned side by side. Their order changes no object: keys clash only among the files of
-/// one workload, which one thread puts.
+/// A thread-safe [`FileObjects`] for planning pods in parallel. The result does not depend on thread order, because keys can collide
+/// only among the files of one workload, and a single thread adds those.
 pub struct SharedFiles<'a>(Mutex<FileObjects<'a>>);
 
 impl<'a> SharedFiles<'a> {
-    /// No files yet, for a chain.
+    /// Creates an empty collection for a chain.
     pub fn new(chain: &'a str) -> Self {
         Self(Mutex::new(FileObjects::new(chain)))
     }
 
-    /// All that was put.
+    /// Returns the collected files.
     pub fn into_inner(self) -> FileObjects<'a> {
         self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
@@ -291,7 +291,7 @@ enum EncodedData {
 }
 
 impl EncodedData {
-    /// As it stands in the object: text in a `ConfigMap`'s `data`, base64 in its `binaryData` or in a Secret's `data`.
+    /// Encodes a file as text for a `ConfigMap`'s `data`, or as Base64 for its `binaryData` or a Secret's `data`.
     fn new(secret: bool, bytes: &[u8]) -> Self {
         if secret {
             return Self::Text(STANDARD.encode(bytes));
@@ -311,7 +311,7 @@ impl EncodedData {
 
 struct Chunk {
     size: usize,
-    /// Of the content, where the object is named by it.
+    /// The running hash of the content, if the object is named after that hash.
     hash: Option<Sha256>,
     text: Map<String, Value>,
     binary: Map<String, Value>,

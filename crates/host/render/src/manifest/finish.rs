@@ -1,4 +1,5 @@
-//! The last steps of each object: the user's patches, the labels of the chain, the allow-list, and the search for secrets.
+//! The final steps for each object: applying the user's patches, adding the chain's labels, checking the allowlist, and scanning for
+//! secrets.
 
 use super::allow_list::{self, FinalCheck, Origin};
 use super::finished::Finished;
@@ -15,7 +16,7 @@ use chain_model::object::{get, map_mut, set};
 use chain_model::state::ObjectId;
 use serde_json::{Value, json};
 
-/// Finishes the objects of a chain, in any order and side by side.
+/// Finishes the objects of a chain. Objects can be finished in any order and in parallel.
 pub struct Finisher<'a> {
     patches: Patches<'a>,
     ownership: OwnershipLabels<'a>,
@@ -35,7 +36,7 @@ impl<'a> Finisher<'a> {
         }
     }
 
-    /// Checks what concerns the objects together. They are sorted.
+    /// Creates a finisher, and runs the checks that involve several objects. `objects` must be sorted.
     pub fn new(
         layout: &'a ChainLayout,
         objects: &'a [ObjectId],
@@ -65,7 +66,7 @@ impl<'a> Finisher<'a> {
         }
     }
 
-    /// Finishes one of them. `unmounted` is the object as its plugin rendered it, if the host has mounted files into it.
+    /// Finishes one object. `unmounted` is the object as its plugin rendered it, if the host has mounted files into it.
     pub fn finish(
         &self,
         id: &ObjectId,

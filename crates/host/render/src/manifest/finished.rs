@@ -1,4 +1,4 @@
-//! An object that is final, and kept until it is applied or written.
+//! Compact storage for final objects until they are applied or written.
 
 use std::borrow::Cow;
 
@@ -7,10 +7,11 @@ use serde_json::Value;
 use chain_model::object::{Object, set};
 use chain_model::state::ObjectId;
 
-/// A final object. Its pod template is kept as text: as a tree it takes ten times the memory, and is most of a large chain.
+/// A final object. The pod template is stored as text, because templates dominate a large chain and a JSON tree takes ten times the
+/// memory.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Finished {
-    /// All but the template.
+    /// The object without its pod template.
     rest: Object,
     /// `spec.template` as JSON.
     template: Option<Box<str>>,
@@ -26,7 +27,7 @@ impl From<Object> for Finished {
             .as_ref()
             .map(|template| serde_json::to_string(template).unwrap_or_default());
         Self {
-            // A copy has no room to spare.
+            // Copying the string drops its spare capacity.
             template: text.as_deref().map(Box::from),
             rest,
         }
@@ -54,7 +55,7 @@ impl Finished {
         self.rest.display()
     }
 
-    /// The object, if it is of this kind.
+    /// Returns the object if it has the given kind.
     pub fn of_kind(&self, kind: &str) -> Option<Cow<'_, Object>> {
         (self.rest.kind() == kind).then(|| self.object())
     }
@@ -69,7 +70,7 @@ impl Finished {
         template.metadata.get_mut("labels").map(Value::take)
     }
 
-    /// The whole object.
+    /// Returns the complete object, including its pod template.
     pub fn object(&self) -> Cow<'_, Object> {
         match &self.template {
             None => Cow::Borrowed(&self.rest),
@@ -77,7 +78,7 @@ impl Finished {
         }
     }
 
-    /// The whole object, without a copy.
+    /// Converts into the complete object, without cloning.
     pub fn into_object(self) -> Object {
         match self.template {
             None => self.rest,
@@ -87,7 +88,7 @@ impl Finished {
 }
 
 fn with_template(mut object: Object, text: &str) -> Object {
-    // It is no deeper than the fragments and patches that it was made of, which were read as JSON, too.
+    // Parsing cannot hit the recursion limit, because the template is no deeper than the JSON fragments and patches that it came from.
     let template: Value = serde_json::from_str(text).unwrap_or_default();
     set(&mut object.value, &["spec"], "template", template);
     object

@@ -1,4 +1,4 @@
-//! Small chains for tests: a stack that no host knows, of services `net` and `vote`.
+//! Small test chains of a made-up stack with the services `net` and `vote`.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ use chain_runtime::contract::{
     Binding, Change, Content, Delivery, File, Fragment, Place, Ref, Source, Target,
 };
 
-/// The chain itself.
+/// Returns the subject for the chain itself.
 pub fn chain() -> Subject {
     Subject {
         id: "chain".to_owned(),
@@ -28,7 +28,7 @@ pub fn chain() -> Subject {
     }
 }
 
-/// Node `i` of it.
+/// Returns the subject for node `i`.
 pub fn node(i: u32) -> Subject {
     Subject {
         id: format!("node/{i}"),
@@ -50,7 +50,7 @@ pub fn owner(role: &str) -> Owner {
     }
 }
 
-/// An empty part; the plugin has the role's name.
+/// Returns an empty part. The plugin is named after the role.
 pub fn part(role: &str, subject: &str) -> Part {
     Part {
         owner: owner(role),
@@ -88,7 +88,7 @@ pub fn file(name: &str, text: &str) -> File {
     }
 }
 
-/// A binding of a file of `role` about `subject` into container `container`.
+/// Returns a binding that mounts the file `name`, rendered by `role` for `subject`, into `container`.
 pub fn binding(container: &str, path: &str, role: &str, subject: &str, name: &str) -> Binding {
     Binding {
         container: container.to_owned(),
@@ -104,7 +104,7 @@ pub fn binding(container: &str, path: &str, role: &str, subject: &str, name: &st
     }
 }
 
-/// A volume at a path.
+/// Returns a binding that mounts a volume at `path`.
 pub fn volume(container: &str, path: &str, name: &str, folder: &str) -> Binding {
     Binding {
         source: Source::Volume((name.to_owned(), folder.to_owned())),
@@ -112,7 +112,7 @@ pub fn volume(container: &str, path: &str, name: &str, folder: &str) -> Binding 
     }
 }
 
-/// A chain `c` of `nodes` nodes in namespace `ns`, with a volume `data`.
+/// Returns the layout of a chain `c` with `nodes` nodes in namespace `ns`, and a volume `data`.
 pub fn layout(nodes: u32) -> ChainLayout {
     let service = |role: &str, volumes| Service {
         owner: owner(role),
@@ -144,7 +144,7 @@ pub fn layout(nodes: u32) -> ChainLayout {
     }
 }
 
-/// For each node a `net` and a `vote` container with a file of its own, and one file of the chain bound by all.
+/// Returns parts that give each node a `net` and a `vote` container. Each container binds its own file and one chain-wide file.
 pub fn parts(nodes: u32) -> Vec<Part> {
     let mut parts = Vec::new();
     let mut all = part("vote", "chain");

@@ -1,4 +1,4 @@
-//! Bindings that are mounted as whole folders: trees, and live files. Nothing else may be mounted in such a folder.
+//! Mounts trees and live files as whole folders. Nothing else may be mounted inside such a folder.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::problem::Problem;
 use super::volume_source::{Items, VolumeSource, locate, source_json, volume_field};
 use chain_model::object::{list, set, text};
 
-/// Mounts that the plugins' own fragments define: container and path.
+/// Returns the container and path of each mount that the plugins' own fragments define.
 pub fn fragment_mounts(template: &Value) -> Vec<(String, String)> {
     let mut mounts = Vec::new();
     for field in ["containers", "initContainers"] {
@@ -28,7 +28,7 @@ pub fn fragment_mounts(template: &Value) -> Vec<(String, String)> {
 /// Files by container and folder.
 pub type Folders<'p, 'a> = BTreeMap<(String, String), Vec<&'p FileMount<'a>>>;
 
-/// Which files are mounted as whole folders, and which one by one, given all other mounts (container and path).
+/// Splits the files into folder mounts and single-file mounts. `mounted` has the container and path of all other mounts.
 pub fn split_folders<'p, 'a>(
     plan: &'p PodPlan<'a>,
     mounted: &[(String, String)],
@@ -91,7 +91,7 @@ pub fn split_folders<'p, 'a>(
     (folders, files)
 }
 
-/// The volume of a folder: of one object, or projected from several.
+/// Builds the volume for a folder. If the files come from several objects, the volume is projected.
 pub fn folder_volume(
     name: &str,
     folder: &str,

@@ -1,6 +1,6 @@
-//! Objects that plugins render whole or in parts: Services, policies, whatever a permission allows.
+//! Merges the objects that plugins render in whole or in part: Services, policies, and any kind that a permission allows.
 //!
-//! Fragments of one identity are merged; the host sees to it that they select pods of this chain alone.
+//! Fragments with the same object ID are merged. The host ensures that their selectors match only this chain's pods.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -22,19 +22,19 @@ use chain_model::state::ObjectId;
 /// All fragments of one object.
 struct ObjectFragments<'a> {
     layers: Vec<(&'a Owner, Vec<Value>)>,
-    /// The workload of the subject that rendered it, when all who did have the same.
+    /// The workload of the subjects that rendered the fragments, if they all have the same workload.
     workload: Option<&'a str>,
     subject: &'a Subject,
 }
 
-/// Fragments of objects, by identity.
+/// The collected fragments, by object ID.
 #[derive(Default)]
 pub struct FragmentsByObject<'a> {
     all: BTreeMap<ObjectId, ObjectFragments<'a>>,
 }
 
 impl<'a> FragmentsByObject<'a> {
-    /// Takes the object fragments of a part. Parts come in container order.
+    /// Moves the object fragments out of a part. Parts must be added in container order.
     pub fn add(
         &mut self,
         layout: &ChainLayout,
@@ -106,7 +106,7 @@ impl<'a> FragmentsByObject<'a> {
         }
     }
 
-    /// Merges the fragments of each object. Fragments of an object that the host made are merged into that one.
+    /// Merges the fragments of each object. If the host has built an object with the same ID, the fragments are merged into it.
     pub fn finish(
         self,
         layout: &'a ChainLayout,
@@ -213,7 +213,8 @@ fn missing_identity(body: &Value) -> Option<&'static str> {
     None
 }
 
-/// The namespace of an object that names none: the subject's, or in another cluster the chain's only one.
+/// Returns the default namespace of an object. This is the subject's namespace or, in another cluster, the chain's only namespace
+/// there.
 fn namespace(layout: &ChainLayout, subject: &Subject, cluster: &str) -> Result<String, String> {
     if cluster == subject.cluster {
         return Ok(subject.namespace.clone());
@@ -233,7 +234,7 @@ fn namespace(layout: &ChainLayout, subject: &Subject, cluster: &str) -> Result<S
     }
 }
 
-/// Merges the few fields that plugins may set in an object of the host; all others are a problem.
+/// Merges the few fields that plugins may set in an object of the host, and reports any other field as a problem.
 fn merge_into_host_object(
     host: &mut Object,
     fragment: Value,
@@ -305,7 +306,7 @@ fn merge_into_host_object(
     }
 }
 
-/// Adds what the host sets in objects of plugins: selectors that match this chain alone, hardened pods, exposure.
+/// Adds the host's fields to a plugin's object: selectors restricted to this chain, pod hardening and external access.
 fn add_host_fields(
     layout: &ChainLayout,
     object: &mut Object,

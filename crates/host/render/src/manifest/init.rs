@@ -1,4 +1,4 @@
-//! The init container that prepares the volumes of a pod, see `seed.sh`.
+//! Builds the init container that prepares a pod's volumes. See `seed.sh`.
 
 use std::collections::HashMap;
 
@@ -11,7 +11,7 @@ use super::seed;
 use super::volume_source::{VolumeSource, locate};
 use chain_model::object::{list, text};
 
-/// The init container, if the plan has a script. `names` are the names of the pod's volumes.
+/// Builds the init container, if the plan has a script. `names` holds the names of the pod's volumes.
 pub fn container(
     plan: &PodPlan<'_>,
     template: &Value,
@@ -60,7 +60,7 @@ pub fn image(plan: &PodPlan<'_>, template: &Value, settings: &SubjectSettings) -
         .unwrap_or_default()
 }
 
-/// The image of the first container that something is bound into, else of the first.
+/// Returns the image of the first container with a binding, or else the image of the first container.
 fn first_image(plan: &PodPlan<'_>, template: &Value) -> Option<String> {
     let containers = list(template, &["spec", "containers"]);
     let bound = |container: &&Value| {

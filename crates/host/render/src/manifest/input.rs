@@ -1,7 +1,7 @@
-//! The input of the manifest layer as plain data: the layout of the chain and what its plugins rendered.
+//! The input of the manifest layer as plain data: the chain's layout and the plugins' rendered output.
 //!
-//! The pipeline fills [`ChainLayout`] from spec, descriptors, lock and head, and one [`Part`] for each plugin and
-//! subject. Nothing here is read from a cluster, a clock or the environment, so the same input gives the same bytes.
+//! The pipeline builds a [`ChainLayout`] from the spec, descriptors, plugin lock and state record, and one [`Part`] for each plugin and
+//! subject. This layer never reads a cluster, a clock or the environment, so the same input always produces the same bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,191 +11,192 @@ use serde_json::Value;
 use chain_model::state::ItemAddress;
 pub use chain_runtime::contract::{Rendered, Subject};
 
-/// The plugin that rendered something, with the role and instance that it fills.
+/// Identifies a plugin together with the role and instance that it fills.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Owner {
-    /// Name of the plugin.
+    /// The plugin's name.
     pub plugin: String,
-    /// The role it fills.
+    /// The role that the plugin fills.
     pub role: String,
-    /// The instance of the role; the role's own name when it is the only one.
+    /// The instance name, which equals the role name if the role has only one instance.
     pub instance: String,
 }
 
-/// What one plugin rendered about one subject.
+/// The output of one plugin for one subject.
 #[derive(Debug)]
 pub struct Part {
-    /// Who rendered it.
+    /// The plugin that rendered the part.
     pub owner: Owner,
-    /// The subject's id.
+    /// The subject's ID.
     pub subject: String,
-    /// Files, bindings and fragments.
+    /// The rendered files, bindings and fragments.
     pub rendered: Rendered,
 }
 
 /// Where a kept item is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeptPlace {
-    /// A secret item: mounted straight from the vault, a Secret in the subject's cluster and namespace. Its bytes are
-    /// not here, so `apply` reads no key.
+    /// A secret item, mounted directly from a key Secret in the subject's cluster and namespace. The bytes are not included, so `apply`
+    /// does not need to read keys.
     Vault {
-        /// Name of the vault's Secret.
+        /// The name of the key Secret.
         secret: String,
-        /// Key in its data.
+        /// The key in the Secret's data.
         key: String,
     },
-    /// A public item: copied into a `ConfigMap` of the workload that binds it.
+    /// A public item, copied into a `ConfigMap` of the workload that binds it.
     PublicData(Vec<u8>),
 }
 
-/// The maker's descriptor, the taker's and the user's lock agree that one role may bind another's secret item.
+/// Permission for one role to bind another role's secret item. Both plugins' descriptors and the user's lock must agree to it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Consent {
-    /// Role that made the item.
+    /// The role that created the item.
     pub maker: String,
-    /// Role that may bind it.
+    /// The role that may bind the item.
     pub taker: String,
-    /// Name of the item.
+    /// The item's name.
     pub item: String,
 }
 
-/// What a declared volume is stored on.
+/// The storage medium of a declared volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum VolumeMedium {
     /// A `PersistentVolumeClaim`, which outlives the pod.
     #[default]
     Disk,
-    /// The node's disk, gone with the pod.
+    /// The Kubernetes node's disk. The data is deleted with the pod.
     Scratch,
-    /// The node's memory, gone with the pod.
+    /// The Kubernetes node's memory. The data is deleted with the pod.
     Memory,
 }
 
-/// A volume that a descriptor names; all plugins of the pod may bind it.
+/// A volume that a descriptor declares. Every plugin in the pod may bind it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeDecl {
-    /// The name by which bindings refer to it.
+    /// The name by which bindings refer to the volume.
     pub name: String,
-    /// Size unless the user says otherwise, e.g. `10Gi`. Of several declarations the first counts.
+    /// The default size, such as `10Gi`. If the volume is declared several times, the first declaration wins.
     pub size: Option<String>,
-    /// What it is stored on.
+    /// The storage medium.
     pub medium: VolumeMedium,
 }
 
 /// One plugin of the chain, as its descriptor declares it.
 #[derive(Debug, Clone)]
 pub struct Service {
-    /// Plugin, role and instance.
+    /// The plugin, role and instance.
     pub owner: Owner,
-    /// The main container, which gets the host's keys for this role.
+    /// The main container, which receives the user's [`RoleSettings`] for this role.
     pub container: Option<String>,
-    /// Volumes that the descriptor declares. Over all services, the first on disk is the one at a shared claim's root.
+    /// The volumes that the descriptor declares. On a shared PVC, the first disk volume of all services is stored at the root of the
+    /// subject's folder.
     pub volumes: Vec<VolumeDecl>,
-    /// Resources of the main container unless the user says otherwise; null for none.
+    /// The default resources of the main container, or null.
     pub resources: Value,
 }
 
-/// The settings of the spec that the host itself applies, for one role at one subject.
+/// The settings that the host applies to one role in one subject's pod.
 #[derive(Debug, Clone, Default)]
 pub struct RoleSettings {
-    /// `resources` of the main container, merged over what the plugin says; null for none.
+    /// The `resources` to merge over the main container's resources, or null.
     pub resources: Value,
-    /// An exception for an image that cannot run restricted: merged over the main container's `securityContext`.
-    /// It needs the same permission as when a plugin asks for it.
+    /// Fields to merge over the main container's `securityContext`, for an image that cannot run under the `restricted` profile. They
+    /// need the same permissions as if the plugin had set them.
     pub security: Value,
 }
 
-/// How the volumes of a subject are made.
+/// The settings for a subject's PVCs.
 #[derive(Debug, Clone, Default)]
 pub struct Storage {
-    /// Storage class; the cluster's default when absent.
+    /// The storage class. Defaults to the cluster's default class.
     pub class: Option<String>,
-    /// Size of every claim; the descriptor's when absent.
+    /// The size of every PVC. Defaults to the size in the descriptor.
     pub size: Option<String>,
-    /// One claim that the user made and that all subjects share, each in its own folder.
+    /// An existing PVC that all subjects share, each in a separate folder.
     pub claim: Option<String>,
-    /// Access modes; `ReadWriteOnce` when empty.
+    /// The access modes. Defaults to `ReadWriteOnce` if empty.
     pub access_modes: Vec<String>,
-    /// Annotations of the claims.
+    /// The annotations of the PVCs.
     pub annotations: BTreeMap<String, String>,
 }
 
-/// How Services with the annotation `chain.dev/expose` are reached from outside of the cluster.
+/// The settings for external access to Services with the annotation `chain.dev/expose`.
 #[derive(Debug, Clone, Default)]
 pub struct Expose {
-    /// `ClusterIP`, `NodePort` or `LoadBalancer`; what the plugin says when absent.
+    /// `ClusterIP`, `NodePort` or `LoadBalancer`. Defaults to the type that the plugin rendered.
     pub kind: Option<String>,
     /// Annotations for the cluster's load balancer.
     pub annotations: BTreeMap<String, String>,
-    /// Further fields of the Service's spec (`loadBalancerClass`, `externalTrafficPolicy`, ...); null for none.
+    /// Additional fields for the Service's spec, such as `loadBalancerClass` or `externalTrafficPolicy`, or null.
     pub spec: Value,
 }
 
-/// The settings of the spec that the host itself applies, for one subject.
+/// The settings that the host applies to one subject.
 #[derive(Debug, Clone, Default)]
 pub struct SubjectSettings {
-    /// Scaled to zero on purpose.
+    /// Whether the workload is deliberately scaled to zero.
     pub stopped: bool,
-    /// Further fields of the pod's spec: `nodeSelector`, `affinity`, `tolerations`, `priorityClassName`, and
-    /// `topologySpreadConstraints` in place of the default. Null for none.
+    /// Additional fields for the pod spec, or null: `nodeSelector`, `affinity`, `tolerations`, `priorityClassName` and
+    /// `topologySpreadConstraints`. The constraints replace the default ones.
     pub placement: Value,
-    /// How strictly its group is spread.
+    /// How strictly the subject's group is spread.
     pub spread: chain_model::spec::Spread,
-    /// Names of pull secrets, in the subject's namespace.
+    /// The names of image pull Secrets in the subject's namespace.
     pub pull_secrets: Vec<String>,
-    /// `imagePullPolicy` of every container; what the plugin says when absent.
+    /// The `imagePullPolicy` of every container. Defaults to the policy that the plugin rendered.
     pub pull_policy: Option<String>,
-    /// Image of the init container; the first bound container's when absent. Needs a `sh`.
+    /// The init container's image, which must include `sh`. Defaults to the image of the first container with a binding.
     pub seed_image: Option<String>,
-    /// How its volumes are made.
+    /// The settings for the subject's PVCs.
     pub storage: Storage,
-    /// How marked Services are reached.
+    /// The settings for Services that are marked for external access.
     pub expose: Expose,
-    /// By role and instance.
+    /// The settings of each role, by role and instance.
     pub roles: BTreeMap<(String, String), RoleSettings>,
 }
 
-/// One of the user's patches, which win over everything else.
+/// A patch from the user. Patches override everything else.
 #[derive(Debug, Clone)]
 pub struct Patch {
-    /// Kind of the objects that it changes.
+    /// The kind of the objects to patch.
     pub kind: String,
-    /// Name of the object. A final `*` matches any suffix.
+    /// The name of the objects to patch. One `*` matches any text.
     pub name: String,
-    /// Merged by the API's list-map keys; null deletes a field, and `$patch: delete` the entry of a list.
+    /// The fields to merge, using the API's list-map keys. Null deletes a field, and `$patch: delete` deletes a list entry.
     pub patch: Value,
 }
 
-/// Subjects of which only so many may be down at once.
+/// A group of subjects with a limit on how many may be down at once.
 #[derive(Debug, Clone)]
 pub struct DisruptionGroup {
-    /// Name, a DNS label.
+    /// The group's name, which must be a DNS label.
     pub name: String,
-    /// Ids of the subjects.
+    /// The IDs of the subjects.
     pub subjects: Vec<String>,
-    /// The disruption budgets that enforce it, one for each namespace with some of these subjects.
+    /// The disruption budgets that enforce the limit, one for each namespace with members of the group.
     pub budgets: Vec<Budget>,
 }
 
 /// The disruption budget of a group in one namespace.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Budget {
-    /// Cluster by its name in the spec, "" for the home.
+    /// The cluster's name in the spec, or "" for the primary cluster.
     pub cluster: String,
-    /// The namespace.
+    /// The budget's namespace.
     pub namespace: String,
     /// How many pods may be evicted at once.
     pub limit: Limit,
-    /// Why evictions are limited, for people who look at the budget.
+    /// An explanation of the limit, for users who inspect the budget.
     pub description: Option<String>,
 }
 
-/// How many pods an eviction must leave, or may take.
+/// The eviction limit of a disruption budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Limit {
-    /// `minAvailable`.
+    /// `minAvailable`: the number of pods that must keep running.
     MinAvailable(usize),
-    /// `maxUnavailable`, of the pods that controllers want.
+    /// `maxUnavailable`: the number of desired pods that may be down.
     MaxUnavailable(usize),
 }
 
@@ -204,19 +205,19 @@ pub enum Limit {
 pub struct AddonLayout {
     /// The add-on's name.
     pub name: String,
-    /// The name of its plugin.
+    /// The name of the add-on's plugin.
     pub plugin: String,
     /// The ports that other pods reach, by the kind of the subject that has them.
     pub ports: BTreeMap<String, Vec<Port>>,
     /// The ports of nodes that the add-on connects to.
     pub node_ports: BTreeSet<u16>,
-    /// How its client ports are reached from outside the cluster.
+    /// The external access settings for the add-on's client ports.
     pub expose: chain_model::spec::Expose,
-    /// Its public options. Its Jobs run again when they change.
+    /// The add-on's public options. Its Jobs run again when the options change.
     pub options: Value,
-    /// Whether it changes the pods of nodes.
+    /// Whether the add-on changes the pods of nodes.
     pub has_sidecars: bool,
-    /// The permissions that it needs, each with the action that needs it.
+    /// The permissions that the add-on needs, each with the action that requires it.
     pub permissions: Vec<(&'static str, &'static str)>,
 }
 
@@ -227,44 +228,44 @@ impl AddonLayout {
     }
 }
 
-/// The chain as the manifest layer sees it.
+/// The description of a chain that the manifest layer works from.
 #[derive(Debug, Default)]
 pub struct ChainLayout {
-    /// Name of the chain.
+    /// The chain's name.
     pub chain: String,
-    /// UID of the chain.
+    /// The chain's UID.
     pub uid: String,
-    /// Name of the stack.
+    /// The stack's name.
     pub stack: String,
-    /// Release of the stack.
+    /// The stack's release.
     pub release: String,
-    /// The chain's own namespace in the home cluster.
+    /// The chain's primary namespace.
     pub home_namespace: String,
-    /// All subjects, foreign ones too.
+    /// All subjects, including other parties' subjects.
     pub subjects: Vec<Subject>,
     /// Labels that the user wants on every object.
     pub labels: BTreeMap<String, String>,
     /// Annotations that the user wants on every object.
     pub annotations: BTreeMap<String, String>,
-    /// All plugins that take part, in container order.
+    /// All plugins of the chain, in container order.
     pub services: Vec<Service>,
     /// The add-ons, which are also in `services`.
     pub addons: Vec<AddonLayout>,
-    /// Settings by subject id; a subject that is not here has the defaults.
+    /// The settings by subject ID. Subjects that are not listed use the defaults.
     pub settings: BTreeMap<String, SubjectSettings>,
     /// The user's patches, in order.
     pub patches: Vec<Patch>,
-    /// Disruption groups; a subject is in one at most.
+    /// The disruption groups. A subject belongs to at most one group.
     pub groups: Vec<DisruptionGroup>,
-    /// Permissions that the user granted, by plugin; those for `patches` stand under that name.
+    /// The permissions that the user granted, by plugin. The key `patches` holds the permissions for patches.
     pub granted: BTreeMap<String, BTreeSet<String>>,
-    /// Where kept items live.
+    /// The storage location of each kept item.
     pub kept: BTreeMap<ItemAddress, KeptPlace>,
-    /// Configured files.
+    /// The contents of the files that `configure` returned.
     pub configured: BTreeMap<ItemAddress, Vec<u8>>,
-    /// Who may bind whose secrets.
+    /// The permissions for roles to bind other roles' secrets.
     pub consents: BTreeSet<Consent>,
-    /// Secrets that the user made and names in the spec (certificates of an Ingress), by namespace and name.
+    /// The namespace and name of each user-created Secret that the spec refers to, such as an Ingress certificate.
     pub secrets: BTreeSet<(String, String)>,
     /// The existing objects that the user has given to a plugin in its options, as plugin, kind and name.
     pub existing: BTreeSet<(String, &'static str, String)>,

@@ -1,4 +1,4 @@
-//! Labels: selector labels, which never change, and labels that say to which chain an object belongs.
+//! Builds selector labels, which never change, and ownership labels, which identify an object's chain.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,12 @@ use chain_model::state::ObjectId;
 
 pub use chain_model::state::labels::*;
 
-/// The labels that select the pod of one workload.
+/// Returns the labels that select the pod of one workload.
 pub fn selector(chain: &str, workload: &str) -> Value {
     json!({CHAIN: chain, WORKLOAD: workload})
 }
 
-/// The labels of a pod: the selector labels and others, but not [`APPLYSET_PART_OF`]: an `ApplySet` would prune the pod.
+/// Returns all labels of a pod. They exclude [`APPLYSET_PART_OF`], because an `ApplySet` would otherwise prune the pod.
 pub fn pod(layout: &ChainLayout, subject: &Subject, workload: &str, group: Option<&str>) -> Value {
     let mut labels = json!({
         "app.kubernetes.io/name": layout.stack,
@@ -39,15 +39,15 @@ pub fn pod(layout: &ChainLayout, subject: &Subject, workload: &str, group: Optio
     labels
 }
 
-/// Sets the ownership labels of objects, over any other value of the same labels.
+/// Sets the ownership labels on objects, replacing any existing values.
 pub struct OwnershipLabels<'a> {
     layout: &'a ChainLayout,
-    /// The id of the `ApplySet` in each namespace.
+    /// The ID of the `ApplySet` in each namespace.
     part_of: BTreeMap<&'a str, String>,
 }
 
 impl<'a> OwnershipLabels<'a> {
-    /// The labels of these objects of a chain.
+    /// Prepares the labels for the given objects of a chain.
     pub fn new(layout: &'a ChainLayout, objects: &'a [ObjectId]) -> Self {
         let mut part_of = BTreeMap::new();
         for id in objects {
@@ -57,7 +57,7 @@ impl<'a> OwnershipLabels<'a> {
         Self { layout, part_of }
     }
 
-    /// Sets the labels and annotations of one of them.
+    /// Sets the labels and annotations on one object.
     pub fn apply(&self, object: &mut Object) {
         let layout = self.layout;
         let part_of = self.part_of.get(object.namespace());

@@ -1,8 +1,8 @@
 //! Finds secrets of the chain in objects that are not Secrets.
 //!
-//! Every provisioned secret is looked for in every string of every object but Secrets: as it is, as hex (either case)
-//! and as base64 (at any alignment), also inside the base64 of `binaryData`. One pass finds all secrets, with a Bloom
-//! filter over their first bytes. `plugin check` looks through facts, files and log lines in the same way.
+//! The scanner searches every string of such an object for every provisioned secret in raw, hex (either case) and Base64 (any
+//! alignment) form. It also searches the decoded `binaryData`. A Bloom filter over the secrets' first bytes lets one pass find all of
+//! them. `plugin check` scans facts, files and log lines in the same way.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::OnceLock;
@@ -14,9 +14,9 @@ use serde_json::Value;
 use super::problem::Problem;
 use chain_model::object::{Object, text};
 
-/// Secrets that are shorter are not looked for: they would be found by chance.
+/// Shorter secrets are ignored, because they would match by chance.
 pub const MIN_SECRET_LENGTH: usize = 8;
-/// Bytes by which patterns are indexed.
+/// The number of leading bytes by which patterns are indexed.
 const PREFIX_LENGTH: usize = 8;
 
 /// How a secret is encoded in a text.
@@ -25,7 +25,7 @@ enum SecretEncoding {
     Raw,
     Hex,
     HexUpper,
-    /// Without its first bytes, so that it is whole groups of text whatever stands before it.
+    /// Base64 of the secret after skipping this many bytes. Skipping 0, 1 or 2 bytes covers every alignment within a longer text.
     Base64(usize),
 }
 
@@ -47,7 +47,7 @@ impl SecretEncoding {
         }
     }
 
-    /// Bytes of the secret that give the first [`PREFIX_LENGTH`] bytes of the text.
+    /// Returns how many bytes of the secret are needed to produce the first [`PREFIX_LENGTH`] encoded bytes.
     fn start(self) -> usize {
         match self {
             Self::Raw => PREFIX_LENGTH,
@@ -62,7 +62,7 @@ impl SecretEncoding {
             Self::Hex => hex::encode(bytes).into_bytes(),
             Self::HexUpper => hex::encode_upper(bytes).into_bytes(),
             Self::Base64(skip) => {
-                // Text of whole groups only: what surrounds the secret does not change it.
+                // Encode only complete 3-byte groups, because their encoding does not depend on the surrounding bytes.
                 let inner = bytes.get(skip..).unwrap_or_default();
                 let whole = inner.get(..inner.len() / 3 * 3).unwrap_or_default();
                 STANDARD.encode(whole).into_bytes()
@@ -76,22 +76,22 @@ struct Secret<'a> {
     bytes: &'a [u8],
 }
 
-/// A secret that stands where it should not.
+/// An occurrence of a secret outside a Secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leak {
-    /// Path of the value, such as `spec.containers[a].env[PASSWORD].value`; "" in a text.
+    /// The path of the value, such as `spec.containers[a].env[PASSWORD].value`. Empty for plain text.
     pub path: String,
     /// The name of the secret, never its bytes.
     pub secret: String,
-    /// raw, hex or base64.
+    /// The encoding that was found: `raw`, `hex` or `base64`.
     pub encoding: &'static str,
 }
 
-/// A step on the way to a value.
+/// One segment of the path to a value.
 #[derive(Clone, Copy)]
 enum Step<'v> {
     Key(&'v str),
-    /// An entry of a list, by its `name` or its place.
+    /// A list entry, identified by its `name` or else by its index.
     Entry(&'v str, usize),
 }
 
@@ -108,33 +108,35 @@ fn path_text(steps: &[Step<'_>]) -> String {
     path
 }
 
-/// A secret by its index, in one encoding.
+/// The index of a secret, and one of its encodings.
 type Pattern = (usize, SecretEncoding);
 
-/// Secrets whose texts begin alike. They may be many: every key in PEM begins as every certificate does.
+/// The patterns that share a prefix. There may be many, because all PEM keys and certificates start with the same bytes.
 #[derive(Default)]
 struct Candidates {
     secrets: Vec<Pattern>,
-    /// Their texts, sorted. They are made when their beginning is first found: a secret may be a whole database.
+    /// The encoded secrets, sorted. They are computed only when the prefix is first seen, because a secret may be a whole database.
     texts: OnceLock<Vec<(Vec<u8>, Pattern)>>,
 }
 
 impl Candidates {
-    /// Those with which `text` begins.
+    /// Returns the patterns that `text` starts with.
     fn at_start_of(&self, text: &[u8], all: &[Secret<'_>]) -> Vec<Pattern> {
         let mut left: &[_] = self.texts.get_or_init(|| {
-            let encode = |it: &Pattern| Some((it.1.encode(all.get(it.0)?.bytes), *it));
+            let encode =
+                |pattern: &Pattern| Some((pattern.1.encode(all.get(pattern.0)?.bytes), *pattern));
             let mut texts: Vec<_> = self.secrets.iter().filter_map(encode).collect();
             texts.sort_by(|a, b| a.0.cmp(&b.0));
             texts
         });
         let (mut found, mut at) = (Vec::new(), PREFIX_LENGTH);
-        // All that are left equal the text up to `at`.
+        // Invariant: all remaining candidates match `text` up to `at`.
         while !left.is_empty() {
-            let (whole, longer) = left.split_at(left.partition_point(|it| it.0.len() <= at));
-            found.extend(whole.iter().map(|it| it.1));
-            let from = longer.partition_point(|it| it.0.get(at) < text.get(at));
-            let to = longer.partition_point(|it| it.0.get(at) <= text.get(at));
+            let (whole, longer) =
+                left.split_at(left.partition_point(|candidate| candidate.0.len() <= at));
+            found.extend(whole.iter().map(|candidate| candidate.1));
+            let from = longer.partition_point(|candidate| candidate.0.get(at) < text.get(at));
+            let to = longer.partition_point(|candidate| candidate.0.get(at) <= text.get(at));
             left = longer.get(from..to).unwrap_or_default();
             at += 1;
         }
@@ -142,17 +144,17 @@ impl Candidates {
     }
 }
 
-/// Secrets, ready to be looked for.
+/// An index of secrets to search for.
 pub struct Scanner<'a> {
     secrets: Vec<Secret<'a>>,
-    /// By the first bytes of the encoded text.
+    /// The candidates, by the first bytes of their encoded form.
     prefixes: HashMap<u64, Candidates>,
-    /// Two bits for the hash of each prefix: they rule out most places of the text without a look at `prefixes`.
+    /// A Bloom filter with two bits per prefix. It rules out most positions without a lookup in `prefixes`.
     filter: Vec<u64>,
 }
 
 impl<'a> Scanner<'a> {
-    /// An index over secrets, each with the name that messages give it.
+    /// Builds an index of secrets. Each secret comes with the name to use in messages.
     pub fn new(secrets: impl IntoIterator<Item = (String, &'a [u8])>) -> Self {
         let mut scanner = Self {
             secrets: Vec::new(),
@@ -174,7 +176,7 @@ impl<'a> Scanner<'a> {
             }
             scanner.secrets.push(Secret { name, bytes });
         }
-        // A word for each: about one position in a thousand is looked up for nothing.
+        // With one word per prefix, about one position in a thousand is a false positive.
         let words = scanner.prefixes.len().next_power_of_two().max(1024);
         scanner.filter = vec![0; words];
         for prefix in scanner.prefixes.keys() {
@@ -202,12 +204,12 @@ impl<'a> Scanner<'a> {
             .push((self.secrets.len(), encoding));
     }
 
-    /// Whether there is nothing to look for.
+    /// Returns whether there are no secrets to search for.
     pub fn is_empty(&self) -> bool {
         self.secrets.is_empty()
     }
 
-    /// Looks through an object, unless it is a Secret.
+    /// Scans an object, unless it is a Secret.
     pub fn scan(&self, object: &Object) -> Vec<Problem> {
         if object.kind() == "Secret" {
             return Vec::new();
@@ -224,7 +226,7 @@ impl<'a> Scanner<'a> {
             .collect()
     }
 
-    /// Looks through the keys and texts of a value.
+    /// Scans all keys and strings in a JSON value.
     pub fn in_value(&self, value: &Value) -> Vec<Leak> {
         let mut leaks = Vec::new();
         if !self.is_empty() {
@@ -233,13 +235,13 @@ impl<'a> Scanner<'a> {
         leaks
     }
 
-    /// Looks through a text or a file. Only the first secret is told.
+    /// Scans a text or a file, and returns the first leak.
     pub fn in_bytes(&self, bytes: &[u8]) -> Option<Leak> {
         let (secret, encoding) = self.find(bytes)?;
         Some(leak(&[], secret, encoding))
     }
 
-    /// The names of all secrets that stand in a text or a file.
+    /// Returns the names of all secrets that occur in a text or a file.
     pub fn all_in(&self, bytes: &[u8]) -> BTreeSet<&str> {
         self.matches(bytes).map(|(secret, _)| secret).collect()
     }
@@ -281,7 +283,7 @@ impl<'a> Scanner<'a> {
         self.matches(text).next()
     }
 
-    /// The secret at each place of a text where one begins.
+    /// Returns the name and encoding of every occurrence of a secret in `text`.
     fn matches(&self, text: &[u8]) -> impl Iterator<Item = (&str, SecretEncoding)> {
         let (mut found, mut rest) = (Vec::new(), text);
         let filter = self.filter.as_slice();
@@ -308,7 +310,7 @@ fn leak(path: &[Step<'_>], secret: &str, encoding: SecretEncoding) -> Leak {
     }
 }
 
-/// Word and mask of the filter's bits for some first bytes; `words` is a power of two.
+/// Returns the word index and bit mask of a prefix in the filter. `words` must be a power of two.
 fn filter_bits(prefix: u64, words: usize) -> (usize, u64) {
     let hash = prefix.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let word = usize::try_from(hash >> 32).unwrap_or_default() & (words - 1);
@@ -374,7 +376,7 @@ mod tests {
         ]}});
         let scanner = Scanner::new([("key".to_owned(), KEY)]);
         let leaks = scanner.in_value(&pod);
-        let paths: Vec<&str> = leaks.iter().map(|it| it.path.as_str()).collect();
+        let paths: Vec<&str> = leaks.iter().map(|leak| leak.path.as_str()).collect();
         assert_eq!(
             paths,
             [
@@ -405,7 +407,7 @@ mod tests {
     #[test]
     fn secrets_that_begin_alike_are_told_apart() {
         let keys: Vec<String> = (0..200)
-            .map(|it| format!("-----BEGIN KEY-----{it}"))
+            .map(|number| format!("-----BEGIN KEY-----{number}"))
             .collect();
         let named = keys.iter().enumerate();
         let scanner = Scanner::new(named.map(|(at, key)| (at.to_string(), key.as_bytes())));

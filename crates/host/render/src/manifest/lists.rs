@@ -1,26 +1,26 @@
-//! How each list of the Kubernetes API is merged: as one value, or entry by entry, and then by which keys.
+//! Defines how each list in the Kubernetes API is merged: atomically, or entry by entry using certain keys.
 //!
-//! From the `OpenAPI`'s `x-kubernetes-list-map-keys`. Two differ on purpose: ports of a Service merge by port and
-//! protocol, and ports of a container by number and protocol (a strategic merge by number alone turns TCP into a second
-//! UDP). Every other list is atomic.
+//! The keys come from `x-kubernetes-list-map-keys` in the OpenAPI schema. Service ports and container ports deliberately merge by both
+//! number and protocol. A strategic merge uses only the number, which turns a TCP port into a second UDP port. All other lists are
+//! atomic.
 
 use serde_json::Value;
 
-/// How a list merges.
+/// The merge strategy of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListKind {
-    /// As one value.
+    /// The list is treated as a single value.
     Atomic,
-    /// By the keys of its entries.
+    /// Entries are matched by these keys.
     Keyed(&'static [&'static str]),
-    /// By the keys of its entries, and each entry belongs to one plugin whole.
+    /// Entries are matched by these keys, and each entry belongs entirely to one plugin.
     Owned(&'static [&'static str]),
 }
 
 const NAME: &[&str] = &["name"];
 
-/// How the list at `path` (map keys from the object's root, list entries left out) of an object of `kind` merges.
-/// For a pod template alone, `kind` is `PodTemplate`.
+/// Returns the merge strategy of the list at `path` in an object of `kind`. The path consists of the map keys from the root, without
+/// list entries. For a standalone pod template, `kind` is `PodTemplate`.
 pub fn list_kind_at(kind: &str, path: &[&str]) -> ListKind {
     use ListKind::{Atomic, Keyed};
     if let ["metadata", "ownerReferences"] = path {
@@ -65,8 +65,8 @@ fn in_pod(path: &[&str]) -> ListKind {
     }
 }
 
-/// The identity of a list entry, e.g. `network` or `40000/UDP`; none when a key is missing. A missing protocol
-/// is TCP, as the API server has it.
+/// Returns the identity of a list entry, such as `network` or `40000/UDP`, or `None` if a key is missing. A missing protocol defaults
+/// to TCP, as in the API server.
 pub fn entry_key(keys: &[&str], entry: &Value) -> Option<String> {
     let mut out = String::new();
     for key in keys {

@@ -1,9 +1,9 @@
-//! How the fragments of several plugins become one object.
+//! Merges the fragments of several plugins into one object.
 //!
-//! The fragments of each plugin are merged first, then the plugins, in container order. Maps merge deeply, lists by the
-//! API's own keys (see [`super::lists`]), other lists are one value. A container and a volume belong to one plugin; two
-//! plugins that say different things about one field are a problem that names both. The order in which fragments arrive
-//! never matters: the caller gives plugins in container order, and each plugin's own order is kept.
+//! Each plugin's fragments are merged first, and the results are then merged in container order. Maps merge recursively. Lists merge by
+//! the API's keys (see [`super::lists`]), or are atomic if they have no keys. Each container and volume belongs to one plugin. If two
+//! plugins set different values for a field, the problem names both plugins. The result is deterministic, because the caller passes
+//! plugins in container order, and each plugin's fragment order is preserved.
 
 use serde_json::{Map, Value};
 
@@ -13,13 +13,13 @@ use super::problem::Problem;
 /// All fragments of one plugin for one object, or for one pod template.
 #[derive(Debug)]
 pub struct Layer<'a> {
-    /// The plugin.
+    /// The plugin's name.
     pub plugin: &'a str,
-    /// Its fragments, in its order.
+    /// The fragments, in the order in which the plugin rendered them.
     pub fragments: Vec<Value>,
 }
 
-/// One step from an object's root to a field.
+/// One segment of the path from an object's root to a field.
 #[derive(Debug, Clone)]
 enum Step {
     Field(String),
@@ -30,7 +30,7 @@ struct Merge<'a> {
     kind: &'a str,
     object: &'a str,
     path: Vec<Step>,
-    /// Whether fragments of several plugins are merged: then an entry of an owned list belongs to one of them.
+    /// Whether the fragments come from different plugins. If so, only the owner may change an entry of an owned list.
     across_plugins: bool,
     /// The plugin whose value is being added.
     plugin: &'a str,
@@ -55,8 +55,8 @@ enum MergeError {
     },
 }
 
-/// Merges layers into one value. `kind` decides how lists merge (`PodTemplate` for pod fragments); `object` is for
-/// messages. Of conflicting values the first is kept and the conflict reported, so that one run finds all problems.
+/// Merges layers into one value. `kind` determines how lists merge (`PodTemplate` for pod fragments), and `object` names the object in
+/// messages. On a conflict, keeps the first value and reports a problem, so that one run finds all problems.
 pub fn combine(
     kind: &str,
     object: &str,
@@ -124,8 +124,8 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Checks the fields of a value that is not merged with another: entries of its keyed lists must have their keys, each once.
-    /// Between plugins there is nothing left to check: each has been through this by itself.
+    /// Checks that the entries of keyed lists have keys and are unique, in a value that is added without merging. The check is skipped
+    /// when merging across plugins, because each plugin's fragments have already passed it.
     fn check_fields(&mut self, value: &mut Value) {
         for (key, field) in value.as_object_mut().into_iter().flatten() {
             self.check_field(key, field);
@@ -239,8 +239,8 @@ impl<'a> Merge<'a> {
     }
 }
 
-/// Turns errors into problems, and finds the plugin that set the first value. What `earlier` plugins said is JSON text, which
-/// costs less to keep than a tree and is seldom read.
+/// Converts errors into problems, and finds the plugin that set the first value. `earlier` holds the previous plugins' values as JSON
+/// text, which is smaller than a tree and rarely needs parsing.
 fn report(merge: Merge<'_>, earlier: &[(&str, String)], problems: &mut Vec<Problem>) {
     let Merge {
         kind,
@@ -252,7 +252,9 @@ fn report(merge: Merge<'_>, earlier: &[(&str, String)], problems: &mut Vec<Probl
     let first_of = |path: &[Step]| {
         earlier
             .iter()
-            .find(|(_, merged)| serde_json::from_str(merged).is_ok_and(|it| lookup(&it, path)))
+            .find(|(_, merged)| {
+                serde_json::from_str(merged).is_ok_and(|value| lookup(&value, path))
+            })
             .map_or(plugin, |(name, _)| *name)
             .to_owned()
     };
@@ -324,7 +326,7 @@ fn show_path(path: &[Step]) -> String {
     out
 }
 
-/// A value for a message: JSON, cut; nothing of a Secret.
+/// Formats a value as truncated JSON for a message. The values of a Secret are hidden.
 fn show(kind: &str, value: &Value) -> String {
     if kind == "Secret" {
         return "(hidden)".to_owned();

@@ -1,8 +1,8 @@
-//! Kubernetes objects as ordered JSON: merging, files, pods, and the allow-list of fields.
+//! Builds Kubernetes objects as ordered JSON: merges fragments, stores files, builds pods, and enforces the allowlist.
 //!
-//! [`assemble()`] takes what plugins rendered and gives the final objects, or all that is wrong with them. It is a pure
-//! function: the same input gives the same bytes, whatever the order of parts. Nothing here knows a blockchain or talks
-//! to anything. After it, [`yaml`] writes the result.
+//! [`assemble()`] takes the plugins' output and returns either the final objects or all problems. It is a pure function: the same input
+//! produces the same bytes, regardless of the order of the parts. This module has no blockchain-specific code and does no I/O. [`yaml`]
+//! serializes the result.
 
 #![cfg_attr(test, allow(clippy::similar_names))]
 

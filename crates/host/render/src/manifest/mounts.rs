@@ -1,8 +1,8 @@
-//! The second pass over bindings: volumes, mounts, variables and the init container, written into the pod.
+//! The second pass over bindings, which writes volumes, mounts, variables and the init container into the pod.
 //!
-//! A file is mounted by subPath, read-only, for that never hides what else is in its folder (of the image or of a
-//! volume). A tree, and a file that its service rereads, are mounted as a folder; such a folder is refused where
-//! anything else is mounted in it, since a subPath mount never changes.
+//! A single file is mounted read-only with `subPath`, which does not hide the other files that the image or a volume has in that
+//! folder. A `subPath` mount never updates, so a file that its service rereads is mounted as a folder, as is a tree. Nothing else may
+//! be mounted inside such a folder.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -18,17 +18,17 @@ use super::volumes::pod_volume;
 use super::{folders, init, seed, unpack};
 use chain_model::object::{list, map_mut, push, set, text};
 
-/// What writing the volumes and mounts of a pod needs besides its plan.
+/// The context needed to write a pod's plan into its template.
 pub struct WriteContext<'s, 'a> {
     /// The objects that hold the content of bound files.
     pub store: &'s FileObjects<'a>,
-    /// Declared volumes.
+    /// The declared volumes by name.
     pub volumes: &'s BTreeMap<&'a str, &'a VolumeDecl>,
-    /// The declared volume that lies at the root of a shared claim.
+    /// The volume that is stored at the root of a subject's folder on a shared PVC.
     pub first_disk: Option<&'a str>,
-    /// Settings of the subject.
+    /// The subject's settings.
     pub settings: &'s SubjectSettings,
-    /// Problems that were found.
+    /// Collects the problems that are found.
     pub problems: &'s mut Vec<Problem>,
 }
 
@@ -39,15 +39,15 @@ struct Mount {
     read_only: bool,
 }
 
-/// Volumes and mounts of one pod while they are collected.
+/// Collects the volumes and mounts of one pod.
 struct PodVolumes<'s> {
     /// The items that each volume projects: key -> (path, mode).
     files: BTreeMap<VolumeSource<'s>, Items>,
-    /// By container and path.
+    /// The mounts, by container and path.
     mounts: BTreeMap<(String, String), Mount>,
 }
 
-/// Writes a plan into a pod template whose containers are merged already.
+/// Writes a plan into a pod template whose containers are already merged.
 pub fn write_plan<'a>(
     plan: &PodPlan<'a>,
     template: &mut Value,
@@ -94,7 +94,7 @@ pub fn write_plan<'a>(
     }
     for (_, content) in plan.init_steps.iter().filter_map(|s| s.copy.as_ref()) {
         if let Some((at, key)) = locate(content, context.store) {
-            // The script sets the mode that was asked for; the source must only be readable by the pod's group.
+            // The script sets the requested mode on the copy, so the source only needs to be readable by the pod's group.
             pod.add_item(
                 at,
                 key,
@@ -202,7 +202,7 @@ impl<'s> PodVolumes<'s> {
         entry.1 |= mode;
     }
 
-    /// The names of the volumes in the pod: short, and the same whatever the content is.
+    /// Returns the names of the pod's volumes. The names are short and do not depend on the content.
     fn volume_names(&self) -> HashMap<VolumeSource<'s>, String> {
         let mut names = HashMap::new();
         let (mut shared, mut vaults) = (0, 0);

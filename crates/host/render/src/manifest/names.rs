@@ -1,14 +1,14 @@
-//! Names and paths that Kubernetes takes: refused here with a reason, not later by a pod that never starts.
+//! Validates names and paths up front, so that users get an explanation instead of a pod that never starts.
 
 use std::fmt::Write as _;
 
 use sha2::{Digest, Sha256};
 
-/// Longest name of a workload: Kubernetes puts a hash behind it in a label of 63 characters. A longer one is accepted
-/// and its pods are never made.
+/// The maximum length of a workload name. Kubernetes appends a hash to the name in a 63-character label. It accepts a longer name, but
+/// then never creates the pods.
 pub const WORKLOAD_MAX: usize = 52;
 
-/// A DNS label of at most `max` characters: lower-case letters, digits and `-`, a letter or digit at both ends.
+/// Validates a DNS label: at most `max` lowercase letters, digits and `-`, starting and ending with a letter or digit.
 pub fn check_label(name: &str, max: usize) -> Result<(), String> {
     if name.is_empty() || name.len() > max {
         return Err(format!(
@@ -28,7 +28,7 @@ pub fn check_label(name: &str, max: usize) -> Result<(), String> {
     ))
 }
 
-/// The name of a Service: a DNS label of 63 that starts with a letter.
+/// Validates a Service name: a DNS label of at most 63 characters that starts with a letter.
 pub fn check_service_name(name: &str) -> Result<(), String> {
     check_label(name, 63)?;
     if name.starts_with(|c: char| c.is_ascii_digit()) {
@@ -37,7 +37,7 @@ pub fn check_service_name(name: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The name of any other object: DNS labels joined by dots, 253 characters.
+/// Validates a general object name: DNS labels joined by dots, with at most 253 characters.
 pub fn check_subdomain(name: &str) -> Result<(), String> {
     if name.len() > 253 {
         return Err(format!(
@@ -48,7 +48,7 @@ pub fn check_subdomain(name: &str) -> Result<(), String> {
     name.split('.').try_for_each(|part| check_label(part, 253))
 }
 
-/// The value of a label: 63 characters of letters, digits, `-`, `_`, `.`, a letter or digit at both ends.
+/// Validates a label value: at most 63 letters, digits, `-`, `_` and `.`, starting and ending with a letter or digit.
 pub fn check_label_value(value: &str) -> Result<(), String> {
     let ends = |c: Option<char>| c.is_none_or(|c| c.is_ascii_alphanumeric());
     let inside = value
@@ -60,7 +60,8 @@ pub fn check_label_value(value: &str) -> Result<(), String> {
     Err(format!("{value} is not a valid label value"))
 }
 
-/// A path in a container: absolute and normal, not the root, and not where the kernel and the kubelet live.
+/// Validates a container path. It must be absolute and normalized, and must not be the root or a path that the kernel or the kubelet
+/// uses.
 pub fn check_container_path(path: &str) -> Result<(), String> {
     let Some(rest) = path.strip_prefix('/') else {
         return Err("a container path must be absolute".to_owned());
@@ -84,7 +85,7 @@ pub fn check_container_path(path: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The name of a file, an item or a folder: relative and normal.
+/// Validates the name of a file, item or folder. It must be a normalized relative path.
 pub fn check_relative_path(name: &str) -> Result<(), String> {
     components(name)?;
     let odd = |c: char| !(c.is_ascii_alphanumeric() || "._-@+/".contains(c));
@@ -110,18 +111,18 @@ fn components(path: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether `path` is `folder` or lies in it.
+/// Returns whether `path` equals `folder` or is inside it.
 pub fn is_beneath(path: &str, folder: &str) -> bool {
     path.strip_prefix(folder)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || folder.ends_with('/'))
 }
 
-/// The folder of a path: `/a/b` is in `/a`.
+/// Returns the parent folder of a path: `/a` for `/a/b`.
 pub fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(head, _)| head)
 }
 
-/// The name of an environment variable.
+/// Validates the name of an environment variable.
 pub fn check_variable_name(name: &str) -> Result<(), String> {
     let good = |c: char| c.is_ascii_alphanumeric() || c == '_';
     if !name.is_empty() && name.chars().all(good) && !name.starts_with(|c: char| c.is_ascii_digit())
@@ -131,8 +132,8 @@ pub fn check_variable_name(name: &str) -> Result<(), String> {
     Err(format!("{name:?} is not a valid environment variable name"))
 }
 
-/// A key of a `ConfigMap` or Secret for a file: `role.name`, or `role.instance.name`, with characters that Kubernetes
-/// refuses replaced. Not unique by itself, see [`hashed_key`].
+/// Returns a file's key in a `ConfigMap` or Secret: `role.name` or `role.instance.name`, with invalid characters replaced. Keys can
+/// collide; see [`hashed_key`].
 pub fn data_key(role: &str, instance: &str, name: &str) -> String {
     let mut key = role.to_owned();
     if instance != role {
@@ -150,13 +151,13 @@ pub fn data_key(role: &str, instance: &str, name: &str) -> String {
     key
 }
 
-/// The same with a hash of what it stands for: for the second of two files whose keys would be equal.
+/// Like [`data_key`], but appends a hash. Used for the second of two files whose keys collide.
 pub fn hashed_key(role: &str, instance: &str, name: &str) -> String {
     let hash = short_hash(&[role, instance, name], 8);
     format!("{}-{hash}", data_key(role, instance, name))
 }
 
-/// The first `digits` hex digits of a SHA-256 over texts, each with its length.
+/// Returns the first `digits` hex digits of the SHA-256 digest of the length-prefixed `parts`.
 pub fn short_hash(parts: &[&str], digits: usize) -> String {
     let mut hash = Sha256::new();
     for part in parts {
@@ -166,7 +167,7 @@ pub fn short_hash(parts: &[&str], digits: usize) -> String {
     hex_prefix(&hash.finalize(), digits)
 }
 
-/// The first hex digits of bytes.
+/// Returns the first `digits` hex digits of `bytes`.
 pub fn hex_prefix(bytes: &[u8], digits: usize) -> String {
     let mut out = String::with_capacity(digits + 1);
     for byte in bytes.iter().take(digits.div_ceil(2)) {

@@ -1,4 +1,4 @@
-//! Parses the fragments of a part, and refuses those that refer to objects which only a binding may refer to.
+//! Parses the fragments of a part, and rejects direct references to objects that require a binding.
 
 use serde_json::Value;
 
@@ -9,22 +9,22 @@ use super::problem::Problem;
 use chain_model::object::{display, get, list, text};
 use chain_runtime::contract::Place;
 
-/// Names of volumes and containers that the host makes begin with this.
+/// The name prefix of the volumes and containers that the host creates.
 pub const HOST_PREFIX: &str = "chain-";
 
 /// A part with its fragments parsed.
 #[derive(Debug)]
 pub struct ParsedPart<'a> {
     layout: &'a ChainLayout,
-    /// The part.
+    /// The original part.
     pub part: &'a Part,
-    /// Its subject.
+    /// The subject that the part was rendered for.
     pub subject: &'a Subject,
-    /// Fragments of the subject's pod template. They are checked, and stay text until the pod is made.
+    /// The validated fragments of the subject's pod template. They are kept as text until the pod is built.
     pod: Vec<&'a str>,
-    /// Fragments of other objects, with the cluster that each names.
+    /// The fragments of other objects, each with its target cluster.
     pub objects: Vec<(Option<&'a str>, Value)>,
-    /// Containers that it renders into the pod.
+    /// The names of the containers that the part adds to the pod.
     pub containers: Vec<String>,
 }
 
@@ -69,7 +69,7 @@ impl<'a> ParsedPart<'a> {
         for fragment in &pod {
             for field in ["containers", "initContainers"] {
                 let containers = list(fragment, &["spec", field]).iter();
-                let names = containers.map(|it| text(it, &["name"]).to_owned());
+                let names = containers.map(|container| text(container, &["name"]).to_owned());
                 parsed.containers.extend(names);
             }
         }
@@ -106,7 +106,7 @@ impl<'a> ParsedPart<'a> {
             .is_given(self.plugin(), kind, text(source, &[key]))
     }
 
-    /// The fragments of the subject's pod template.
+    /// Parses and returns the fragments of the subject's pod template.
     pub fn pod(&self) -> Vec<Value> {
         let parse = |text: &&str| serde_json::from_str(text).ok();
         self.pod.iter().filter_map(parse).collect()
@@ -117,12 +117,12 @@ impl<'a> ParsedPart<'a> {
         self.pod.iter().any(|fragment| fragment.contains(text))
     }
 
-    /// The plugin.
+    /// Returns the name of the plugin that rendered the part.
     pub fn plugin(&self) -> &'a str {
         &self.part.owner.plugin
     }
 
-    /// A problem with one fragment.
+    /// Builds the problem for an invalid fragment.
     pub fn unusable(&self, object: &str, why: &str) -> Problem {
         Problem::Fragment {
             object: object.to_owned(),
@@ -278,7 +278,7 @@ impl<'a> ParsedPart<'a> {
     }
 }
 
-/// `statefulset/NAME` as kind, name: `StatefulSet`, `NAME`.
+/// Parses `statefulset/NAME` or `deployment/NAME` into a kind and a name, such as (`StatefulSet`, `NAME`).
 pub fn parse_workload(text: &str) -> Option<(&'static str, &str)> {
     match text.split_once('/') {
         Some(("statefulset", name)) => Some(("StatefulSet", name)),
@@ -287,7 +287,7 @@ pub fn parse_workload(text: &str) -> Option<(&'static str, &str)> {
     }
 }
 
-/// A workload as messages name it.
+/// Formats a workload for messages.
 pub fn workload_display(text: &str) -> String {
     parse_workload(text).map_or_else(
         || text.to_owned(),

@@ -1,8 +1,7 @@
-//! The user's patches, applied to the final objects.
+//! Applies the user's patches to the final objects.
 //!
-//! Merged by the same list-map keys as everything else, so a patch of one port cannot turn another into it. Null
-//! deletes a field; a list entry with `$patch: delete` goes; other lists are replaced. What identifies an object cannot
-//! be patched.
+//! Patches use the same list-map keys as fragments, so patching one port cannot overwrite another. Null deletes a field, and
+//! `$patch: delete` deletes a list entry. Lists without keys are replaced. The fields that identify an object cannot be patched.
 
 mod valid_pod;
 
@@ -18,7 +17,7 @@ use super::schema::{self, Extent, SchemaError};
 use chain_model::object::{get, is_sidecar, list, push, text};
 use chain_model::state::ObjectId;
 
-/// The patches that can be applied, each with its place in the user's list.
+/// The valid patches, each with its index in the user's list.
 pub struct Patches<'a> {
     usable: Vec<(usize, &'a Patch)>,
     /// Whether any pod has a container that a patch names, by the patch's index and the container's name.
@@ -31,7 +30,7 @@ const POD_SPECS: [&str; 2] = [
 ];
 
 impl<'a> Patches<'a> {
-    /// Checks the patches. If all `objects` are known, a patch that fits none of them is a spelling mistake.
+    /// Checks the patches. If all `objects` are known, a patch that matches no object is reported as a likely typo.
     pub fn new(
         all: &'a [Patch],
         objects: Option<&[ObjectId]>,
@@ -57,12 +56,12 @@ impl<'a> Patches<'a> {
         }
     }
 
-    /// Whether there is a patch for an object.
+    /// Returns whether any patch matches the object.
     pub fn has_one_for(&self, id: &ObjectId) -> bool {
         self.usable.iter().any(|(_, patch)| fits(patch, id))
     }
 
-    /// Applies those that fit an object, in their order.
+    /// Applies the patches that match an object, in order.
     pub fn apply(&self, id: &ObjectId, object: &mut Value, problems: &mut Vec<Problem>) {
         if !self.has_one_for(id) {
             return;
@@ -225,10 +224,10 @@ fn redirect_to_sidecars(workload: &Value, mut patch: Value) -> Value {
     patch
 }
 
-/// A disruption budget may have only one of two limits: a patch that sets one removes the other.
+/// If a patch sets one of `minAvailable` and `maxUnavailable`, removes the other, because a disruption budget may not have both.
 fn one_limit(object: &mut Value, patch: &Value) {
     let limits = ["minAvailable", "maxUnavailable"];
-    let is_set = |key: &str| get(patch, &["spec", key]).is_some_and(|it| !it.is_null());
+    let is_set = |key: &str| get(patch, &["spec", key]).is_some_and(|limit| !limit.is_null());
     for (one, other) in [(limits[0], limits[1]), (limits[1], limits[0])] {
         if is_set(one)
             && !is_set(other)

@@ -1,8 +1,7 @@
-//! The workload of one subject: the pod template of its plugins, with the host's defaults under it and the user's
-//! settings over it.
+//! Builds the workload of one subject. The plugins' pod template overrides the host's defaults, and the user's settings override both.
 //!
-//! A workload has one pod at most, with a service account of its own that has no token, within the `restricted`
-//! profile, and on volume claims of its own.
+//! A workload has at most one pod, which follows the `restricted` profile. It has dedicated PVCs and a dedicated service account
+//! without a token.
 
 use std::collections::BTreeMap;
 
@@ -16,26 +15,26 @@ use super::problem::Problem;
 use chain_model::object::{Object, fill_missing, list, map_mut, override_with, push, set, text};
 use chain_model::spec::env;
 
-/// The annotation of a pod whose main container has resources that the user has set for this pod. They override those of its service.
+/// The annotation that marks a pod for which the user has set the main container's resources. These override the service's resources.
 const OWN_RESOURCES: &str = "chain.dev/own-resources";
 
-/// What a pod template is made of.
+/// The inputs for building a pod template.
 pub struct TemplateParts<'s, 'a> {
-    /// The chain.
+    /// The chain's layout.
     pub layout: &'a ChainLayout,
-    /// Name of the workload.
+    /// The workload's name.
     pub name: &'a str,
-    /// Volumes, files and steps of the init container.
+    /// The pod's volumes, files and init steps.
     pub plan: &'s PodPlan<'a>,
-    /// The pod template that plugins rendered, merged.
+    /// The merged pod template that the plugins rendered.
     pub template: Value,
-    /// Disruption group of the subject.
+    /// The subject's disruption group.
     pub group: Option<&'a str>,
     /// The plugins of this pod, as their descriptors declare them.
     pub services: Vec<&'a Service>,
 }
 
-/// Makes the pod template of a workload.
+/// Builds the pod template of a workload.
 pub fn make_template<'a>(
     parts: TemplateParts<'_, 'a>,
     context: &mut WriteContext<'_, 'a>,
@@ -104,7 +103,7 @@ pub fn make_template<'a>(
     template
 }
 
-/// Makes the `ServiceAccount` of a subject, and its workload without the pod template. `kind` is `StatefulSet` or `Deployment`.
+/// Builds a subject's `ServiceAccount`, and its workload without the pod template. `kind` is `StatefulSet` or `Deployment`.
 pub fn make_workload(
     layout: &ChainLayout,
     subject: &Subject,
@@ -152,7 +151,7 @@ fn service_name<'a>(subject: &'a Subject, name: &'a str) -> &'a str {
         .map_or(name, |endpoint| &endpoint.service)
 }
 
-/// Sets the defaults of the `restricted` profile. A plugin may say otherwise, and then needs a permission for it.
+/// Sets the pod defaults of the `restricted` profile. A plugin needs a permission to relax them.
 pub fn harden_pod(template: &mut Value, account: Option<&str>) {
     let mut defaults = json!({"spec": {
         "automountServiceAccountToken": false,
@@ -181,15 +180,15 @@ pub fn harden_pod(template: &mut Value, account: Option<&str>) {
     fill_missing(template, defaults);
 }
 
-/// Drops the default `runAsNonRoot: true` where the user is root: the kubelet would refuse a pod with both. Running as
-/// root still needs a permission.
+/// Overrides the default `runAsNonRoot: true` if the user is root, because the kubelet would refuse to start the pod. Running as root
+/// still needs a permission.
 fn allow_root(context: &mut Value) {
     if context.get("runAsUser").is_some_and(|user| *user == 0) {
         fill_missing(context, json!({"runAsNonRoot": false}));
     }
 }
 
-/// The same for each container: all capabilities are dropped unless the plugin says which.
+/// Sets the container defaults of the `restricted` profile. All capabilities are dropped, unless the plugin lists which to drop.
 pub fn harden_containers(template: &mut Value) {
     for field in ["containers", "initContainers"] {
         for container in containers(template.get_mut("spec"), field) {
@@ -200,7 +199,7 @@ pub fn harden_containers(template: &mut Value) {
                 container,
                 json!({"securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}),
             );
-            // The API refuses the one with the other.
+            // The API server rejects `privileged: true` together with `allowPrivilegeEscalation: false`.
             if container.pointer("/securityContext/privileged") == Some(&Value::Bool(true)) {
                 set(
                     container,
@@ -298,7 +297,7 @@ fn apply_role_settings(
     }
 }
 
-/// The `PodDisruptionBudgets` of a disruption group, one for each namespace.
+/// Builds the `PodDisruptionBudgets` of a disruption group, one for each namespace.
 pub fn budgets(layout: &ChainLayout, group: &super::input::DisruptionGroup) -> Vec<Object> {
     let budget = |budget: &Budget| {
         let mut value = json!({

@@ -1,7 +1,6 @@
-//! What can be wrong with what plugins rendered, or with the user's patches.
+//! Problems in the plugins' rendered output or in the user's patches.
 //!
-//! Problems are collected, never only the first, and each names plugin, object and field. No value of a Secret is
-//! shown.
+//! All problems are collected, not only the first. Each names the plugin, object and field, and never shows a Secret's values.
 
 use std::collections::BTreeMap;
 
@@ -9,143 +8,143 @@ use chain_model::state::ObjectId;
 use chain_process::suggestion::suggest;
 use thiserror::Error;
 
-/// One problem; all of them are reported together.
+/// A problem in the rendered output. All problems are reported together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Error)]
 pub enum Problem {
-    /// Two plugins say different things about one field.
+    /// Two plugins set different values for one field.
     #[error(
         "{object}: {path}: plugin {first} sets {first_value}, plugin {second} sets {second_value}"
     )]
     Conflict {
-        /// `statefulset.apps/name`.
+        /// The object, such as `statefulset.apps/name`.
         object: String,
-        /// Field path.
+        /// The path of the field.
         path: String,
         /// The plugin whose container comes first.
         first: String,
-        /// What it says, as JSON.
+        /// The first plugin's value, as JSON.
         first_value: String,
         /// The other plugin.
         second: String,
-        /// What that one says.
+        /// The other plugin's value, as JSON.
         second_value: String,
     },
-    /// A plugin reaches into a container or volume of another.
+    /// A plugin changes another plugin's container or volume.
     #[error("{object}: {path} belongs to plugin {owner}; plugin {plugin} cannot change it")]
     NotOwner {
-        /// `statefulset.apps/name`.
+        /// The object, such as `statefulset.apps/name`.
         object: String,
-        /// Path of the entry.
+        /// The path of the container or volume.
         path: String,
-        /// Who has it.
+        /// The plugin that owns the entry.
         owner: String,
-        /// Who wants to change it.
+        /// The plugin that tries to change the entry.
         plugin: String,
     },
     /// A raw fragment refers to an object or volume that only a binding may refer to.
     #[error("{object}: {path}: plugin {plugin} cannot refer directly to {what}")]
     NeedsBinding {
-        /// The object.
+        /// The object that contains the reference.
         object: String,
-        /// Field path.
+        /// The path of the field.
         path: String,
-        /// The plugin.
+        /// The plugin that rendered the fragment.
         plugin: String,
-        /// What it refers to, e.g. `a Secret`.
+        /// The target of the reference, such as `a Secret`.
         what: String,
     },
-    /// A fragment that cannot be read.
+    /// A fragment is invalid.
     #[error("{object}: plugin {plugin} rendered an invalid manifest: {why}")]
     Fragment {
         /// The object, or the subject when the object has no name.
         object: String,
-        /// The plugin.
+        /// The plugin that rendered the fragment.
         plugin: String,
-        /// Why.
+        /// A description of the problem.
         why: String,
     },
-    /// A file that cannot be used.
+    /// A rendered file is invalid.
     #[error("{subject}: plugin {plugin} rendered file {name}: {why}")]
     File {
-        /// The subject.
+        /// The subject that the file was rendered for.
         subject: String,
-        /// The plugin.
+        /// The plugin that rendered the file.
         plugin: String,
-        /// The file.
+        /// The file's name.
         name: String,
-        /// Why.
+        /// A description of the problem.
         why: String,
     },
-    /// A binding that cannot be used.
+    /// A binding is invalid.
     #[error(
         "{subject}: plugin {plugin} mounts {source_name} at {target} in container {container}: {why}"
     )]
     Binding {
-        /// The subject.
+        /// The subject that the binding was rendered for.
         subject: String,
-        /// The plugin.
+        /// The plugin that rendered the binding.
         plugin: String,
-        /// What it binds.
+        /// The file, item or volume that is bound.
         source_name: String,
-        /// Where to.
+        /// The target path or variable.
         target: String,
-        /// In which container.
+        /// The target container.
         container: String,
-        /// Why it cannot be.
+        /// A description of the problem.
         why: String,
     },
-    /// A name that Kubernetes would refuse, or accept and then never run.
+    /// Kubernetes would reject a name, or accept it and then never run the pod.
     #[error("{object}: {why}")]
     Name {
-        /// The object.
+        /// The object with the invalid name.
         object: String,
-        /// Why.
+        /// A description of the problem.
         why: String,
     },
-    /// The chain's layout cannot be rendered: a subject, a workload or a volume is wrong.
+    /// The chain's layout has an invalid subject, workload or volume.
     #[error("{subject}: {why}")]
     Layout {
         /// The subject, or the chain.
         subject: String,
-        /// Why.
+        /// A description of the problem.
         why: String,
     },
-    /// A patch that changes nothing, or what must not change.
+    /// A patch has no effect, or changes a field that must not change.
     #[error("patches[{index}] ({target}): {why}")]
     Patch {
-        /// Its place in the list.
+        /// The patch's index in the user's list.
         index: usize,
-        /// Kind and name.
+        /// The kind and name that the patch targets.
         target: String,
-        /// Why.
+        /// A description of the problem.
         why: String,
     },
-    /// Something that needs a permission which was not granted, or that is never allowed.
+    /// A field needs a permission that was not granted, or is never allowed.
     #[error("{object}: {path}: {}{why}{}", plugin_prefix(.plugin), permission_suffix(.permission.as_ref()))]
     Forbidden {
-        /// The object.
+        /// The object that contains the field.
         object: String,
-        /// Field path.
+        /// The path of the field.
         path: String,
-        /// Who asks for it; `patches` for the user's own; empty when nobody is known.
+        /// The plugin that set the field. This is `patches` for the user's patches, and empty if the source is unknown.
         plugin: String,
-        /// What it is.
+        /// A description of the forbidden feature.
         why: String,
-        /// The permission that would allow it.
+        /// The permission that would allow the field, if any.
         permission: Option<String>,
     },
-    /// A secret stands in an object that everybody may read.
+    /// An object other than a Secret contains a secret.
     #[error(
         "{object}: {path} contains the chain's secret {secret} ({encoding}); anyone with read access to the namespace could read it"
     )]
     Leak {
-        /// The object.
+        /// The object that contains the secret.
         object: String,
-        /// Field path.
+        /// The path of the field.
         path: String,
-        /// Which secret: its name, never its bytes.
+        /// The name of the secret, never its bytes.
         secret: String,
-        /// raw, hex or base64.
+        /// The encoding that was found: `raw`, `hex` or `base64`.
         encoding: String,
     },
 }
@@ -168,11 +167,11 @@ fn permission_suffix(permission: Option<&String>) -> String {
     )
 }
 
-/// How the user grants a permission to whoever asks for it.
+/// Returns a hint on how to grant `permission` to a plugin or to patches.
 fn grant_hint(plugin: &str, permission: &str, files: &BTreeMap<String, String>) -> Option<String> {
     match plugin {
         "" => None,
-        // There is no plugin to grant it to: the user's own patches ask.
+        // The user's own patches need the permission, so `plugin grant` does not apply.
         "patches" => Some(format!(
             "run the command again with `--grant patches={permission}`"
         )),
@@ -195,8 +194,8 @@ impl Problem {
         }
     }
 
-    /// What to do about it, when that can be said in one line. `files` has the paths of plugins that are files, by their names:
-    /// the user names them so.
+    /// Returns a one-line suggested fix, if any. `files` maps plugin names to paths for the plugins that were loaded from files,
+    /// because the user refers to those by path.
     pub fn hint(&self, files: &BTreeMap<String, String>) -> Option<String> {
         match self {
             Self::Forbidden {

@@ -1,17 +1,17 @@
-//! The fields of Kubernetes objects and their types: finds what the API server would refuse, without one.
+//! Validates the fields and types of Kubernetes objects offline, to find what the API server would reject.
 //!
-//! `schema/table.json` is made from the public OpenAPI document of Kubernetes by the script beside it. It has the kinds that
-//! plugins may render and all that these refer to; nothing is said of other kinds. A type in it is a text:
+//! `schema/table.json` is generated from the Kubernetes OpenAPI document by the script next to it. It covers the kinds that plugins may
+//! render and every type that they refer to. Other kinds are not checked. The table writes types as strings:
 //!
-//! | text | is |
+//! | type | meaning |
 //! | --- | --- |
 //! | `string`, `boolean`, `integer`, `int32`, `number`, `any` | as in JSON |
-//! | `quantity`, `int-or-string`, `base64` | what Kubernetes calls so |
-//! | `=TCP\|UDP` | one of these texts |
+//! | `quantity`, `int-or-string`, `base64` | the Kubernetes types with these names |
+//! | `=TCP\|UDP` | one of these strings |
 //! | `[TYPE]`, `{TYPE}` | a list; a map with any keys |
 //! | `Container` | a definition in the table |
 //!
-//! A field that must be there has `!` before its type.
+//! A `!` before the type marks a required field.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -26,52 +26,52 @@ use chain_model::object::{split_api_version, text};
 use chain_model::spec::names::quantity;
 use chain_runtime::nearest;
 
-/// How much of an object is looked at.
+/// Whether a value is checked as a complete object or as a fragment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Extent {
-    /// All of it: what is required must be there.
+    /// A complete object, which must have all required fields.
     Whole,
-    /// A part that is merged with others. Only the entries of its lists must be complete, since each has one owner.
+    /// A fragment that will be merged with others. Only its list entries must be complete, because each entry has a single owner.
     Part,
 }
 
-/// Something that the API server would refuse.
+/// An error for which the API server would reject an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Error)]
 pub enum SchemaError {
     /// A field that Kubernetes does not have.
     #[error("{path}: unknown field{}", suggestion(.near.as_ref()))]
     Unknown {
-        /// Path of the field.
+        /// The path of the field.
         path: String,
-        /// Its name.
+        /// The field's name.
         field: String,
         /// The field that was probably meant.
         near: Option<String>,
     },
-    /// A required field that is not there.
+    /// A required field is missing.
     #[error("{path} is required")]
     Missing {
-        /// Path of the field.
+        /// The path of the field.
         path: String,
     },
-    /// A value of another type.
+    /// A value has the wrong type.
     #[error("{path}: expected {expected}, found {found}")]
     Type {
-        /// Path of the value.
+        /// The path of the value.
         path: String,
-        /// What Kubernetes takes.
+        /// The type that Kubernetes expects.
         expected: &'static str,
-        /// What stands there: its type alone, since it may be a secret.
+        /// The actual type. The value itself is omitted, because it may be a secret.
         found: &'static str,
     },
-    /// A text that is none of the few that Kubernetes takes.
+    /// A string is not among the values that Kubernetes allows.
     #[error("{path}: expected {expected}, found `{found}`")]
     Choice {
-        /// Path of the value.
+        /// The path of the value.
         path: String,
-        /// What Kubernetes takes.
+        /// The allowed values.
         expected: String,
-        /// What stands there.
+        /// The actual value.
         found: String,
     },
 }
@@ -81,7 +81,7 @@ fn suggestion(near: Option<&String>) -> String {
         .unwrap_or_default()
 }
 
-/// What is wrong with an object, or with a part of one. `None` when the table does not have its kind.
+/// Returns the schema errors in an object or fragment, or `None` if the table does not cover its kind.
 pub fn check(object: &Value, extent: Extent) -> Option<Vec<SchemaError>> {
     let (api_version, kind) = (text(object, &["apiVersion"]), text(object, &["kind"]));
     let name = format!("{api_version}/{kind}");
@@ -90,7 +90,7 @@ pub fn check(object: &Value, extent: Extent) -> Option<Vec<SchemaError>> {
         TABLE.check_fields(definition, object, "", extent, &mut found);
         return Some(found);
     }
-    // The group has the kind, but not in this version: no Kubernetes of today serves it.
+    // If the group has the kind only in another version, current Kubernetes does not serve this version.
     let (group, _) = split_api_version(api_version);
     let served = TABLE.kinds.keys().find_map(|known| {
         let (served, known_kind) = known.rsplit_once('/')?;
@@ -104,7 +104,7 @@ pub fn check(object: &Value, extent: Extent) -> Option<Vec<SchemaError>> {
     Some(found)
 }
 
-/// What is wrong with a part of a pod's template: `{"metadata": …, "spec": …}`.
+/// Returns the schema errors in a fragment of a pod template: `{"metadata": …, "spec": …}`.
 pub fn check_pod(template: &Value) -> Vec<SchemaError> {
     let mut found = Vec::new();
     TABLE.check_fields("PodTemplateSpec", template, "", Extent::Part, &mut found);
@@ -112,23 +112,23 @@ pub fn check_pod(template: &Value) -> Vec<SchemaError> {
 }
 
 static TABLE: LazyLock<Table<'static>> = LazyLock::new(|| {
-    // A test sees to it that it can be read.
+    // A test verifies that the table parses.
     serde_json::from_str(include_str!("schema/table.json")).unwrap_or_default()
 });
 
 /// The content of `table.json`.
 #[derive(Debug, Default, Deserialize)]
 struct Table<'a> {
-    /// Names of definitions by `apiVersion/kind`.
+    /// The definition name for each `apiVersion/kind`.
     #[serde(borrow)]
     kinds: BTreeMap<&'a str, &'a str>,
-    /// The types of fields, by definition and name.
+    /// The field types, by definition name and field name.
     #[serde(borrow)]
     definitions: BTreeMap<&'a str, BTreeMap<&'a str, &'a str>>,
 }
 
 impl Table<'_> {
-    /// Holds a map against a definition.
+    /// Validates a map against a definition.
     fn check_fields(
         &self,
         definition: &str,
@@ -147,7 +147,7 @@ impl Table<'_> {
         for (key, value) in map {
             let path = below(path, key);
             match fields.get(key.as_str()) {
-                // The API server takes null for a field that is not there.
+                // The API server treats null as an absent field.
                 Some(_) if value.is_null() => {}
                 Some(kind) => {
                     let kind = kind.strip_prefix('!').unwrap_or(kind);
@@ -169,7 +169,7 @@ impl Table<'_> {
         }
     }
 
-    /// Holds a value against a type.
+    /// Validates a value against a type.
     fn check_value(
         &self,
         kind: &str,
@@ -200,9 +200,9 @@ impl Table<'_> {
             }
         } else if let Some(choices) = kind.strip_prefix('=') {
             match value.as_str() {
-                // An empty text is the default.
+                // An empty string selects the default.
                 Some("") => {}
-                Some(given) if choices.split('|').any(|it| it == given) => {}
+                Some(given) if choices.split('|').any(|choice| choice == given) => {}
                 Some(given) => found.push(SchemaError::Choice {
                     path: path.to_owned(),
                     expected: one_of(choices),
@@ -218,7 +218,7 @@ impl Table<'_> {
     }
 }
 
-/// What a simple type takes, if the value is nothing of the kind.
+/// Returns a description of the scalar type `kind` if `value` does not match it.
 fn unmet(kind: &str, value: &Value) -> Option<&'static str> {
     let is_int32 = || {
         value
@@ -233,7 +233,10 @@ fn unmet(kind: &str, value: &Value) -> Option<&'static str> {
         "int32" => (is_int32(), "a 32-bit integer"),
         "int-or-string" => (value.is_string() || is_int32(), "an integer or a string"),
         "quantity" => (
-            value.is_number() || value.as_str().is_some_and(|it| quantity(it).is_some()),
+            value.is_number()
+                || value
+                    .as_str()
+                    .is_some_and(|amount| quantity(amount).is_some()),
             "a quantity such as 500m or 10Gi",
         ),
         "base64" => (value.as_str().is_some_and(is_base64), "base64"),
@@ -242,7 +245,7 @@ fn unmet(kind: &str, value: &Value) -> Option<&'static str> {
     (!fits).then_some(expected)
 }
 
-/// Whether the API server reads a text as bytes: it overlooks line ends.
+/// Returns whether the API server accepts `text` as Base64. The server ignores line breaks.
 fn is_base64(text: &str) -> bool {
     if text.contains(['\r', '\n']) {
         return STANDARD.decode(text.replace(['\r', '\n'], "")).is_ok();
@@ -266,7 +269,7 @@ fn wrong_type(path: &str, expected: &'static str, value: &Value) -> SchemaError 
     }
 }
 
-/// `A, B or C` for `A|B|C`.
+/// Formats `A|B|C` as `A, B or C`.
 fn one_of(choices: &str) -> String {
     let choices = choices.trim_start_matches('|');
     match choices.rsplit_once('|') {

@@ -1,6 +1,6 @@
-//! The init container `chain-init`: one script for all, and a manifest that says what it does in this pod.
+//! The init container `chain-init`. All pods share one script, and a per-pod manifest lists the steps to run.
 //!
-//! The script guards the identity (one pod only), prepares volumes, and refuses those of another chain. See `seed.sh`.
+//! The script ensures that only one pod uses an identity, prepares the volumes, and rejects volumes of another chain. See `seed.sh`.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,11 @@ use super::parsed::parse_workload;
 pub const SCRIPT: &str = include_str!("seed.sh");
 /// The script that first checks the folders on a shared PVC.
 pub const CHECKING_SCRIPT: &str = concat!(include_str!("seed_check.sh"), include_str!("seed.sh"));
-/// Name of the init container.
+/// The name of the init container.
 pub const CONTAINER: &str = "chain-init";
-/// Where the script is mounted.
+/// The mount path of the script.
 pub const SCRIPT_PATH: &str = "/chain/seed.sh";
-/// Where its manifest is mounted.
+/// The mount path of the manifest.
 pub const MANIFEST_PATH: &str = "/chain/manifest";
 
 /// The address, among the configured files of a layout, of a script that replaces [`SCRIPT`] for one subject.
@@ -26,18 +26,19 @@ pub(crate) fn script_address(subject: &str) -> ItemAddress {
     ItemAddress::new(subject, "chain", "chain", "seed.sh")
 }
 
-/// Where a volume is mounted in the init container: its root, whatever the services see of it.
+/// Returns a volume's mount path in the init container. The container mounts the volume's root, even if services mount only a
+/// subfolder.
 pub fn volume_path(volume: &str) -> String {
     format!("/chain/volumes/{volume}")
 }
 
-/// Where the source of the copy with this number is mounted.
+/// Returns the mount path of the source file for the copy step with this number.
 pub fn source_path(number: usize) -> String {
     format!("/chain/sources/{number}")
 }
 
-/// The folder of a shared claim in which a subject's volume lies; "" on a claim of its own. The first volume on disk is
-/// the subject's folder itself, others lie in it under their names.
+/// Returns the folder that holds a subject's volume on a shared PVC, or "" for a dedicated PVC. The first disk volume uses the
+/// subject's folder itself. Other volumes use subfolders with their names.
 pub fn claim_folder(
     plan: &PodPlan<'_>,
     volume: &VolumeDecl,
@@ -55,7 +56,7 @@ pub fn claim_folder(
     }
 }
 
-/// The manifest of a pod, see `seed.sh`. Copies are numbered in the order of `PodPlan::init_steps`.
+/// Builds a pod's manifest for `seed.sh`. Copy steps are numbered in the order of `PodPlan::init_steps`.
 pub fn manifest(
     layout: &ChainLayout,
     plan: &PodPlan<'_>,

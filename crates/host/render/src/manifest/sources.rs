@@ -1,7 +1,7 @@
-//! What a binding may name: rendered files, kept items and configured files, and who may have them.
+//! Resolves the sources of bindings (rendered files, kept items and configured files), and controls access to them.
 //!
-//! Everything that is public may be bound by everybody. A secret may be bound by its maker (about the same subject or
-//! one of its descendants) and by those to whom both descriptors and the user gave consent.
+//! Any plugin may bind a public item. A plugin may bind its own secrets in the pod of the same subject or of a descendant. Another
+//! plugin needs the consent of both descriptors and the user.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -14,35 +14,35 @@ use chain_runtime::contract::{Content, Ref};
 /// Subject, role, instance and name: an [`ItemAddress`](chain_model::state::ItemAddress) by reference.
 pub type AddressKey<'a> = (&'a str, &'a str, &'a str, &'a str);
 
-/// What an item holds.
+/// The content of an item.
 #[derive(Debug, Clone, Copy)]
 pub enum ItemContent<'a> {
     /// Bytes to be put into a `ConfigMap`, or into a Secret.
     Bytes {
-        /// The bytes.
+        /// The file's contents.
         bytes: &'a [u8],
-        /// Whether they go into a Secret.
+        /// Whether the contents go into a Secret.
         secret: bool,
     },
-    /// An item of a vault in the subject's namespace: subject, Secret and key.
+    /// An item in a key Secret in the subject's namespace.
     Vault {
-        /// Name of the Secret.
+        /// The name of the Secret.
         secret: &'a str,
-        /// Key in it.
+        /// The key in the Secret's data.
         key: &'a str,
     },
     /// An empty folder.
     Folder,
 }
 
-/// One thing that can be bound.
+/// A file, key or folder that can be bound.
 #[derive(Debug, Clone, Copy)]
 pub struct Item<'a> {
-    /// Its address.
+    /// The item's address.
     pub key: AddressKey<'a>,
-    /// Permission bits.
+    /// The permission bits.
     pub mode: u32,
-    /// What it is.
+    /// The item's content.
     pub content: ItemContent<'a>,
 }
 
@@ -74,8 +74,8 @@ pub struct Sources<'a> {
 }
 
 impl<'a> Sources<'a> {
-    /// Indexes rendered files, kept items and configured files. Of equal names, a rendered file hides a kept item, and
-    /// that a configured file. One plugin that renders a name twice is a problem.
+    /// Indexes rendered files, kept items and configured files, in that order of precedence if names are equal. Reports a problem if a
+    /// plugin renders the same name twice.
     pub fn new(
         layout: &'a ChainLayout,
         subjects: &'a HashMap<&'a str, &'a Subject>,
@@ -167,8 +167,8 @@ impl<'a> Sources<'a> {
         }
     }
 
-    /// What a reference names, for a plugin at a subject: one item, or for a name that ends in `/` all beneath it, with
-    /// their names relative to it. The error says why not.
+    /// Resolves a reference for the plugin `taker` in the pod of subject `at`. Returns one item or, for a name that ends in `/`, all
+    /// items under that name with their relative paths. Fails if the item is missing or access is denied.
     pub fn resolve(
         &'a self,
         of: &'a Ref,
@@ -182,7 +182,7 @@ impl<'a> Sources<'a> {
         };
         let key: AddressKey<'a> = (&*of.subject, &*of.role, instance, &*of.name);
         if let Some((key, entry)) = self.entries.get_key_value(&key) {
-            // A directory may be named with the slash that a tree has.
+            // An exact match comes first, because a folder's name may end in a slash like a tree's.
             let item = self.resolve_entry(*key, entry, taker, at)?;
             return Ok(vec![("", item)]);
         }
@@ -238,7 +238,7 @@ impl<'a> Sources<'a> {
                     },
                     other => other,
                 };
-                // A vault's item stays where it is; a copy gets the file's own name.
+                // An item in a key Secret keeps its address. A copied item takes the rendered file's name.
                 let key = if matches!(content, ItemContent::Vault { .. }) {
                     *kept_key
                 } else {
@@ -261,7 +261,7 @@ impl<'a> Sources<'a> {
         Ok(item)
     }
 
-    /// Whether a plugin at a subject may have an item.
+    /// Checks that the plugin `taker` may bind an item in the pod of subject `at`.
     fn check_access(&self, item: &Item<'_>, taker: &Owner, at: &Subject) -> Result<(), String> {
         if !item.is_secret() {
             return Ok(());
@@ -271,10 +271,10 @@ impl<'a> Sources<'a> {
         if let (ItemContent::Vault { .. }, Some(home)) = (&item.content, home)
             && (home.cluster != at.cluster || home.namespace != at.namespace)
         {
-            let place = |it: &Subject| {
+            let place = |located: &Subject| {
                 let location = ClusterNamespace {
-                    cluster: &it.cluster,
-                    namespace: &it.namespace,
+                    cluster: &located.cluster,
+                    namespace: &located.namespace,
                 };
                 location.to_string()
             };
@@ -308,10 +308,10 @@ impl<'a> Sources<'a> {
         })
     }
 
-    /// Whether `subject` is `at` or one of its ancestors.
+    /// Returns whether `subject` is `at` or one of its ancestors.
     fn is_self_or_ancestor(&self, subject: &str, at: &Subject) -> bool {
         let mut at = at;
-        // Deeper than any real tree; a loop of parents ends here.
+        // The limit exceeds the depth of any real tree, and guards against a cycle of parents.
         for _ in 0..32 {
             if at.id == subject {
                 return true;

@@ -1,16 +1,16 @@
-//! Frees the content of files that no pod gets.
+//! Frees the content of files that no pod mounts.
 //!
-//! Plugins render such files for `--output-dir`, and they may be much: a list of peers for each node.
+//! Plugins render such files for `--output-dir`. They can be large in total, such as a peer list for each node.
 
 use std::collections::HashSet;
 
 use super::input::Part;
 use chain_runtime::contract::Content;
 
-/// Empties the files whose names nobody refers to. They stay, so that what is wrong with their names is told.
+/// Empties the files that nothing refers to. The entries are kept, so that invalid names are still reported.
 pub fn free(parts: &mut [Part]) {
     let references = parts.iter().flat_map(|part| part.rendered.references());
-    let names: HashSet<String> = references.map(|it| it.name.clone()).collect();
+    let names: HashSet<String> = references.map(|reference| reference.name.clone()).collect();
     let is_tree = |name: &&String| name.is_empty() || name.ends_with('/');
     let trees: Vec<&String> = names.iter().filter(is_tree).collect();
     for file in parts.iter_mut().flat_map(|part| &mut part.rendered.files) {
@@ -39,7 +39,10 @@ mod tests {
         let mut parts = [maker, taker];
         free(&mut parts);
         let files = parts[0].rendered.files.iter();
-        let freed = files.filter(|it| it.content == Content::Bytes(Vec::new()));
-        assert_eq!(freed.map(|it| &it.name).collect::<Vec<_>>(), ["c"]);
+        let freed = files.filter(|rendered| rendered.content == Content::Bytes(Vec::new()));
+        assert_eq!(
+            freed.map(|rendered| &rendered.name).collect::<Vec<_>>(),
+            ["c"]
+        );
     }
 }

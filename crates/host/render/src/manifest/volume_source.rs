@@ -1,4 +1,4 @@
-//! Where content is for a pod: an object of the store, or a vault, and how volumes name it.
+//! Maps bound content to pod volumes, which are backed by file objects or key Secrets.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use serde_json::{Value, json};
 use super::bind::ContentLocation;
 use super::file_objects::{FileObjects, Group};
 
-/// A volume of the pod that the host makes, in the order in which they are numbered.
+/// The source of a volume that the host adds to a pod. Volumes are numbered in this type's sort order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum VolumeSource<'s> {
-    /// An object of the store: group, number within it, name.
+    /// A file object: its group, its index within the group, and its name.
     Object(&'s Group<'s>, usize, &'s str),
-    /// A vault, by name.
+    /// A key Secret, by name.
     Vault(&'s str),
     /// The `emptyDir` with unpacked archives, and whether it is the one for secret files.
     Unpacked(bool),
 }
 
-/// What a volume shows of an object: key -> (path, mode).
+/// The path and mode of each key that a volume projects from an object.
 pub type Items = BTreeMap<String, (String, u32)>;
 
 impl std::hash::Hash for VolumeSource<'_> {
@@ -31,7 +31,7 @@ impl std::hash::Hash for VolumeSource<'_> {
     }
 }
 
-/// Where content is, and under which key.
+/// Returns the volume source that holds the content, and the content's key in that source.
 pub fn locate<'s>(
     content: &'s ContentLocation<'_>,
     store: &'s FileObjects<'_>,
@@ -49,7 +49,7 @@ pub fn locate<'s>(
     }
 }
 
-/// The field of a volume that refers to it.
+/// Returns the name of the volume field for this source: `configMap`, `secret` or `emptyDir`.
 pub fn volume_field(from: &VolumeSource<'_>) -> &'static str {
     match from {
         VolumeSource::Object(group, ..) if !group.secret => "configMap",
@@ -58,7 +58,7 @@ pub fn volume_field(from: &VolumeSource<'_>) -> &'static str {
     }
 }
 
-/// The `configMap`, `secret` or `emptyDir` of a volume; a projected source spells the Secret's name otherwise.
+/// Builds the `configMap`, `secret` or `emptyDir` field of a volume. A projected source uses a different key for the Secret's name.
 pub fn source_json(from: &VolumeSource<'_>, items: &Items, volume: bool) -> Value {
     let object = match from {
         VolumeSource::Object(_, _, object) | VolumeSource::Vault(object) => object,

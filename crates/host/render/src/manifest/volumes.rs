@@ -1,5 +1,5 @@
-//! The claims that the host makes: one for each volume on disk of each workload, never a template of the `StatefulSet`,
-//! which could not be changed later.
+//! Builds one PVC for each disk volume of each workload. The host avoids a `StatefulSet`'s claim templates, because they cannot be
+//! changed later.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,11 @@ use super::parsed::parse_workload;
 use super::problem::Problem;
 use chain_model::object::{Object, set};
 
-/// The size of a claim for which nobody gave one.
+/// The size of a PVC if neither the user nor the plugin sets a size.
 const DEFAULT_SIZE: &str = "10Gi";
 
-/// All declared volumes by name, and the first on disk. Two descriptors that disagree on the medium are a problem.
+/// Returns all declared volumes by name, and the name of the first disk volume. Reports a problem if two descriptors disagree on a
+/// volume's medium.
 pub fn declared_volumes<'a>(
     layout: &'a ChainLayout,
     problems: &mut Vec<Problem>,
@@ -58,7 +59,7 @@ pub fn declared_volumes<'a>(
     (all, first)
 }
 
-/// The name of a workload's own claim.
+/// Returns the name of a workload's dedicated PVC for `volume`.
 pub fn claim_name(subject: &Subject, volume: &str) -> String {
     let name = subject
         .workload
@@ -68,7 +69,7 @@ pub fn claim_name(subject: &Subject, volume: &str) -> String {
     format!("{name}-{volume}")
 }
 
-/// The claims of one workload; none when the user named one for all.
+/// Builds the PVCs of one workload. Returns nothing if the user named a shared PVC.
 pub fn claims(
     plan: &PodPlan<'_>,
     volumes: &BTreeMap<&str, &VolumeDecl>,
@@ -117,7 +118,7 @@ pub fn claims(
         .collect()
 }
 
-/// The volume of a pod for a declared one.
+/// Builds the pod's `volumes` entry for a declared volume.
 pub fn pod_volume(plan: &PodPlan<'_>, decl: &VolumeDecl, settings: &SubjectSettings) -> Value {
     let name = &decl.name;
     let mut empty: Map<String, Value> = Map::new();

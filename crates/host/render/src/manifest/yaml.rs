@@ -1,4 +1,4 @@
-//! Objects as text: multi-document YAML that kubectl reads as it was meant, JSON lists, and names.
+//! Serializes objects as multi-document YAML for kubectl, as a JSON list, or as names.
 //!
 //! kubectl reads YAML 1.1: `yes`, `1_000`, `1:30` and `=` must be quoted to stay strings. Long lines are never folded.
 
@@ -16,25 +16,25 @@ use chain_process::parallel;
 
 pub use writer::yaml as value;
 
-/// So many objects become text before the first of them is written: all of a thousand nodes are a hundred megabytes.
+/// The number of objects to serialize before writing them. Batching limits memory use, because 1,000 nodes produce about 100 MB.
 const BATCH: usize = 256;
 
-/// What stands between two documents.
+/// The separator between YAML documents.
 const SEPARATOR: &str = "---\n";
 
-/// Writing failed; only by a fault of the writer.
+/// An error from serializing or writing objects.
 #[derive(Debug, Error)]
 pub enum Error {
-    /// YAML.
+    /// YAML serialization failed.
     #[error("cannot write {object} as YAML")]
     Yaml {
-        /// The object.
+        /// The object that could not be serialized.
         object: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: serde_saphyr::ser::Error,
     },
-    /// JSON.
+    /// JSON serialization failed.
     #[error("cannot write objects as JSON")]
     Json(#[source] serde_json::Error),
     /// The output is closed or full.
@@ -42,20 +42,20 @@ pub enum Error {
     Output(#[from] std::io::Error),
 }
 
-/// All objects as YAML documents, with `---` between them.
+/// Serializes the objects as YAML documents, separated by `---`.
 pub fn documents(objects: &[Object]) -> Result<Vec<u8>, Error> {
     let mut out = Vec::new();
     write_joined(objects, SEPARATOR, &mut out, document)?;
     Ok(out)
 }
 
-/// The same, written piece by piece.
+/// Like [`documents`], but streams the output to a writer.
 pub fn write_documents<'a>(
     objects: impl IntoIterator<Item = &'a Finished>,
     to: &mut dyn Write,
 ) -> Result<(), Error> {
-    write_joined(&Vec::from_iter(objects), SEPARATOR, to, |it| {
-        document(&it.object())
+    write_joined(&Vec::from_iter(objects), SEPARATOR, to, |finished| {
+        document(&finished.object())
     })
 }
 
@@ -67,13 +67,13 @@ fn document(object: &Object) -> Result<Vec<u8>, Error> {
     Ok(text.into_bytes())
 }
 
-/// All objects as one JSON `List`, as `kubectl get -o json` prints it; written piece by piece.
+/// Streams the objects as one JSON `List`, in the format of `kubectl get -o json`.
 pub fn write_json_list<'a>(
     objects: impl IntoIterator<Item = &'a Finished>,
     to: &mut dyn Write,
 ) -> Result<(), Error> {
     to.write_all(b"{\n  \"apiVersion\": \"v1\",\n  \"kind\": \"List\",\n  \"items\": [\n    ")?;
-    // It indents as within that list.
+    // Advance the formatter to the indentation level of the list's items.
     let mut within = PrettyFormatter::new();
     within.begin_object(&mut std::io::sink())?;
     within.begin_array(&mut std::io::sink())?;
@@ -89,7 +89,7 @@ pub fn write_json_list<'a>(
     Ok(to.write_all(b"\n  ]\n}\n")?)
 }
 
-/// Writes the texts of objects, which are made on all cores, with `separator` between them.
+/// Serializes objects in parallel, and writes them in order with `separator` between them.
 fn write_joined<T: Sync>(
     objects: &[T],
     separator: &str,
@@ -108,7 +108,7 @@ fn write_joined<T: Sync>(
     Ok(())
 }
 
-/// One `kind.group/name` a line.
+/// Writes one `kind.group/name` per line.
 pub fn write_names<'a>(
     objects: impl IntoIterator<Item = &'a Finished>,
     to: &mut dyn Write,
@@ -125,7 +125,7 @@ mod tests {
 
     use super::*;
 
-    /// Words that some reader of YAML takes for something else than text.
+    /// Strings that some YAML parsers read as another type unless they are quoted.
     const NASTY: &[&str] = &[
         "",
         " ",

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_model::spec::UserInput;
 use chain_model::spec::text::decode_unicode;
 
-/// Maximum size of a file: that of a `ConfigMap` or Secret.
+/// The maximum file size, which matches the limit of a `ConfigMap` or Secret.
 pub(super) const MAX_BYTES: usize = 1 << 20;
 
 /// Reads a text file that replaces its path in the spec. The result contains a line break, unlike any path.

@@ -5,8 +5,7 @@ use serde_json::{Number, Value};
 /// How many `$ref`s and combinators are followed for one value. References may form a cycle.
 const MAX_DEPTH: usize = 8;
 
-/// The text of a flag, as the type that the option's schema has: a number, a boolean, or a list, as JSON or of the parts between
-/// commas.
+/// Converts a flag's text to the type in the option's schema: a number, a boolean or a list. A list may be JSON or comma-separated.
 pub fn from_text(schema: &Value, text: &str) -> Value {
     match schema.get("type").and_then(Value::as_str) {
         Some("integer") => text
@@ -19,7 +18,7 @@ pub fn from_text(schema: &Value, text: &str) -> Value {
             .parse::<bool>()
             .map_or_else(|_| text.into(), Value::from),
         Some("array") => {
-            // Entries that are objects have commas of their own.
+            // Try JSON first, because object entries contain commas.
             if text.trim_start().starts_with(['[', '{'])
                 && let Ok(Value::Array(values)) = serde_json::from_str(&format!("[{text}]"))
             {
@@ -97,7 +96,9 @@ fn unquote_by(root: &Value, schemas: &[&Value], value: &mut Value) {
         Value::Array(items) => {
             for (index, item) in items.iter_mut().enumerate() {
                 let inner = all.iter().filter_map(|schema| {
-                    let positional = schema.get("prefixItems").and_then(|it| it.get(index));
+                    let positional = schema
+                        .get("prefixItems")
+                        .and_then(|prefix| prefix.get(index));
                     positional.or_else(|| schema.get("items"))
                 });
                 unquote_by(root, &inner.collect::<Vec<_>>(), item);
@@ -120,7 +121,7 @@ fn flatten<'s>(root: &'s Value, schema: &'s Value, depth: usize, all: &mut Vec<&
     }
     all.push(schema);
     let reference = schema.get("$ref").and_then(Value::as_str);
-    let target = reference.and_then(|it| root.pointer(it.strip_prefix('#')?));
+    let target = reference.and_then(|uri| root.pointer(uri.strip_prefix('#')?));
     let lists = ["allOf", "anyOf", "oneOf"].map(|key| schema.get(key).and_then(Value::as_array));
     for inner in lists.into_iter().flatten().flatten().chain(target) {
         flatten(root, inner, depth - 1, all);
@@ -149,7 +150,7 @@ fn parse_scalar(schemas: &[&Value], text: &str) -> Option<Value> {
     let allows_any_text = schemas.iter().any(|schema| {
         has_type(schema, "string") && schema.get("enum").or(schema.get("const")).is_none()
     });
-    if allows_any_text || is_listed(&|it| it == text) {
+    if allows_any_text || is_listed(&|allowed| allowed == text) {
         return None;
     }
     let (value, types) = match parse_boolean(text) {
@@ -160,14 +161,14 @@ fn parse_scalar(schemas: &[&Value], text: &str) -> Option<Value> {
         ),
     };
     let expects = |name: &&str| schemas.iter().any(|schema| has_type(schema, name));
-    let is_expected = types.iter().any(expects) || is_listed(&|it| *it == value);
+    let is_expected = types.iter().any(expects) || is_listed(&|allowed| *allowed == value);
     is_expected.then_some(value)
 }
 
 fn has_type(schema: &Value, name: &str) -> bool {
     match schema.get("type") {
-        Some(Value::Array(names)) => names.iter().any(|it| it == name),
-        single => single.is_some_and(|it| it == name),
+        Some(Value::Array(names)) => names.iter().any(|listed| listed == name),
+        single => single.is_some_and(|declared| declared == name),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Messages for values that do not fit a JSON schema: they say what was given, and what was expected.
+//! Formats JSON schema violations as messages that show the given value and the expected value.
 
 use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::{JsonType, ValidationError};
@@ -10,7 +10,7 @@ use chain_runtime::nearest;
 /// The size of the largest value that a message repeats.
 const MAX_SHOWN_BYTES: usize = 256;
 
-/// All options that do not fit the schema. The value of a secret is never shown.
+/// Returns an error for each option that violates the schema. The value of a secret is never shown.
 pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
     let property = |pointer: &str| {
         let first = pointer.split('/').nth(1).unwrap_or_default();
@@ -42,7 +42,7 @@ pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
         .collect()
 }
 
-/// What is wrong with one value. `schema` is that of all options, not of this value alone.
+/// Describes one schema violation. `schema` is the schema of all options, not only of the invalid value.
 pub fn describe_violation(problem: &ValidationError<'_>, schema: &Value) -> String {
     let given = problem.instance();
     let shown = plain(given);
@@ -80,7 +80,7 @@ pub fn describe_violation(problem: &ValidationError<'_>, schema: &Value) -> Stri
         }
     };
     let example = example(schema, &problem.instance_path().to_string());
-    let example = example.map(|it| format!(", e.g. {}", plain(it)));
+    let example = example.map(|value| format!(", e.g. {}", plain(value)));
     format!(
         "{subject}: expected {expected}{}",
         example.unwrap_or_default()
@@ -96,7 +96,7 @@ fn summarize(value: &Value) -> String {
     }
 }
 
-/// The first example, or else the default, that a schema gives for a value.
+/// Returns the schema's first example for the value at `pointer`, or else its default.
 fn example<'s>(schema: &'s Value, pointer: &str) -> Option<&'s Value> {
     let mut here = schema;
     for part in pointer.split('/').skip(1) {
@@ -104,7 +104,10 @@ fn example<'s>(schema: &'s Value, pointer: &str) -> Option<&'s Value> {
         here = below.or_else(|| here.get("items"))?;
     }
     let listed = here.get("examples").and_then(|all| all.get(0));
-    listed.or_else(|| here.get("default").filter(|it| !it.is_null() && **it != ""))
+    listed.or_else(|| {
+        here.get("default")
+            .filter(|default| !default.is_null() && **default != "")
+    })
 }
 
 fn noun(kind: JsonType) -> &'static str {
@@ -119,7 +122,7 @@ fn noun(kind: JsonType) -> &'static str {
     }
 }
 
-/// "`inof` is not one of error, warn, info; did you mean `info`?"
+/// Builds a message such as "`inof` is not one of error, warn, info; did you mean `info`?"
 fn one_of(subject: &str, given: &str, options: &Value) -> String {
     let options = options.as_array().into_iter().flatten();
     let known: Vec<String> = options.map(plain).collect();

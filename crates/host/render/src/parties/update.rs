@@ -209,7 +209,9 @@ fn shares_node(one: &Party, other: &Party) -> bool {
     nodes(one).values().any(|node| {
         let mut others = other.subjects.iter();
         !identity(node).is_empty()
-            && others.any(|it| it.endpoints == node.endpoints && identity(it) == identity(node))
+            && others.any(|subject| {
+                subject.endpoints == node.endpoints && identity(subject) == identity(node)
+            })
     })
 }
 
@@ -238,8 +240,9 @@ fn describe(party: &str, known: Option<&Party>, sent: &Party) -> Vec<String> {
     for (name, node) in after {
         let only_in = |one: &ForeignSubject, other: Option<&ForeignSubject>| {
             let own = one.endpoints.iter();
-            let own = own.filter(|it| other.is_none_or(|other| !other.endpoints.contains(it)));
-            let addresses: Vec<&str> = own.map(|it| it.address.as_str()).collect();
+            let own = own
+                .filter(|endpoint| other.is_none_or(|other| !other.endpoints.contains(endpoint)));
+            let addresses: Vec<&str> = own.map(|endpoint| endpoint.address.as_str()).collect();
             if addresses.is_empty() {
                 "no address".to_owned()
             } else {

@@ -1,4 +1,4 @@
-//! Which nodes a change of an existing chain adds, removes, stops and starts.
+//! Determines which nodes a change to an existing chain adds, removes, stops and starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,24 +14,24 @@ use chain_model::state::bundle::Party;
 use chain_model::state::{Head, PublicData, Revision};
 use chain_runtime::contract::Subject;
 
-/// Which nodes a change adds, removes, stops and starts. Empty for a new chain.
+/// The nodes that a change adds, removes, stops and starts. Empty for a new chain.
 #[derive(Debug, Clone, Default)]
 pub struct NodeChanges {
-    /// Subjects with pods that are removed, and those of a party that leaves.
+    /// The removed subjects with pods, and the subjects of a leaving party.
     pub removed: Vec<Subject>,
-    /// The facts about the removed ones.
+    /// The facts about the removed subjects.
     pub facts: BTreeMap<String, BTreeMap<String, Value>>,
-    /// Ids of subjects that ran and are to be stopped.
+    /// The IDs of running subjects that the change stops.
     pub stopping: BTreeSet<String>,
-    /// Ids of subjects that were stopped and are to run again.
+    /// The IDs of stopped subjects that the change starts.
     pub starting: BTreeSet<String>,
-    /// Ids of all subjects that are stopped after the change.
+    /// The IDs of all subjects that are stopped after the change.
     pub stopped: BTreeSet<String>,
-    /// Ids of subjects with pods that are new, or were removed earlier and are added again.
+    /// The IDs of subjects with pods that are new, or are added again after a removal.
     pub added: BTreeSet<String>,
 }
 
-/// The party that leaves, as the records have it before the change.
+/// Returns the stored record of the party that `change` removes, if any.
 pub fn leaving(public: &PublicData, change: Option<&PartyChange>) -> BTreeMap<String, Party> {
     let Some(PartyChange::Leaves(name)) = change else {
         return BTreeMap::new();
@@ -44,7 +44,7 @@ pub fn leaving(public: &PublicData, change: Option<&PartyChange>) -> BTreeMap<St
 }
 
 impl NodeChanges {
-    /// Compares the head as it was, and the last revision, with what is wanted.
+    /// Compares the previous state record and the last revision with the desired subjects.
     pub fn new(
         before: Option<&Head>,
         last: Option<(&Revision, &PublicData)>,
@@ -56,25 +56,29 @@ impl NodeChanges {
             return Self::default();
         };
         let pods = || {
-            let own = subjects.iter().filter(|it| !it.foreign);
-            own.filter(|it| it.workload.is_some())
+            let own = subjects.iter().filter(|subject| !subject.foreign);
+            own.filter(|subject| subject.workload.is_some())
         };
-        let wanted: BTreeSet<&str> = pods().map(|it| it.id.as_str()).collect();
+        let wanted: BTreeSet<&str> = pods().map(|subject| subject.id.as_str()).collect();
         let had = |id: &str| {
             let record = before.subjects.get(id);
-            record.is_some_and(|it| it.pod && !it.retired)
+            record.is_some_and(|record| record.pod && !record.retired)
         };
         let gone = before.subjects.iter();
         let gone = gone.filter(|(id, _)| had(id) && !wanted.contains(id.as_str()));
-        let mut removed: Vec<Subject> = gone.map(|(id, it)| recorded_subject(id, it)).collect();
+        let mut removed: Vec<Subject> = gone
+            .map(|(id, record)| recorded_subject(id, record))
+            .collect();
         removed.extend(parties::subjects(leaving));
         let facts = removed
             .iter()
-            .filter_map(|it| Some((it.id.clone(), public.facts.get(&it.id)?.clone())))
+            .filter_map(|subject| {
+                Some((subject.id.clone(), public.facts.get(&subject.id)?.clone()))
+            })
             .collect();
         let mut off = stopped_by(last, subjects);
         off.extend(before.journal().held_down().cloned());
-        let ids = pods().map(|it| &it.id);
+        let ids = pods().map(|subject| &subject.id);
         let (old, new): (BTreeSet<&String>, BTreeSet<&String>) = ids.partition(|id| had(id));
         let (stopping, starting): (Vec<&String>, Vec<&String>) = old
             .into_iter()
@@ -85,8 +89,8 @@ impl NodeChanges {
             stopping: stopping.into_iter().cloned().collect(),
             added: new.into_iter().cloned().collect(),
             stopped: pods()
-                .filter(|it| stopped.contains(&it.id))
-                .map(|it| it.id.clone())
+                .filter(|subject| stopped.contains(&subject.id))
+                .map(|subject| subject.id.clone())
                 .collect(),
             removed,
             facts,
@@ -109,13 +113,15 @@ impl NodeChanges {
     }
 }
 
-/// Ids of the subjects that are stopped in a revision, as far as they still exist.
+/// Returns the IDs of the subjects that a revision stops and that still exist.
 fn stopped_by(revision: &Revision, subjects: &[Subject]) -> BTreeSet<String> {
     let said = revision.spec.get("stopped");
-    let said = said.and_then(|it| serde_json::from_value(it.clone()).ok());
+    let said = said.and_then(|value| serde_json::from_value(value.clone()).ok());
     let said = match said.unwrap_or_default() {
         Stopped::Some(names) => {
-            let known = names.into_iter().filter(|it| find(it, subjects).is_ok());
+            let known = names
+                .into_iter()
+                .filter(|name| find(name, subjects).is_ok());
             Stopped::Some(known.collect())
         }
         all @ Stopped::All(_) => all,

@@ -12,18 +12,18 @@ use crate::secrets::Consents;
 use chain_model::state::PublicData;
 use chain_runtime::Runtime;
 
-/// Describes each quorum that the change breaks, assuming that all nodes run unless they are stopped.
-///
-/// # Errors
-/// A plugin failed.
+/// Describes each quorum that the change breaks, assuming that all nodes run unless they are stopped. Fails if a plugin fails.
 pub async fn broken_quorums(
     resolved: &Resolved,
     prepared: &Prepared,
     runtime: &Runtime,
 ) -> Result<Vec<String>, OperateError> {
     let (outcome, changes) = (&prepared.outcome, &prepared.changes);
-    let pods = outcome.subjects.iter().filter(|it| it.workload.is_some());
-    let mut pods = pods.filter(|it| chain_runtime::addon::addon_of(it).is_none());
+    let pods = outcome
+        .subjects
+        .iter()
+        .filter(|subject| subject.workload.is_some());
+    let mut pods = pods.filter(|subject| chain_runtime::addon::addon_of(subject).is_none());
     // A user who stops the whole chain wants it to halt, unless other parties share it.
     let is_stopped =
         outcome.public.parties.is_empty() && pods.all(|pod| changes.stopped.contains(&pod.id));

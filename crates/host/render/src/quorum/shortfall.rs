@@ -7,25 +7,25 @@ use chain_verdict::{Change, View, judge};
 
 use super::NodeChanges;
 
-/// The chain's own nodes before the change; those of other parties are not among them.
+/// This party's nodes before the change.
 #[derive(Debug, Default)]
 pub struct Running<'a> {
-    /// Ids of all of them.
+    /// The IDs of all nodes of this party.
     pub own: BTreeSet<&'a str>,
-    /// Ids of those that are ready.
+    /// The IDs of the nodes that are ready.
     pub up: BTreeSet<&'a str>,
 }
 
-/// Too few voters are left after a change.
+/// Describes a change that leaves too few voters.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Shortfall<'a> {
     /// The voters after the change.
     pub voters: Vec<&'a str>,
-    /// Those that are left to run.
+    /// The voters that keep running.
     pub left: Vec<&'a str>,
-    /// Own nodes that stay, and are down already.
+    /// This party's nodes that remain in the chain but are already down.
     pub down: Vec<&'a str>,
-    /// Nodes that are removed, but still count as voters.
+    /// The nodes that are removed but still count as voters.
     pub removed: Vec<&'a str>,
 }
 
@@ -41,7 +41,7 @@ impl Running<'_> {
     }
 }
 
-/// What is missing after a change, if the voters that are left are too few, and fewer than before.
+/// Returns the shortfall if a change reduces the running voters and leaves too few for quorum.
 pub fn shortfall<'a>(
     quorum: &'a Group,
     changes: &NodeChanges,
@@ -71,8 +71,8 @@ pub fn shortfall<'a>(
     })
 }
 
-/// How many nodes may be added at once, if a change adds more. New nodes vote before they run, so too many of them would stop the
-/// chain.
+/// Returns the maximum number of nodes to add at once, if the change exceeds it. New nodes count as voters before they run, so adding
+/// too many would halt the chain.
 pub fn max_new_nodes(
     quorum: &Group,
     changes: &NodeChanges,
@@ -103,7 +103,10 @@ mod tests {
     use chain_runtime::contract::Subject;
 
     fn ids(numbers: &[u8]) -> Vec<String> {
-        numbers.iter().map(|it| format!("node/{it}")).collect()
+        numbers
+            .iter()
+            .map(|number| format!("node/{number}"))
+            .collect()
     }
 
     fn quorum(needed: Rule, voters: u8) -> Group {
@@ -132,7 +135,8 @@ mod tests {
         }
     }
 
-    /// How many are left, where that is refused. `own` nodes are there, but for those that are `down` all run.
+    /// Returns the number of remaining voters if the change is refused. The party has `own` nodes, and all of them run except those in
+    /// `down`.
     fn left(
         quorum: &Group,
         own: u8,
@@ -155,7 +159,7 @@ mod tests {
             stopping: ids(stopping).into_iter().collect(),
             ..NodeChanges::default()
         };
-        shortfall(quorum, &changes, &running).map(|it| it.left.len())
+        shortfall(quorum, &changes, &running).map(|found| found.left.len())
     }
 
     #[test]
@@ -171,12 +175,12 @@ mod tests {
             "one is down already"
         );
         assert_eq!(left(&four, 4, &[1], &[1], &[]), None, "it was down before");
-        // Of one validator, of two, of three.
+        // Stop one validator out of one, two and three.
         for (voters, one) in [(1, Some(0)), (2, Some(1)), (3, None)] {
             let quorum = quorum(Rule::TwoThirds, voters);
             assert_eq!(left(&quorum, voters, &[], &[], &[0]), one, "{voters}");
         }
-        // Who follows without a vote may go.
+        // Non-voting nodes may be removed or stopped.
         assert_eq!(left(&four, 6, &[], &[4], &[5]), None);
     }
 
@@ -276,7 +280,7 @@ mod tests {
         six.away = ids(&[5]);
         assert_eq!(left(&six, 3, &[], &[], &[0]), None);
         assert_eq!(left(&six, 3, &[], &[], &[0, 1]), Some(3));
-        // Their party leaves: nobody here hears them any more.
+        // When their party leaves, these voters become unreachable.
         six.away.clear();
         assert_eq!(left(&six, 3, &[], &[3, 4, 5], &[]), Some(3));
     }

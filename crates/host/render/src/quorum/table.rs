@@ -21,7 +21,7 @@ pub struct Table {
     /// The changes that other parties must continue.
     #[serde(deserialize_with = "list_or_empty")]
     pub waits: Vec<Wait>,
-    /// What other parties can never do without this party's keys.
+    /// The actions that other parties cannot take without this party's keys.
     #[serde(deserialize_with = "list_or_empty")]
     pub vetoes: Vec<Veto>,
 }

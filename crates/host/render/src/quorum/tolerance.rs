@@ -61,10 +61,8 @@ impl<'a> Need<'a> {
 }
 
 impl Needs {
-    /// Calls all `quorum` hooks, and merges their results. Without `ready` nodes, the hooks answer from the stored state.
-    ///
-    /// # Errors
-    /// A plugin fails.
+    /// Calls all `quorum` hooks, and merges their results. Without `ready` nodes, the hooks answer from the stored state. Fails if a
+    /// plugin fails.
     pub async fn ask<A: StepExecutor>(
         services: &[ResolvedService],
         scope: &OperationScope<'_>,

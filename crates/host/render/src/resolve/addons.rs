@@ -86,11 +86,17 @@ fn find_plugin(
         Err(PluginError::Unknown { .. }) => {}
         found => return Ok(found?),
     }
-    if let Some(listed) = loaded.file.spec.plugins.iter().find(|it| it.name == name) {
+    if let Some(listed) = loaded
+        .file
+        .spec
+        .plugins
+        .iter()
+        .find(|plugin| plugin.name == name)
+    {
         return Err(not_installed(listed).into());
     }
-    let known = catalog.all().filter(|it| is_addon(&it.descriptor));
-    let hint = nearest(name, known.map(|it| it.name())).map_or_else(
+    let known = catalog.all().filter(|plugin| is_addon(&plugin.descriptor));
+    let hint = nearest(name, known.map(|plugin| plugin.name())).map_or_else(
         || "install it with the `plugin install` command, or specify its path".to_owned(),
         |near| format!("did you mean `{near}`?"),
     );
@@ -131,7 +137,7 @@ fn unused_setting(entry: &Addon, plugin: &Descriptor) -> Option<&'static str> {
         .expose
         .kind
         .as_ref()
-        .is_some_and(|it| it != "ClusterIP");
+        .is_some_and(|kind| kind != "ClusterIP");
     if !entry.storage.by_kind.is_empty() || !entry.placement.by_kind.is_empty() {
         Some("byKind is allowed only under `spec.placement` and `spec.storage`")
     } else if entry.user.is_some() && !crate::addons::reads_connect(plugin) {

@@ -1,4 +1,4 @@
-//! Checks the other clusters of a chain, and that nodes refer to existing ones.
+//! Validates a chain's additional clusters and the nodes' references to them.
 
 use super::ResolveError;
 use chain_model::spec::names::{invalid_label, invalid_namespace};
@@ -8,7 +8,7 @@ use chain_runtime::nearest;
 /// The longest name of a cluster, in characters.
 const MAX_CLUSTER_NAME: usize = 63;
 
-/// Checks the names and namespaces of the clusters, and that every node is in one of them.
+/// Validates the names and namespaces of the clusters, and checks that every node refers to a declared cluster.
 pub(super) fn check_clusters(loaded: &LoadedSpec, spec: &ChainSpec) -> Result<(), ResolveError> {
     for (name, entry) in &spec.clusters {
         let wrong = [

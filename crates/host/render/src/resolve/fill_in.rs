@@ -1,4 +1,4 @@
-//! Completes the spec that is stored in the revision: writes defaults out, and removes secrets.
+//! Prepares the spec for storage in a revision by adding defaults and removing secrets.
 
 use std::collections::BTreeMap;
 
@@ -69,22 +69,22 @@ pub(super) fn fill_in(
     if let Some(chain_model::spec::Nodes::List(entries)) = &mut spec.nodes {
         for (index, entry) in entries.iter_mut().enumerate() {
             for (key, service) in &mut entry.services {
-                // The node may have another plugin in this role than the chain, with secrets of its own.
+                // The node may use a different plugin for this role than the chain does, with different secret options.
                 let resolved = overrides.get(&(index, key.clone()));
                 if let Some((name, resolved)) = service.plugin.as_mut().zip(resolved)
                     && name.contains(['.', '/', '\\'])
                 {
                     resolved.plugin.name().clone_into(name);
                 }
-                let schema = resolved.map(|it| it.plugin.descriptor.options.clone());
+                let schema = resolved.map(|resolved| resolved.plugin.descriptor.options.clone());
                 options::rename(schema.as_ref().unwrap_or_default(), &mut service.options);
                 let secret: Vec<String> = schema
                     .iter()
                     .flat_map(|schema| {
-                        options::properties(schema).map(|(name, it)| {
+                        options::properties(schema).map(|(name, property)| {
                             (
                                 name.clone(),
-                                options::is_secret(it) || options::is_key_folder(it),
+                                options::is_secret(property) || options::is_key_folder(property),
                             )
                         })
                     })
@@ -92,9 +92,11 @@ pub(super) fn fill_in(
                     .flat_map(|(name, _)| [format!("{name}File"), format!("{name}Env"), name])
                     .collect();
                 service.options.retain(|name, _| !secret.contains(name));
-                // The text of a file in place of its path: later commands are typed elsewhere.
+                // Store a file's text instead of its path, because later commands may run elsewhere.
                 for (name, value) in &mut service.options {
-                    if let Some(read) = resolved.and_then(|it| it.options.public.get(name)) {
+                    if let Some(read) =
+                        resolved.and_then(|resolved| resolved.options.public.get(name))
+                    {
                         value.clone_from(read);
                     }
                 }

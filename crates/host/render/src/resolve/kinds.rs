@@ -1,4 +1,4 @@
-//! Checks the keys of a stack's kinds, and the settings under `byKind`.
+//! Validates the keys of a stack's kinds, and the settings under `byKind`.
 
 use super::{ResolveError, host_keys};
 use chain_model::spec::{ChainSpec, LoadedSpec};
@@ -14,7 +14,7 @@ pub(super) fn check_kinds(
         if !kinds.iter().any(|kind| kind.key == *key) {
             let known = kinds.iter().map(|kind| kind.key.as_str());
             let known = host_keys().collect::<Vec<&str>>().into_iter().chain(known);
-            // Without `stack` the default one is used, but the key may belong to another.
+            // If `stack` is not set, the default stack is used, but the key may belong to another stack.
             let hint = if loaded.file.spec.stack.is_none() {
                 stack_with(catalog, key)
             } else {
@@ -34,7 +34,7 @@ pub(super) fn check_kinds(
     check_by_kind(loaded, kinds, spec)
 }
 
-/// Checks that `byKind` names kinds of the stack, and only stands where it has an effect.
+/// Checks that `byKind` names only kinds of the stack, and appears only where it has an effect.
 fn check_by_kind(
     loaded: &LoadedSpec,
     kinds: &[chain_plugin_sdk::descriptor::Kind],
@@ -49,7 +49,9 @@ fn check_by_kind(
         ("storage", spec.storage.by_kind.keys().collect()),
     ];
     for (field, names) in settings {
-        let unknown = names.into_iter().find(|name| known().all(|it| it != *name));
+        let unknown = names
+            .into_iter()
+            .find(|name| known().all(|kind| kind != *name));
         if let Some(name) = unknown {
             let all: Vec<&str> = known().collect();
             let near = nearest(name, known());
@@ -62,7 +64,7 @@ fn check_by_kind(
             return Err(loaded.refuse(&pointer, message, Some(hint)).into());
         }
     }
-    // Anywhere else it would be ignored.
+    // Reject `byKind` anywhere else, because it would be ignored.
     let nodes = spec.node_entries();
     let nodes = nodes.iter().enumerate().flat_map(|(index, node)| {
         let at = |field: &str| format!("/spec/nodes/{index}/{field}/byKind");
@@ -75,8 +77,11 @@ fn check_by_kind(
     let placements = spec.placement.by_kind.iter();
     let storages = spec.storage.by_kind.iter();
     let mut places = nodes
-        .chain(placements.map(|(name, it)| (at("placement", name), it.by_kind.is_empty())))
-        .chain(storages.map(|(name, it)| (at("storage", name), it.by_kind.is_empty())));
+        .chain(
+            placements
+                .map(|(name, placement)| (at("placement", name), placement.by_kind.is_empty())),
+        )
+        .chain(storages.map(|(name, storage)| (at("storage", name), storage.by_kind.is_empty())));
     if let Some((pointer, _)) = places.find(|(_, is_empty)| !is_empty) {
         let message = "byKind is allowed only under `spec.placement` and `spec.storage`";
         return Err(loaded.refuse(&pointer, message, None).into());
@@ -84,7 +89,7 @@ fn check_by_kind(
     Ok(())
 }
 
-/// The hint for a key that the first of the other stacks has.
+/// Returns a hint that names the first stack that declares `key`.
 fn stack_with(catalog: &Catalog, key: &str) -> Option<String> {
     let all = catalog.stacks();
     all.map(|plugin| &plugin.descriptor)

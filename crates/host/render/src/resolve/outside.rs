@@ -18,10 +18,8 @@ use chain_runtime::{Catalog, Plugin, PluginError, SharedPlugin};
 /// How a message begins when the chain records the build.
 const CHAIN_USES: &str = "the chain uses";
 
-/// As [`resolve`], but with the builds that the spec pins.
-///
-/// # Errors
-/// As [`resolve`]; or a pinned build is not available, and the user has not accepted another.
+/// Like [`resolve`], but uses the builds that the spec pins. Also fails if a pinned build is unavailable and the user has not accepted
+/// another build.
 pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, ResolveError> {
     let pins = inputs.loaded.file.spec.plugins.clone();
     let accepted = inputs.loaded.accepted_plugins.clone();
@@ -56,8 +54,8 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
         pinned.filter_map(|used| Some(format!("{}@{}", used.name, used.version.as_ref()?)));
     resolved.accepted_plugins.extend(versions);
     if file_pins.is_none() {
-        // The pins come from a revision of this chain. A rollback returns to the builds of that revision.
-        // That trusts the builds, but is no consent to their images or data formats, which needs the plain name.
+        // The pins come from a revision of this chain, as in a rollback, so their builds are trusted. This does not accept their images
+        // or data formats, which requires the plain plugin name.
         let builds = pins.iter().map(|pin| stored_build(&pin.name));
         resolved.accepted_plugins.extend(builds);
     }
@@ -71,7 +69,7 @@ fn stored_build(name: &str) -> String {
 
 /// The three consents that `--accept-plugin NAME` gives.
 impl Resolved {
-    /// Returns the values with which the chain may switch to the build that this request has of a plugin.
+    /// Returns the accepted plugin names and builds, including `name` if a revision of the chain pins that plugin.
     fn trusted_builds(&self, name: &str) -> BTreeSet<String> {
         let stored = self.accepted_plugins.contains(&stored_build(name));
         let mut trusted = self.accepted_plugins.clone();
@@ -93,8 +91,7 @@ impl Resolved {
 /// Refuses other builds of plugins than the last revision of a chain has. For a revision of the first release, which lists no
 /// builds, it only checks names that also belong to a built-in plugin.
 ///
-/// # Errors
-/// A plugin is another build, and the user has not accepted it.
+/// Fails if a plugin's build differs from the recorded build, and the user has not accepted it.
 pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginError> {
     let (listed, all) = (listed_builds(last), builds_of(last));
     for plugin in plugins(resolved) {
@@ -127,7 +124,10 @@ fn check(
     holder: &str,
     accepted: &BTreeSet<String>,
 ) -> Result<(), PluginError> {
-    let is_same = recorded.digest.iter().all(|it| *it == plugin.digest);
+    let is_same = recorded
+        .digest
+        .iter()
+        .all(|digest| *digest == plugin.digest);
     if is_same || may_switch(recorded, plugin, accepted, &[]) {
         return Ok(());
     }
@@ -172,13 +172,13 @@ fn other_build(
     }
 }
 
-/// The plugins of a chain, including those of single nodes.
+/// Returns the plugins of a chain, including the plugins of individual nodes.
 pub fn plugins(resolved: &Resolved) -> impl Iterator<Item = &SharedPlugin> {
     let services = resolved.all().chain(resolved.overrides.values());
     services.map(|service| &service.plugin)
 }
 
-/// The third-party plugins, as the chain's file lists them. The source and the signer that `given` has for the same build stay.
+/// Returns the third-party plugins as the chain's file lists them. Keeps the source and signer from `given` if the build is the same.
 pub(super) fn in_use<'a>(
     services: impl Iterator<Item = &'a ResolvedService>,
     given: &[OutsidePlugin],
@@ -189,7 +189,7 @@ pub(super) fn in_use<'a>(
     let named = |plugin: &SharedPlugin| {
         let own = record_of(plugin);
         let mut entries = given.iter();
-        let same = entries.find(|it| it.name == own.name && it.digest == own.digest);
+        let same = entries.find(|entry| entry.name == own.name && entry.digest == own.digest);
         let same = same.cloned().unwrap_or_default();
         OutsidePlugin {
             source: same.source.or(own.source),
@@ -203,25 +203,22 @@ pub(super) fn in_use<'a>(
     all.into_values().collect()
 }
 
-/// The stack of that name. If it is not in sight, but among the plugins that a file lists, the error says how it is installed.
-///
-/// # Errors
-/// It is not in sight.
+/// Finds the stack with this name. If the stack is unavailable but the file lists it as a plugin, the error explains how to install it.
 pub fn stack(
     name: &str,
     listed: &[OutsidePlugin],
     catalog: &Catalog,
 ) -> Result<SharedPlugin, PluginError> {
     catalog.stack(name).map_err(|fault| {
-        // A stack may have another name than its plugin.
-        let missing = |it: &&OutsidePlugin| catalog.known(&it.name).is_err();
-        let exact = listed.iter().find(|it| it.name == name);
+        // A stack's name may differ from its plugin's name.
+        let missing = |plugin: &&OutsidePlugin| catalog.known(&plugin.name).is_err();
+        let exact = listed.iter().find(|plugin| plugin.name == name);
         let any = || listed.iter().find(missing);
         exact.or_else(any).map_or(fault, not_installed)
     })
 }
 
-/// The error for a plugin that a file lists, and that is not in sight.
+/// Builds the error for a plugin that a file lists but that is not installed.
 pub(crate) fn not_installed(listed: &OutsidePlugin) -> PluginError {
     PluginError::NotInstalled {
         plugin: first_word(&listed.name).to_owned(),
@@ -235,7 +232,7 @@ mod tests {
     use super::*;
     use chain_runtime::builtin::Code;
 
-    /// A plugin of a file: version 2 of `bed`.
+    /// Returns version 2 of the plugin `bed`, as if loaded from a file.
     fn bed() -> Plugin {
         let about = r#"{"name": "bed", "version": "2", "stack": "brook", "role": "bed"}"#;
         let mut plugin = Plugin::built_in(about, "sha256:2", Code::Ready(&[])).unwrap();
@@ -278,7 +275,7 @@ mod tests {
         };
         let fault = told("https://plugins.example/bed.wasm");
         assert!(fault.ends_with("install https://plugins.example/bed.wasm"));
-        // Nobody gets a command to paste from somebody else's file.
+        // The suggested command must not include unsafe text from an untrusted file.
         for source in ["oci://x/y:1; rm -rf ~", "$(reboot)", "-y"] {
             assert!(told(source).ends_with("install FILE.wasm"), "{source}");
         }

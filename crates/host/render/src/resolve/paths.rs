@@ -20,7 +20,7 @@ const PATH_NOT_ALLOWED: &str = "a path is allowed only in a chain file or a flag
 /// The folders that a spec refers to.
 #[derive(Debug, Clone, Default)]
 pub struct SpecFolders {
-    /// The digests of all of them.
+    /// The digests of all referenced folders.
     pub digests: BTreeSet<String>,
     /// The folders that this command read, by digest. The chain's state must have all others.
     pub packed: BTreeMap<String, PackedFolder>,

@@ -1,4 +1,4 @@
-//! The roles of a release: which there are, how often each is filled, and by which plugin.
+//! Resolves the roles of a release to their instances and plugins.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(super) fn check_roles(
         if !own.contains(role) {
             let names: Vec<&str> = own.iter().map(String::as_str).collect();
             let others = stack.releases.iter();
-            let others = others.filter(|(_, it)| roles(it).contains(role));
+            let others = others.filter(|(_, other)| roles(other).contains(role));
             let others: Vec<&str> = others.map(|(name, _)| name.as_str()).collect();
             if !others.is_empty() {
                 let message = format!(
@@ -57,7 +57,7 @@ pub(super) fn check_roles(
     Ok(())
 }
 
-/// The instances of a role: (name, what the spec has for it, JSON pointer to that).
+/// Returns the instances of a role, each with its name, its entry in the spec, and the JSON pointer of that entry.
 pub(super) fn instances(
     loaded: &LoadedSpec,
     role: &Role,
@@ -145,7 +145,7 @@ fn recorded_for_path(
     builds.pop()
 }
 
-/// The plugin for a role: the one that the spec names, or the default. It must be made for this stack, role and release.
+/// Returns the plugin that the spec names for a role, or the default plugin. It must support this stack, role and release.
 pub(super) fn plugin_for(
     loaded: &LoadedSpec,
     catalog: &mut Catalog,
@@ -180,7 +180,12 @@ pub(super) fn plugin_for(
     let plugin = match found {
         Ok(plugin) => plugin,
         Err(PluginError::Unknown { .. }) => {
-            let listed = loaded.file.spec.plugins.iter().find(|it| it.name == name);
+            let listed = loaded
+                .file
+                .spec
+                .plugins
+                .iter()
+                .find(|entry| entry.name == name);
             if let Some(listed) = listed {
                 return Err(not_installed(listed).into());
             }
@@ -233,8 +238,9 @@ pub(super) fn plugin_for(
     }
     if !fits_release(descriptor, &stack.descriptor, release) {
         let fits = catalog.of_role(stack_name, &role.name);
-        let fits = fits.filter(|it| fits_release(&it.descriptor, &stack.descriptor, release));
-        let fits: Vec<&str> = fits.map(|it| it.name()).collect();
+        let fits = fits
+            .filter(|candidate| fits_release(&candidate.descriptor, &stack.descriptor, release));
+        let fits: Vec<&str> = fits.map(|candidate| candidate.name()).collect();
         let mut hint = "all plugins must support the chain's release".to_owned();
         if !fits.is_empty() {
             hint = format!(
@@ -246,7 +252,7 @@ pub(super) fn plugin_for(
         let own = descriptor.series.iter();
         let own: Vec<&str> = own
             .map(String::as_str)
-            .filter(|it| releases.contains_key(*it))
+            .filter(|series| releases.contains_key(*series))
             .collect();
         if !own.is_empty() {
             let own = own.join("` or `--release ");

@@ -1,4 +1,4 @@
-//! A service: the plugin of a role with its options and images, for the chain or for one node.
+//! Resolves a service, which is a role's plugin with its options and images, for the whole chain or for one node.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use chain_model::spec::{ChainSpec, LoadedSpec, Service, Services, env};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_runtime::SharedPlugin;
 
-/// What stands under `services.stack`: images and resources of the stack's own containers. Its plugin is `spec.stack`, its
-/// options are `spec.options`.
+/// Returns `services.stack`, which sets the images and resources of the stack's own containers. The stack's plugin and options are in
+/// `spec.stack` and `spec.options` instead.
 pub(super) fn stack_overrides(
     loaded: &LoadedSpec,
     spec: &ChainSpec,
@@ -55,7 +55,7 @@ pub(super) fn service(
         .map_err(|faults| {
             let first = faults.into_iter().next();
             let (below, message, hint) = first
-                .map(|it| (it.pointer, it.message, it.hint))
+                .map(|fault| (fault.pointer, fault.message, fault.hint))
                 .unwrap_or_default();
             let stored = below.strip_prefix('/').filter(|name| {
                 given.options.contains_key(*name)
@@ -149,7 +149,7 @@ fn images(
         .collect()
 }
 
-/// The settings of a service for one node: those that the same instance has in the chain, with those of the node on top.
+/// Merges a node's settings for a service over the chain-wide settings of the same instance.
 pub(super) fn merged(base: Option<&Service>, over: &Service, same_plugin: bool) -> Service {
     let base = base.cloned().unwrap_or_default();
     let mut options = if same_plugin {

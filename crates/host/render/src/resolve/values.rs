@@ -1,7 +1,7 @@
-//! Refuses values that Kubernetes would refuse or misunderstand, with the place in the user's file.
+//! Rejects values that Kubernetes would reject or misinterpret. Errors point to the location in the user's file.
 //!
-//! Only values that the user gives now are checked. Those from an earlier revision are not, so that every existing chain can still
-//! be loaded.
+//! Only the values that the user supplies to this command are checked. Values from an earlier revision are skipped, so that every
+//! existing chain still loads.
 
 mod placement;
 mod resources;
@@ -24,7 +24,7 @@ use chain_model::state::labels::KEEP;
 /// The domain of the host's own labels and annotations. Users may only set [`KEEP`].
 const HOST_DOMAIN: &str = "chain.dev/";
 
-/// Checks all values that the host understands.
+/// Validates all values that the host interprets.
 pub(super) fn check(loaded: &LoadedSpec) -> Result<(), SpecError> {
     let explicit = ExplicitValues(loaded);
     let (metadata, spec) = (&loaded.file.metadata, &loaded.file.spec);
@@ -94,11 +94,11 @@ pub(super) fn check(loaded: &LoadedSpec) -> Result<(), SpecError> {
     Ok(())
 }
 
-/// Values that the user gives now, by a file or by flags.
+/// Validates the values that the user supplies to this command, in a file or as flags.
 struct ExplicitValues<'a>(&'a LoadedSpec);
 
 impl ExplicitValues<'_> {
-    /// Refuses the value at `pointer` if the user gives it now and `why` returns a reason.
+    /// Rejects the value at `pointer` if the user supplied it to this command and `why` returns a reason.
     fn refuse_if(
         &self,
         pointer: &str,
@@ -113,7 +113,7 @@ impl ExplicitValues<'_> {
         })
     }
 
-    /// As [`refuse_if`](Self::refuse_if), with the value in the message.
+    /// Like [`refuse_if`](Self::refuse_if), but includes the value in the message.
     fn refuse_value(
         &self,
         pointer: &str,
@@ -185,7 +185,7 @@ impl ExplicitValues<'_> {
         if let Some(size) = &storage.size {
             let pointer = format!("{pointer}/size");
             self.refuse_value(&pointer, size, || {
-                // Text that is not a quantity has been refused before.
+                // An earlier check has already rejected invalid quantities.
                 let bytes = quantity(size)?;
                 // A file may repeat the size of an existing chain, so `volume_sizes` checks files later.
                 let lacks_unit = self.0.flags.contains_key(&pointer) && is_too_small(size);
@@ -208,7 +208,7 @@ impl ExplicitValues<'_> {
     }
 }
 
-/// A JSON pointer as people write it: `placement.tolerations[0].effect`.
+/// Formats a JSON pointer as a field path, such as `placement.tolerations[0].effect`.
 fn key(pointer: &str) -> String {
     let mut text = String::new();
     for part in pointer.trim_start_matches("/spec").split('/').skip(1) {

@@ -1,4 +1,4 @@
-//! Makes the call that a plugin gets for a subject, with the service as configured for the subject's node.
+//! Builds a plugin call for a subject, taking the overrides of the subject's node into account.
 
 use chain_model::object::set;
 use chain_plugin_sdk::container;
@@ -12,7 +12,8 @@ use crate::run_state::kept_spec;
 use chain_runtime::contract::{Call, Subject};
 
 impl Run<'_> {
-    /// The service as configured for this subject: a node's own options count in provision and render, not in configure.
+    /// Returns the service as configured for this subject. A node's own options apply to `provision` and `render`, but not to
+    /// `configure`.
     pub(super) fn service_for<'s>(
         &'s self,
         service: &'s ResolvedService,
@@ -78,8 +79,8 @@ impl Run<'_> {
         }
     }
 
-    /// Items of a service that are made again for a subject: those that the run asks for, if the descriptor has them as
-    /// `renewable`.
+    /// Returns the service's items to regenerate for a subject. An item must be requested by the run and marked `renewable` in the
+    /// descriptor.
     pub(super) fn items_to_renew(
         &self,
         service: &ResolvedService,
@@ -90,13 +91,14 @@ impl Run<'_> {
         };
         let renewable = |name: &&String| {
             kept_spec(&service.plugin.descriptor.kept, name, &subject.kind)
-                .is_some_and(|it| it.renewable)
+                .is_some_and(|spec| spec.renewable)
         };
         wanted.iter().filter(renewable).cloned().collect()
     }
 }
 
-/// The index of the node in the user's spec to which a subject belongs: its own, or an ancestor's, `extra.from`.
+/// Returns the index of the node in the user's spec that a subject belongs to. The index comes from `extra.from` of the subject or an
+/// ancestor.
 pub fn node_of(subject: &Subject, subjects: &[Subject]) -> Option<usize> {
     let mut at = Some(subject);
     for _ in 0..8 {

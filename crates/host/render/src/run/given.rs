@@ -1,4 +1,4 @@
-//! Takes in what plugins return for a subject: kept items, configured files, facts and notes.
+//! Collects what plugins return for a subject: kept items, configured files, facts and notes.
 
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
@@ -75,7 +75,7 @@ impl Run<'_> {
         new_items.entry(subject).or_default().insert(key, item);
     }
 
-    /// Uses the result of an earlier `configure` for this subject, if there is one. Returns whether there was.
+    /// Reuses the stored result of an earlier `configure` for this subject. Returns whether such a result exists.
     pub(super) fn reuse_configured(
         &self,
         service: &ResolvedService,

@@ -6,37 +6,37 @@ use crate::secrets::Consents;
 
 /// The inputs of a run that do not come from the spec.
 pub struct RunInputs {
-    /// Now, in milliseconds since 1970.
+    /// The current time in milliseconds since 1970.
     pub now_ms: u64,
-    /// The run's own seed, from the operating system.
+    /// The run's random seed, from the operating system.
     pub seed: [u8; 32],
-    /// (maker role, taker role, item) to which the user agrees.
+    /// The secret sharing that the user has approved, as (creating role, receiving role, item).
     pub consents: Consents,
-    /// How many threads call plugins.
+    /// The number of threads that call plugins.
     pub threads: usize,
-    /// Existing items that are made again.
+    /// The existing items to regenerate.
     pub renew: Renewal,
-    /// In which order calls are made, and which of them share a session.
+    /// The order of calls, and how they share sessions.
     pub call_order: CallOrder,
 }
 
-/// The order of calls, and which of them share a session. Results must not depend on it, which `plugin check` tests.
+/// The order of calls, and how they share sessions. Results must not depend on this, and `plugin check` verifies that they do not.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum CallOrder {
-    /// In the order of the subjects; sessions are used as often as they can be.
+    /// Calls follow the order of the subjects, and sessions are reused where possible.
     #[default]
     BySubject,
-    /// Each call has a session of its own.
+    /// Each call gets a new session.
     OneSessionPerCall,
-    /// In an order that a number decides; sessions are used as often as they can be.
+    /// Calls are shuffled with this seed, and sessions are reused where possible.
     Shuffled(u64),
 }
 
 impl CallOrder {
-    /// Shuffles a list if the order asks for it.
+    /// Shuffles `list` if the order is [`Self::Shuffled`].
     pub(super) fn shuffle<T>(self, list: &mut [T]) {
         let Self::Shuffled(seed) = self else { return };
-        // Fisher-Yates, with a simple linear congruential generator: the order must differ, not be random.
+        // Fisher-Yates with a simple linear congruential generator. The order only needs to vary, not to be truly random.
         let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
         for last in (1..list.len()).rev() {
             state = state
@@ -49,5 +49,5 @@ impl CallOrder {
     }
 }
 
-/// Names of renewable items to make again, by subject.
+/// The names of the renewable items to regenerate, by subject.
 pub type Renewal = BTreeMap<String, BTreeSet<String>>;

@@ -1,4 +1,4 @@
-//! Splits the calls of a phase into jobs, and runs them on several threads, in sessions that later jobs use again.
+//! Splits the calls of a phase into jobs and runs them on several threads. Later jobs reuse the sessions.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,18 +12,18 @@ use crate::run_state::ServiceView;
 use chain_operate::inheritance::unused;
 use chain_runtime::{Entropy, Sandbox, Session, address_space};
 
-/// The calls of one phase of one service for some of the subjects.
+/// The calls to one service in one phase, for a subset of the subjects.
 pub(super) struct Job {
     phase: Phase,
     service: usize,
     subjects: Vec<usize>,
 }
 
-/// The least number of subjects in a job: below this a second session costs more than it saves.
+/// The minimum number of subjects in a job. For fewer subjects, another session costs more than it saves.
 const MIN_SUBJECTS: usize = 2;
 
 impl Run<'_> {
-    /// The jobs of a phase of a service, for the subjects that `wanted` selects by their index.
+    /// Returns the jobs of a service in one phase, for the subjects whose index `wanted` accepts.
     pub(super) fn jobs(
         &self,
         phase: Phase,
@@ -41,7 +41,7 @@ impl Run<'_> {
         let Some(kinds) = called.plugin.descriptor.on.get(&phase) else {
             return Vec::new();
         };
-        let is_listed = |kind: &str| kinds.iter().any(|it| it == kind);
+        let is_listed = |kind: &str| kinds.iter().any(|listed| listed == kind);
         let mut subjects: Vec<usize> = self
             .topology
             .subjects
@@ -69,7 +69,7 @@ impl Run<'_> {
             .collect()
     }
 
-    /// Runs all jobs on the threads of the run. Ends with the first error, and starts no further job then.
+    /// Runs all jobs on the run's threads. After the first error, starts no more jobs and returns that error.
     pub(super) fn run_jobs(&self, mut jobs: Vec<Job>) -> Result<Vec<RenderedPart>, PipelineError> {
         self.run_inputs.call_order.shuffle(&mut jobs);
         let threads = self.run_inputs.threads.clamp(1, jobs.len().max(1));
@@ -116,7 +116,7 @@ impl Run<'_> {
             if job.phase == Phase::Configure && self.reuse_configured(service, subject)? {
                 continue;
             }
-            // A node may have another plugin in this role, which needs a session of its own.
+            // A node may use a different plugin for this role, which needs a separate session.
             let alone = self.run_inputs.call_order == CallOrder::OneSessionPerCall;
             if open
                 .as_ref()
@@ -173,7 +173,7 @@ impl Run<'_> {
         Ok(parts)
     }
 
-    /// A session of `service` that sees what `phase` may see: one that is not in use, or a new one.
+    /// Returns a session of `service` with the access that `phase` allows. Reuses an idle session if possible.
     fn open(
         &self,
         service: &ResolvedService,

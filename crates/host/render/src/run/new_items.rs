@@ -1,5 +1,4 @@
-//! The secrets and other items that a run makes: the new vaults with them, and a warning for secret options that no new item
-//! used.
+//! Builds key Secrets from the items that a run generates, and warns about secret options that no new item used.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +13,7 @@ use chain_runtime::contract::{Diagnostic, Severity};
 /// New items by subject.
 pub(super) type NewItems = BTreeMap<String, BTreeMap<ItemKey, KeptItem>>;
 
-/// One vault for each subject with new items, with the version that follows those of its earlier vaults.
+/// Builds one key Secret for each subject with new items, using the subject's next version number.
 pub(super) fn new_vaults(uid: &str, known: &Known, new_items: NewItems) -> Vec<Vault> {
     new_items
         .into_iter()
@@ -23,7 +22,7 @@ pub(super) fn new_vaults(uid: &str, known: &Known, new_items: NewItems) -> Vec<V
                 .head
                 .as_ref()
                 .and_then(|head| head.subjects.get(&subject))
-                .map_or(0, |it| it.vaults.len());
+                .map_or(0, |record| record.vaults.len());
             let found = known
                 .vaults
                 .iter()

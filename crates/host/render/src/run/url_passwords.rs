@@ -12,9 +12,8 @@ use chain_runtime::contract::{Diagnostic, Severity};
 
 /// Returns a warning for each value with such a password, with the name of its plugin.
 ///
-/// # Errors
-/// The chain is new, and the plugin has a secret option for the password. An existing chain only gets the warning, because its
-/// nodes read secret options once, when they are created.
+/// Fails if the chain is new and the plugin has a secret option for the password. An existing chain gets only the warning, because its
+/// nodes read secret options only when they are created.
 pub(super) fn check(
     resolved: &Resolved,
     known: &Known,

@@ -161,7 +161,7 @@ impl<'a> Selector<'a> {
     }
 }
 
-/// Labels the pods of add-ons and narrows their selectors. `pods` are those of the subjects. Returns what cannot be allowed.
+/// Labels the pods of add-ons and narrows their selectors. `pods` holds the subjects' pods. Returns the problems that it finds.
 pub fn enforce<'a>(
     layout: &ChainLayout,
     origin: &Origin<'a>,
@@ -213,7 +213,8 @@ pub fn enforce<'a>(
     problems
 }
 
-/// Marks an object or a pod template as the add-on's own, and refuses reserved labels. Returns the other labels with the plugin.
+/// Labels an object or a pod template as belonging to the add-on, and rejects reserved labels. Returns the remaining labels, each with
+/// the plugin's name.
 fn add_labels<'a>(
     layout: &ChainLayout,
     addon: &'a AddonLayout,

@@ -1,18 +1,17 @@
-//! The allow-list: kinds and fields of objects that plugins and patches may use without a permission.
+//! The allowlist of object kinds and fields that plugins and patches may use without a permission.
 //!
-//! Everything that is not on the list needs a permission that the plugin's descriptor asks for and the user granted.
-//! Fragments are checked under the name of their plugin before they are merged; then the final objects are checked
-//! again, since the user's settings and patches can add to them. What only a patch adds needs a permission of
-//! `patches`.
+//! Anything else needs a permission that the plugin's descriptor requests and the user has granted. Each plugin's fragments are checked
+//! before they are merged. The final objects are then checked again, because the user's settings and patches can add fields. A field
+//! that only a patch adds needs a permission granted to `patches`.
 //!
 //! | permission | allows |
 //! | --- | --- |
 //! | `root`, `privileged`, `escalation`, `unconfined`, `capability:NAME`, `capabilities`, `sysctl:NAME`, `procMount`, `seLinux` | exceptions from the `restricted` profile |
-//! | `hostNetwork`, `hostPID`, `hostIPC`, `hostPort`, `hostPath`, `nodeName` | the node |
-//! | `token` | a token of the pod's own account |
+//! | `hostNetwork`, `hostPID`, `hostIPC`, `hostPort`, `hostPath`, `nodeName` | access to the Kubernetes node |
+//! | `token` | a token for the pod's own service account |
 //! | `volume:TYPE` | other volumes, e.g. `volume:nfs`, `volume:csi` |
 //! | `rbac`, `kind:GROUP/KIND`, `secretType:TYPE` | other kinds of objects |
-//! | `externalIPs`, `externalName`, `probeHost`, `dataSource` | reaching things that are not the chain's |
+//! | `externalIPs`, `externalName`, `probeHost`, `dataSource` | access to resources outside the chain |
 //! | `field:NAME` | a field that this host does not know |
 
 mod objects;
@@ -34,34 +33,34 @@ use super::problem::Problem;
 use chain_model::object::Object;
 use chain_model::state::ObjectId;
 
-/// Something in an object that is not on the allow-list.
+/// A part of an object that is not on the allowlist.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Requirement {
-    /// Field path.
+    /// The path of the field.
     pub path: String,
-    /// What it is, for the message.
+    /// A description for the error message.
     pub what: String,
-    /// The permission that would allow it; none for what is never allowed.
+    /// The permission that would allow the field, or `None` if it is never allowed.
     pub permission: Option<String>,
 }
 
-/// The name under which the user's own patches are granted.
+/// The name to which permissions for the user's own patches are granted.
 pub const PATCHES: &str = "patches";
 
-/// From which plugins objects and containers come: for messages, and to tell which objects may be mounted.
+/// Records which plugins produced each object and container. Used in messages, and to decide which objects may be mounted.
 #[derive(Debug, Default)]
 pub struct Origin<'a> {
-    /// Plugins whose fragments are in an object.
+    /// The plugins that contributed fragments to each object.
     pub plugins: HashMap<ObjectId, BTreeSet<&'a str>>,
     /// The objects that belong to an add-on alone.
     pub addons: HashMap<ObjectId, &'a AddonLayout>,
     /// The containers of each workload, with their owners.
     pub containers: HashMap<ObjectId, Vec<(String, &'a str)>>,
-    /// Workloads that the host made from bindings; these may refer to everything of the chain.
+    /// The workloads that the host built from bindings. They may refer to any object of the chain.
     pub from_bindings: HashSet<ObjectId>,
     /// Routes that the host made from Ingresses. Their kinds need no permission.
     pub routes: HashSet<ObjectId>,
-    /// Vaults: cluster, namespace, name.
+    /// The cluster, namespace and name of each key Secret.
     pub vaults: HashSet<(&'a str, &'a str, &'a str)>,
 }
 
@@ -80,7 +79,7 @@ pub struct Earlier {
     pub unpatched: Option<Object>,
 }
 
-/// Checks what a fragment of a plugin requires, before it is merged with others.
+/// Checks the requirements of a plugin's fragment against its permissions, before the fragment is merged.
 pub fn check_fragment(
     layout: &ChainLayout,
     plugin: &str,
@@ -95,19 +94,19 @@ pub fn check_fragment(
     }
 }
 
-/// The check of the final objects.
+/// Checks the final objects against the allowlist.
 pub struct FinalCheck<'a> {
     layout: &'a ChainLayout,
     origin: &'a Origin<'a>,
     references: references::AllowedReferences<'a>,
-    /// Cluster and name of each namespace of the chain.
+    /// The cluster and name of each namespace of the chain.
     namespaces: HashSet<(&'a str, &'a str)>,
-    /// Object and path of what was refused in a fragment already.
+    /// The object and path of each problem that was already reported for a fragment.
     reported: HashSet<(String, String)>,
 }
 
 impl<'a> FinalCheck<'a> {
-    /// For a chain with these objects. `earlier` are the problems of its fragments.
+    /// Creates the check for a chain with the given objects. `earlier` holds the problems found in the fragments.
     pub fn new(
         layout: &'a ChainLayout,
         objects: &'a [ObjectId],
@@ -127,7 +126,7 @@ impl<'a> FinalCheck<'a> {
         }
     }
 
-    /// Checks one of them.
+    /// Checks one final object.
     pub fn check(
         &self,
         id: &ObjectId,
@@ -212,7 +211,7 @@ fn forbidden(object: &str, plugin: &str, one: Requirement) -> Problem {
     }
 }
 
-/// The plugin that has a field: the owner of its container, else the only or first plugin of the object.
+/// Returns the plugin responsible for a field: the owner of the field's container, or else the object's first plugin.
 fn owner_of<'a>(path: &str, id: &ObjectId, origin: &'a Origin<'_>) -> &'a str {
     let container = path
         .split_once("ontainers[")
@@ -227,7 +226,7 @@ fn owner_of<'a>(path: &str, id: &ObjectId, origin: &'a Origin<'_>) -> &'a str {
         .unwrap_or_default()
 }
 
-/// Adds a requirement.
+/// Records a field that needs `permission`.
 fn require(out: &mut Vec<Requirement>, path: String, what: &str, permission: &str) {
     out.push(Requirement {
         path,
@@ -236,7 +235,7 @@ fn require(out: &mut Vec<Requirement>, path: String, what: &str, permission: &st
     });
 }
 
-/// Adds something that is never allowed.
+/// Records a field that is never allowed.
 fn forbid(out: &mut Vec<Requirement>, path: &str, what: &str) {
     out.push(Requirement {
         path: path.to_owned(),
@@ -245,7 +244,7 @@ fn forbid(out: &mut Vec<Requirement>, path: &str, what: &str) {
     });
 }
 
-/// Every key that is not on the list needs `field:KEY`; those in `special` are looked at by the caller.
+/// Requires the permission `field:KEY` for every key that is not in `allowed`. The caller checks the keys in `special`.
 fn check_fields(
     value: &Value,
     path: &str,

@@ -1,4 +1,4 @@
-//! The allow-list of kinds, and of the fields of objects outside of pod templates.
+//! The allowlist of kinds, and of object fields outside pod templates.
 
 use std::collections::HashSet;
 
@@ -42,7 +42,7 @@ pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
     }
 }
 
-/// Adds everything in an object, or in a part of one, that is not on the list.
+/// Appends a requirement for everything in an object or fragment that is not on the allowlist.
 pub fn requirements(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
     let (group, _) = split_api_version(text(value, &["apiVersion"]));
     match (group, kind) {
@@ -152,7 +152,7 @@ fn secret(value: &Value, out: &mut Vec<Requirement>) {
     }
 }
 
-/// Every cluster and namespace in which the chain lives.
+/// Returns every cluster and namespace that the chain uses.
 pub fn chain_namespaces(layout: &ChainLayout) -> HashSet<(&str, &str)> {
     let mut chain_namespaces: HashSet<_> = layout
         .subjects
@@ -164,7 +164,7 @@ pub fn chain_namespaces(layout: &ChainLayout) -> HashSet<(&str, &str)> {
     chain_namespaces
 }
 
-/// An object's name must begin with the chain's, and its namespace be one of the chain's.
+/// Checks that an object's name starts with the chain's name, and that its namespace belongs to the chain.
 pub fn check_identity(
     layout: &ChainLayout,
     chain_namespaces: &HashSet<(&str, &str)>,
@@ -172,19 +172,22 @@ pub fn check_identity(
     out: &mut Vec<Requirement>,
 ) {
     let name = object.name();
-    // Names that begin with `chain-` are those of head, vaults and revisions, which are never applied from here.
+    // Names that start with `chain-` belong to the state record, key Secrets and revisions, which are never applied from here.
     let own = name
         .strip_prefix(&*layout.chain)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(['-', '.']));
-    // A Service is also a DNS name, which may stand in certificates and in files of other parties, so the stack chooses
-    // it.
+    // The stack chooses the name of an endpoint's Service, because that DNS name may appear in certificates and in other parties'
+    // files.
     let is_endpoint = || {
         object.kind() == "Service"
-            && layout.subjects.iter().any(|it| {
-                !it.foreign
-                    && *it.cluster == *object.cluster
-                    && it.namespace == object.namespace()
-                    && it.endpoints.iter().any(|endpoint| endpoint.service == name)
+            && layout.subjects.iter().any(|subject| {
+                !subject.foreign
+                    && *subject.cluster == *object.cluster
+                    && subject.namespace == object.namespace()
+                    && subject
+                        .endpoints
+                        .iter()
+                        .any(|endpoint| endpoint.service == name)
             })
     };
     if !own && !is_endpoint() {
@@ -202,7 +205,7 @@ pub fn check_identity(
     }
 }
 
-/// Selectors must match pods of this chain alone, and a workload made from bindings may not run an identity twice.
+/// Checks that selectors match only this chain's pods, and that a workload built from bindings cannot run an identity twice.
 pub fn check_isolation(
     layout: &ChainLayout,
     object: &Object,
@@ -296,7 +299,7 @@ mod tests {
             asked(json!({"apiVersion": "batch/v1", "kind": "Job"})),
             ["kind:batch/Job"]
         );
-        // A kind of the same name in another group is another kind.
+        // A kind with the same name in another API group is a different kind.
         assert_eq!(
             asked(json!({"apiVersion": "x.io/v1", "kind": "Service"})),
             ["kind:x.io/Service"]

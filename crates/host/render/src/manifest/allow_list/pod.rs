@@ -1,4 +1,4 @@
-//! The allow-list of a pod's fields.
+//! The allowlist of pod fields.
 
 use serde_json::Value;
 
@@ -98,8 +98,8 @@ const VOLUMES: &[&str] = &[
     "secret",
 ];
 
-/// Adds everything in a pod template that is not on the list. `prefix` is its path in the object, e.g.
-/// `spec.template.`.
+/// Appends a requirement for everything in a pod template that is not on the allowlist. `prefix` is the template's path in the object,
+/// such as `spec.template.`.
 pub fn template_requirements(template: &Value, prefix: &str, out: &mut Vec<Requirement>) {
     if let Some(metadata) = template.get("metadata") {
         let path = format!("{prefix}metadata");
@@ -162,7 +162,7 @@ pub fn template_requirements(template: &Value, prefix: &str, out: &mut Vec<Requi
 }
 
 fn is_true(value: &Value, key: &str) -> bool {
-    // Anything but false counts: the API server reads no other word, but a later one might.
+    // Treat any value except false and null as true. The API server accepts only booleans today, but that might change.
     value
         .get(key)
         .is_some_and(|v| !matches!(v, Value::Bool(false) | Value::Null))
@@ -254,7 +254,7 @@ fn container(container: &Value, path: &str, out: &mut Vec<Requirement>) {
     }
 }
 
-/// A probe with a `host` makes the kubelet send requests to any address.
+/// Requires `probeHost` for a probe or hook with a `host`, which can make the kubelet send requests to any address.
 fn handler(value: &Value, path: &str, out: &mut Vec<Requirement>) {
     for kind in ["httpGet", "tcpSocket"] {
         if get(value, &[kind, "host"]).is_some() {

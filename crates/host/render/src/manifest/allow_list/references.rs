@@ -1,4 +1,5 @@
-//! What objects refer to: every Secret, `ConfigMap`, PVC, account and Service must be the plugin's own, or named by the user.
+//! Checks the references in objects. Every Secret, `ConfigMap`, PVC, service account and Service must belong to the plugin, or be named
+//! by the user.
 
 use std::collections::HashSet;
 
@@ -11,18 +12,18 @@ use crate::manifest::pod_templates;
 use chain_model::object::{Object, get, list, text};
 use chain_model::state::ObjectId;
 
-/// A name in an object that stands for another object of the same namespace.
+/// A reference by name to another object in the same namespace.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Reference<'a> {
-    /// Kind of the object that is meant.
+    /// The kind of the referenced object.
     kind: &'static str,
-    /// Its name.
+    /// The name of the referenced object.
     name: &'a str,
-    /// Where it stands.
+    /// The path of the field that holds the reference.
     path: String,
 }
 
-/// Everything that an object refers to by name.
+/// Returns all references by name in an object.
 fn references(object: &Object) -> Vec<Reference<'_>> {
     let mut out = Vec::new();
     for (prefix, template) in pod_templates::all(&object.value) {
@@ -216,7 +217,7 @@ fn in_addon_object<'a>(object: &'a Object, out: &mut Vec<Reference<'a>>) {
     add(out, "Service", service, "metadata".to_owned());
 }
 
-/// Everything that may be referred to.
+/// The objects that may be referenced.
 pub struct AllowedReferences<'a> {
     layout: &'a ChainLayout,
     objects: HashSet<(&'a str, &'a str, &'a str, &'a str)>,
@@ -225,10 +226,10 @@ pub struct AllowedReferences<'a> {
 }
 
 impl<'a> AllowedReferences<'a> {
-    /// The chain's own objects, and what the user named.
+    /// Allows references to the chain's own objects and to objects that the user named.
     pub fn new(layout: &'a ChainLayout, objects: &'a [ObjectId]) -> Self {
         let settings = || layout.settings.values();
-        // These give access to the secrets of other plugins, so a plugin must not refer to them.
+        // These objects give access to other plugins' secrets, so a plugin must not refer to them.
         let private = layout.connect_secrets.iter().chain(&layout.schedules);
         let private: Vec<ObjectId> = private.map(Object::id).collect();
         Self {
@@ -247,8 +248,8 @@ impl<'a> AllowedReferences<'a> {
         }
     }
 
-    /// Refuses references to what is not the chain's. A workload that the host did not make from bindings may refer to
-    /// objects of its own plugins alone: a vault is reached by a binding or not at all.
+    /// Rejects references to objects outside the chain. A workload that the host did not build from bindings may refer only to its own
+    /// plugins' objects, so a key Secret is accessible only through a binding.
     pub fn check(
         &self,
         object: &Object,

@@ -14,7 +14,7 @@ use chain_model::object::Object;
 use chain_model::state::ObjectId;
 
 impl<'a> Assembler<'a> {
-    /// Merges what plugins rendered of a pod, and adds what the host has for it.
+    /// Merges the plugins' fragments of a pod template, and adds the host's fields.
     pub(super) fn template(
         &self,
         id: &ObjectId,

@@ -1,16 +1,16 @@
-//! Objects as plugins write them, right and with one thing wrong at a time.
+//! Tests typical plugin objects, both valid and with one error at a time.
 
 use serde_json::json;
 
 use super::*;
 
-/// Everything that is wrong with a whole object.
+/// Returns the schema errors in a complete object.
 fn found(object: Value) -> Vec<String> {
     let found = check(&object, Extent::Whole).expect("the table has the kind");
     found.iter().map(ToString::to_string).collect()
 }
 
-/// Everything that is wrong with a part of a container.
+/// Returns the schema errors in a container fragment.
 fn in_container(mut container: Value) -> Vec<String> {
     container["name"] = json!("a");
     let found = check_pod(&json!({"spec": {"containers": [container]}}));
@@ -60,7 +60,9 @@ fn the_table_is_well_formed() {
                 kind = inner;
             }
             let is_simple = kind == "any" || unmet(kind, &Value::Null).is_some();
-            let is_choice = kind.strip_prefix('=').is_some_and(|it| !it.is_empty());
+            let is_choice = kind
+                .strip_prefix('=')
+                .is_some_and(|choices| !choices.is_empty());
             let known = is_simple || is_choice || table.definitions.contains_key(kind);
             assert!(known, "{name}.{field}: {kind}");
         }
@@ -143,7 +145,7 @@ fn a_text_that_is_none_of_the_few_is_told_with_these() {
         in_container(json!({"ports": [{"containerPort": 1, "protocol": "tcp"}]})),
         ["spec.containers[a].ports[0].protocol: expected SCTP, TCP or UDP, found `tcp`"]
     );
-    // An empty text is the default.
+    // An empty string selects the default.
     let none = json!({"ports": [{"containerPort": 1, "protocol": ""}]});
     assert_eq!(in_container(none), Vec::<String>::new());
 }
@@ -208,7 +210,7 @@ fn null_is_a_field_that_is_not_there() {
 
 #[test]
 fn fields_that_kubernetes_keeps_as_they_are_take_anything() {
-    // `x-kubernetes-preserve-unknown-fields` in the document of Kubernetes, and values without a schema.
+    // `any` covers `x-kubernetes-preserve-unknown-fields` and values without a schema.
     let table: Table<'_> = serde_json::from_str(
         r#"{"kinds": {}, "definitions": {"Thing": {"free": "any", "map": "{any}"}}}"#,
     )
@@ -223,10 +225,10 @@ fn fields_that_kubernetes_keeps_as_they_are_take_anything() {
 fn a_kind_that_is_not_in_the_table_is_not_judged() {
     let monitor = json!({"apiVersion": "monitoring.coreos.com/v1", "kind": "PodMonitor", "x": 1});
     assert_eq!(check(&monitor, Extent::Whole), None);
-    // A Service of another group is another kind.
+    // A Service in another API group is a different kind.
     let service = json!({"apiVersion": "serving.knative.dev/v1", "kind": "Service"});
     assert_eq!(check(&service, Extent::Whole), None);
-    // A version that is gone is a mistake.
+    // A removed API version is an error.
     let old = json!({"apiVersion": "policy/v1beta1", "kind": "PodDisruptionBudget"});
     assert_eq!(
         found(old),

@@ -1,4 +1,4 @@
-//! Files and bindings: where content lies, how it is mounted, who may have it.
+//! Tests where bound files are stored, how they are mounted, and which plugins may bind them.
 
 use serde_json::{Value, json};
 
@@ -86,7 +86,7 @@ fn a_live_file_is_mounted_as_a_folder_of_its_own() {
         pod_volume(set, at["name"].as_str().unwrap())["configMap"],
         json!({"name": "c-0-live", "items": [{"key": "net.peers.json", "path": "peers.json", "mode": 0o644}]})
     );
-    // Within a volume, a folder of its own is fine; the volume's own folder is not.
+    // A live file may be in a dedicated subfolder of a volume, but not in the volume's root.
     done(&layout(1), live("/data/peers/peers.json"));
     let problems = messages(&layout(1), live("/data/peers.json"));
     assert!(problems[0].contains("the file shares directory /data with the mount /data, so it would be mounted with subPath and never update"), "{problems:?}");
@@ -317,7 +317,7 @@ fn seeds_stand_in_the_manifest_of_the_init_container() {
     );
     assert_eq!(mount(set, "net", "/state")["subPath"], "state");
 
-    // On a claim that all share, each subject has its folder.
+    // On a shared PVC, each subject has its own folder.
     let settings = SubjectSettings {
         storage: Storage {
             claim: Some("local-pvc".to_owned()),

@@ -1,4 +1,4 @@
-//! What the whole layer promises, on small chains of a stack that no host knows.
+//! Tests the whole manifest layer on small chains of a made-up stack.
 
 mod files;
 #[cfg(target_os = "linux")]
@@ -19,7 +19,7 @@ use super::{Finished, Object, Problem};
 use chain_model::state::ItemAddress;
 use chain_runtime::contract::{Binding, Change, Content, Delivery, File, Ref, Target};
 
-/// The result, with each object as a tree.
+/// The assembled objects as JSON trees.
 #[derive(Debug)]
 struct Assembled {
     objects: Vec<Object>,
@@ -88,7 +88,7 @@ fn pod_volume<'a>(set: &'a Value, name: &str) -> &'a Value {
         .unwrap_or(&Value::Null)
 }
 
-/// A chain of one node, with what `more` adds to the part of `net`.
+/// Returns the parts of a one-node chain, after `more` has modified the part of `net`.
 fn one(more: impl FnOnce(&mut Part)) -> Vec<Part> {
     let mut all = parts(1);
     let net = all.iter_mut().find(|p| p.owner.role == "net").unwrap();

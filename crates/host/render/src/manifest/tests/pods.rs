@@ -1,4 +1,4 @@
-//! Workloads, claims, Services, budgets: what the host makes and says over plugins.
+//! Tests the workloads, PVCs, Services and budgets that the host builds, and its overrides of plugin output.
 
 use serde_json::{Value, json};
 
@@ -195,7 +195,7 @@ fn a_patch_of_one_limit_of_a_budget_replaces_the_other() {
         let limits = ["minAvailable", "maxUnavailable"];
         let found = limits
             .iter()
-            .filter_map(|it| Some(((*it).to_owned(), spec.get(it)?.clone())));
+            .filter_map(|key| Some(((*key).to_owned(), spec.get(key)?.clone())));
         assert_eq!(Value::Object(found.collect()), wanted);
     }
 }
@@ -337,8 +337,7 @@ fn every_object_is_one_that_the_api_knows() {
     assert_eq!(all.objects.len(), 14);
 }
 
-/// 1,000 nodes in 4 s for everything: this layer may have a part of it. Run by hand: `cargo test --release --
-/// --ignored`.
+/// The whole pipeline has 4 s for 1,000 nodes, and this layer gets part of that. Run manually with `cargo test --release -- --ignored`.
 #[test]
 #[ignore = "measures time"]
 fn a_thousand_nodes_take_less_than_a_second() {
@@ -371,7 +370,11 @@ fn a_thousand_nodes_take_less_than_a_second() {
         .collect();
     let scanner =
         crate::manifest::leak::Scanner::new(secrets.iter().map(|s| ("s".to_owned(), &s[..])));
-    assert!(done.objects.iter().all(|it| scanner.scan(it).is_empty()));
+    assert!(
+        done.objects
+            .iter()
+            .all(|object| scanner.scan(object).is_empty())
+    );
     let scanned = start.elapsed();
     let text = crate::manifest::yaml::documents(&done.objects).unwrap();
     eprintln!(

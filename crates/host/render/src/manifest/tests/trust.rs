@@ -1,4 +1,4 @@
-//! The allow-list, as a caller of `assemble` sees it.
+//! Tests the allowlist through `assemble`.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ fn what_is_not_on_the_list_needs_a_permission_of_that_plugin() {
         problems[1].hint(&files).unwrap(),
         "kubectl chain plugin grant ./net.wasm hostNetwork"
     );
-    // Granted to another plugin it helps nothing.
+    // Granting the permissions to another plugin has no effect.
     let all: BTreeSet<String> = ["privileged", "hostNetwork"].map(str::to_owned).into();
     layout.granted.insert("vote".to_owned(), all.clone());
     assert_eq!(messages(&layout, privileged()).len(), 2);
@@ -148,7 +148,7 @@ fn names_and_namespaces_are_the_chains() {
             "configmap/executor-c-0: metadata.name: plugin net: a name that does not start with c- is never allowed"
         ]
     );
-    // The head, a vault.
+    // These are the names of the state record and a key Secret.
     for name in ["chain-c", "chain-c-node-0-v1"] {
         assert_eq!(with(name, "ns").len(), 1);
     }

@@ -9,15 +9,15 @@ use serde_json::Value;
 use serde_saphyr::DoubleQuoted;
 use serde_saphyr::ser::Error;
 
-/// The longest key that YAML takes without a `?` before it.
+/// The longest key that YAML allows without the explicit `?` indicator.
 const MAX_SIMPLE_KEY: usize = 1024;
 
-/// Words that begin with a letter, and that some reader takes for something else than text, in any case.
+/// Words that some YAML parsers read as a boolean, null or number. They are compared case-insensitively.
 const SPECIAL_WORDS: [&str; 11] = [
     "y", "n", "yes", "no", "on", "off", "true", "false", "null", "nan", "inf",
 ];
 
-/// A value as YAML, with a newline at its end.
+/// Serializes a value as YAML with a trailing newline.
 pub fn yaml(value: &Value) -> Result<String, Error> {
     let mut document = Document(String::new());
     document.node(value, 0)?;
@@ -28,7 +28,7 @@ pub fn yaml(value: &Value) -> Result<String, Error> {
 struct Document(String);
 
 impl Document {
-    /// Writes a value where the line has got to. Its further lines are indented `depth` times.
+    /// Writes a value at the current position. Continuation lines are indented by `depth` levels.
     fn node(&mut self, value: &Value, depth: usize) -> Result<(), Error> {
         match value {
             Value::Object(map) if !map.is_empty() => {
@@ -89,7 +89,7 @@ impl Document {
         }
     }
 
-    /// Writes a text on one line.
+    /// Writes a string on one line.
     fn word(&mut self, text: &str) -> Result<(), Error> {
         if is_plain(text) {
             self.0.push_str(text);
@@ -97,9 +97,9 @@ impl Document {
         } else if text.contains('\n')
             && text
                 .bytes()
-                .all(|it| is_printable(it) || matches!(it, b'\n' | b'\t'))
+                .all(|byte| is_printable(byte) || matches!(byte, b'\n' | b'\t'))
         {
-            // Scripts that are indented by tabs. JSON has the same escapes for these letters.
+            // This covers tab-indented scripts. JSON escapes these characters in the same way as YAML.
             self.0
                 .push_str(&serde_json::to_string(text).unwrap_or_default());
             Ok(())
@@ -126,28 +126,30 @@ impl Document {
     }
 }
 
-/// Whether a text surely needs no quotes: a name, a path, a flag, a quantity, most base64.
+/// Returns whether a string certainly needs no quotes. This covers names, paths, flags, quantities and most Base64.
 fn is_plain(text: &str) -> bool {
     let word = text
         .strip_prefix("--")
         .or_else(|| text.strip_prefix('-'))
         .unwrap_or(text);
     if !word.starts_with(|first: char| first.is_ascii_alphabetic() || first == '/') {
-        let unit = text.trim_start_matches(|it: char| it.is_ascii_digit());
+        let unit = text.trim_start_matches(|character: char| character.is_ascii_digit());
         return matches!(unit, "m" | "Mi" | "Gi");
     }
     word.bytes().all(|byte| byte.is_ascii_graphic())
         && !word.ends_with(':')
-        && !SPECIAL_WORDS.iter().any(|it| it.eq_ignore_ascii_case(word))
+        && !SPECIAL_WORDS
+            .iter()
+            .any(|special| special.eq_ignore_ascii_case(word))
 }
 
-/// Whether a byte is a letter, digit, sign or blank of ASCII.
+/// Returns whether a byte is a printable ASCII character, including the space.
 fn is_printable(byte: u8) -> bool {
     matches!(byte, b' '..=b'~')
 }
 
-/// Several lines that every reader of YAML takes as a literal block: the first starts with a letter or sign, none with a
-/// tab, none is white space alone, and nothing cannot be printed.
+/// Returns whether every YAML parser reads this multi-line string correctly as a literal block. The string must start with a visible
+/// character and contain only printable characters. No line may start with a tab or consist only of whitespace.
 fn is_block(text: &str) -> bool {
     let is_special = |letter: char| {
         matches!(

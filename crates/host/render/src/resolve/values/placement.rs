@@ -141,7 +141,7 @@ const SPREAD: ExpectedType = Fields(
     &["maxSkew", "topologyKey", "whenUnsatisfiable"],
 );
 
-/// Checks one `placement`, which stands at `pointer`.
+/// Validates the `placement` at `pointer`.
 pub(super) fn check(
     explicit: &ExplicitValues<'_>,
     pointer: &str,
@@ -183,7 +183,7 @@ fn fits(
     }
 }
 
-/// Why the API server refuses a toleration, though each of its fields is valid.
+/// Returns an error message if a toleration combines individually valid fields in a way that the API server rejects.
 fn contradicts(toleration: &Value) -> Option<String> {
     let text = |key: &str| toleration.get(key).and_then(Value::as_str).unwrap_or("");
     let exists = text("operator") == "Exists";
@@ -199,6 +199,6 @@ fn contradicts(toleration: &Value) -> Option<String> {
         );
     }
     let seconds = toleration.get("tolerationSeconds");
-    (seconds.is_some_and(|it| !it.is_null()) && text("effect") != "NoExecute")
+    (seconds.is_some_and(|seconds| !seconds.is_null()) && text("effect") != "NoExecute")
         .then(|| "`tolerationSeconds` requires `effect: NoExecute`".to_owned())
 }

@@ -7,7 +7,7 @@ use super::ExplicitValues;
 use chain_model::spec::SpecError;
 use chain_model::spec::names::quantity;
 
-/// The resources of Kubernetes itself; all others have a domain in their names.
+/// The built-in resources of Kubernetes. All other resource names include a domain.
 const KNOWN: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 
 /// Checks the `resources` of a container at `pointer`: their names and amounts, and that no request exceeds its limit.
@@ -38,7 +38,7 @@ pub(super) fn check(
             })?;
         }
     }
-    let limit = |name: &str| resources.get("limits").and_then(|it| it.get(name));
+    let limit = |name: &str| resources.get("limits").and_then(|limits| limits.get(name));
     for (name, wanted) in amounts("requests") {
         let Some(most) = limit(name) else { continue };
         let pointer = format!("{pointer}/requests/{}", json_pointer::escape(name));

@@ -1,4 +1,4 @@
-//! Describes types of the Kubernetes API, and finds where a value differs from them.
+//! Describes Kubernetes API types, and validates values against them.
 
 use serde_json::{Map, Value};
 
@@ -7,26 +7,26 @@ use chain_runtime::nearest;
 
 /// The type that is expected for a value.
 pub(super) enum ExpectedType {
-    /// Any text.
+    /// Any string.
     Text,
-    /// The key of a label.
+    /// A label key.
     Key,
-    /// Labels by their keys.
+    /// A map of labels.
     Labels,
-    /// A whole number from the first to the second.
+    /// An integer within this inclusive range.
     Number(i64, i64),
-    /// One of these words.
+    /// One of these strings.
     Word(&'static [&'static str]),
-    /// A list of such values.
+    /// A list whose entries have this type.
     List(&'static ExpectedType),
-    /// An object with these fields, and the names of those that are required.
+    /// An object with these fields. The second list names the required fields.
     Fields(
         &'static [(&'static str, ExpectedType)],
         &'static [&'static str],
     ),
 }
 
-/// Where a value differs first: JSON pointer below it, and what is wrong.
+/// Returns the first mismatch between `value` and `shape`, as a relative JSON pointer and a message.
 pub(super) fn differs(value: &Value, shape: &ExpectedType) -> Option<(String, String)> {
     let here = |why: String| Some((String::new(), why));
     match (shape, value) {
@@ -40,7 +40,7 @@ pub(super) fn differs(value: &Value, shape: &ExpectedType) -> Option<(String, St
                 return None;
             }
             let near = nearest(word, words.iter().copied());
-            let near = near.map(|it| format!("; did you mean `{it}`?"));
+            let near = near.map(|suggestion| format!("; did you mean `{suggestion}`?"));
             here(format!(
                 "`{word}`: expected {}{}",
                 any_of(words),
@@ -50,7 +50,7 @@ pub(super) fn differs(value: &Value, shape: &ExpectedType) -> Option<(String, St
         (ExpectedType::Number(least, most), Value::Number(number)) => {
             let fits = number
                 .as_i64()
-                .is_some_and(|it| (*least..=*most).contains(&it));
+                .is_some_and(|integer| (*least..=*most).contains(&integer));
             if fits {
                 return None;
             }
@@ -68,8 +68,8 @@ pub(super) fn differs(value: &Value, shape: &ExpectedType) -> Option<(String, St
             Some((below(key, ""), why?))
         }),
         (ExpectedType::List(shape), Value::Array(list)) => {
-            list.iter().enumerate().find_map(|(at, it)| {
-                let (pointer, why) = differs(it, shape)?;
+            list.iter().enumerate().find_map(|(at, entry)| {
+                let (pointer, why) = differs(entry, shape)?;
                 Some((below(&at.to_string(), &pointer), why))
             })
         }
@@ -99,7 +99,7 @@ fn in_fields(
             return Some((below(key, &pointer), why));
         }
     }
-    let there = |name: &&&str| map.get(**name).is_some_and(|it| !it.is_null());
+    let there = |name: &&&str| map.get(**name).is_some_and(|field| !field.is_null());
     let missing = wanted.iter().find(|name| !there(name))?;
     Some((String::new(), format!("`{missing}` is missing")))
 }
@@ -120,7 +120,7 @@ fn below(key: &str, pointer: &str) -> String {
     format!("/{}{pointer}", plugin_yaml::json_pointer::escape(key))
 }
 
-/// `a, b or c`.
+/// Joins words as `a, b or c`.
 pub(super) fn any_of(words: &[&str]) -> String {
     match words.split_last() {
         Some((last, [])) => (*last).to_owned(),
