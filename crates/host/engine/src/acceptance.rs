@@ -39,7 +39,7 @@ pub type Reviewer = Box<dyn Fn(&Offer<'_>) -> bool + Send + Sync>;
 /// Decides which stored builds may run. The default accepts none.
 #[derive(Default)]
 pub struct Acceptance {
-    /// The builds to accept, as `NAME` or `NAME@DIGEST`. A name alone does not count if it means a local build.
+    /// The builds to accept, as `NAME` or `NAME@DIGEST`. A bare name is ignored if it refers to a local build.
     pub names: Vec<String>,
     /// Without a reviewer, only the named builds are accepted.
     pub reviewer: Option<Reviewer>,
@@ -122,7 +122,8 @@ pub fn flag(build: &OutsidePlugin) -> String {
 }
 
 impl Acceptance {
-    /// Adds those of `builds` that are stored and accepted to the catalog. Asks the reviewer only about builds that `is_needed`.
+    /// Adds each stored and accepted build in `builds` to the catalog. Asks the reviewer only about the builds that `is_needed`
+    /// selects.
     pub(crate) async fn review(
         &self,
         catalog: &Catalog,

@@ -25,10 +25,10 @@ fn height(member: &Member) -> u64 {
     member
         .heights
         .values()
-        .fold(0, |sum, it| sum.saturating_add(*it))
+        .fold(0, |sum, height| sum.saturating_add(*height))
 }
 
-/// Returns the blocks that a node would have if it were level with the other nodes in each of its ledgers.
+/// Returns the total height that a node would have after catching up with the other nodes in each of its ledgers.
 fn target(view: &NetworkView, member: &Member) -> u64 {
     let highest = |ledger: &String| {
         let all = view.own.values().chain(&view.parties.members);
@@ -81,7 +81,7 @@ pub(crate) async fn follow(
         let behind = view
             .own
             .values()
-            .filter(|it| is_awaited(&it.id) && it.state == Liveness::CatchingUp);
+            .filter(|member| is_awaited(&member.id) && member.state == Liveness::CatchingUp);
         let now_ms = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
         for member in behind {
             let (pace, own) = (paces.entry(member.id.clone()).or_default(), height(member));
@@ -99,7 +99,7 @@ pub(crate) async fn follow(
         let is_alive = |id: &String| {
             view.own
                 .get(id)
-                .is_some_and(|it| it.state == Liveness::Alive)
+                .is_some_and(|member| member.state == Liveness::Alive)
         };
         if paces.keys().all(is_alive) {
             return !paces.is_empty();
@@ -130,7 +130,7 @@ impl Engine {
 mod tests {
     use super::*;
 
-    /// Follows a node with this height after a number of seconds. Returns the result, and the minutes until then.
+    /// Follows a node whose height after a number of seconds is given by `height_at`. Returns the result and the elapsed minutes.
     async fn followed(height_at: impl Fn(u64) -> Option<u64>) -> (bool, u64) {
         let start = Instant::now();
         let seconds = || start.elapsed().as_secs();
@@ -184,11 +184,13 @@ mod tests {
             ("peer/new", vec![("a", 180)]),
         ];
         let observed = observed.map(|(id, ledgers)| {
-            let heights = ledgers.into_iter().map(|(name, it)| (name.to_owned(), it));
+            let heights = ledgers
+                .into_iter()
+                .map(|(name, height)| (name.to_owned(), height));
             (id.to_owned(), heights.collect())
         });
         let view = with_heights(NetworkView::default(), observed.into());
-        let states: Vec<_> = view.own.values().map(|it| it.state).collect();
+        let states: Vec<_> = view.own.values().map(|member| member.state).collect();
         assert_eq!(
             states,
             [Liveness::Alive, Liveness::Alive, Liveness::CatchingUp]

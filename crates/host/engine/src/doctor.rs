@@ -391,7 +391,7 @@ fn remedies(status: &ChainStatus) -> impl Iterator<Item = &Remedy> {
     advice.filter_map(|(hint, remedy)| hint.as_ref().and(Some(remedy)))
 }
 
-/// Returns whether a status advises `apply`, and nothing that needs a decision, such as lost keys or data.
+/// Returns whether a status advises `apply`, and shows no problem that needs the user's decision, such as lost keys or data.
 fn is_safe_to_apply(status: &ChainStatus) -> bool {
     let mut others = remedies(status)
         .filter(|remedy| **remedy != Remedy::CleanUp)

@@ -115,7 +115,7 @@ pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
     texts.join(": ")
 }
 
-/// Returns the hint of the first cause that has one apart from its message.
+/// Returns the first hint among the causes that is separate from the cause's message.
 pub fn hint_of(error: &(dyn std::error::Error + 'static)) -> Option<String> {
     let own = match error.downcast_ref() {
         Some(ChainUpdateError::Store(store)) => store.hint(),

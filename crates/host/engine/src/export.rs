@@ -162,13 +162,13 @@ fn stack_facts(chain: &ChainContext, subject: &Subject) -> BTreeMap<String, Valu
     facts
 }
 
-/// When the chain was created.
+/// Returns the chain's creation time in milliseconds since 1970.
 fn born_ms(subjects: &[Subject]) -> u64 {
     let chain = subjects.iter().find(|subject| subject.kind == "chain");
     chain.map_or(0, |chain| chain.born_ms)
 }
 
-/// What the stack says about a subject, without its key `private`: that is for this party's plugins alone.
+/// Returns the stack's data about a subject without the key `private`, which only this party's plugins may see.
 fn public_extra(subject: &Subject) -> Value {
     let mut extra: Value = serde_json::from_str(&subject.extra).unwrap_or_default();
     if let Some(all) = extra.as_object_mut() {

@@ -1,4 +1,4 @@
-//! What the user granted to plugins: permissions, and the sharing of secrets between roles.
+//! Manages the user's grants to plugins: permissions, and access to other roles' secrets.
 //!
 //! Grants are stored on the user's machine (`grants.json` in the config folder, by digest; or `--grant`, for one run),
 //! never in a cluster. A built-in plugin has every permission that its descriptor asks for, and may read
@@ -17,7 +17,7 @@ use chain_process::own_folder;
 use chain_render::{Resolved, ResolvedService};
 use chain_runtime::Plugin;
 
-/// Permissions by plugin name.
+/// The granted permissions, by plugin name.
 pub type Grants = BTreeMap<String, BTreeSet<String>>;
 
 /// Why a grant cannot be read or stored.
@@ -30,19 +30,19 @@ pub enum GrantsError {
     NoDirectory,
 }
 
-/// The user's file: `$XDG_CONFIG_HOME/kubectl-chain/grants.json`, else below `$HOME/.config`.
+/// Returns the path of the user's grants file: `kubectl-chain/grants.json` in `$XDG_CONFIG_HOME`, or else in `$HOME/.config`.
 pub fn file() -> Option<PathBuf> {
     own_folder::grants_of_user(|name| std::env::var_os(name))
         .map(|folder| folder.join("grants.json"))
 }
 
-/// The content of `grants.json`, by the plugin's digest: another build of a plugin needs a grant of its own.
+/// The content of `grants.json`, keyed by plugin digest. Each build of a plugin needs a separate grant.
 type GrantsFile = BTreeMap<String, Entry>;
 
-/// What was granted to one build of a plugin.
+/// The permissions granted to one build of a plugin.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Entry {
-    /// Its name, for people who read the file.
+    /// The plugin's name, stored only to make the file readable.
     plugin: String,
     permissions: BTreeSet<String>,
 }
@@ -61,7 +61,7 @@ fn read_grants_file() -> Result<GrantsFile> {
     }
 }
 
-/// What `grants.json` and `flags`, each `PLUGIN=PERMISSION`, grant to the plugins of a chain.
+/// Returns the permissions that `grants.json` and `flags` grant to a chain's plugins. Each flag has the form `PLUGIN=PERMISSION`.
 pub fn read(resolved: &Resolved, flags: &[String]) -> Result<Grants> {
     let stored = read_grants_file()?;
     let mut granted = Grants::new();
@@ -91,7 +91,7 @@ pub fn read(resolved: &Resolved, flags: &[String]) -> Result<Grants> {
     Ok(granted)
 }
 
-/// What a plugin asks its user for: exceptions from the allow-list, secrets of other roles, and variables.
+/// Returns the permissions that a plugin requests: allowlist exceptions, other roles' secrets, and variables.
 pub fn asked(plugin: &Plugin) -> BTreeSet<String> {
     let descriptor = &plugin.descriptor;
     let takes = descriptor.takes.iter();
@@ -114,13 +114,13 @@ pub fn describe(permission: &str) -> String {
     format!("{permission} ({mark}{effect})")
 }
 
-/// What `grants.json` grants to the build with this digest.
+/// Returns the permissions that `grants.json` grants to the build with this digest.
 pub fn granted_to_build(digest: &str) -> Result<BTreeSet<String>> {
     let entry = read_grants_file()?.remove(digest);
     Ok(entry.unwrap_or_default().permissions)
 }
 
-/// What `grants.json` grants to this very build of a plugin.
+/// Returns the permissions that `grants.json` grants to this exact build of a plugin.
 pub fn granted_to(plugin: &Plugin) -> Result<BTreeSet<String>> {
     granted_to_build(&plugin.digest)
 }
@@ -131,7 +131,7 @@ pub fn add(plugin: &Plugin, permissions: impl IntoIterator<Item = String>) -> Re
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder).context(format!("cannot create {}", folder.display()))?;
     }
-    // Two commands may grant something at the same moment.
+    // Lock the folder, because two commands may add grants concurrently.
     let _lock = path.parent().and_then(own_folder::lock);
     let mut grants = read_grants_file()?;
     let entry = grants.entry(plugin.digest.clone()).or_default();
@@ -144,7 +144,8 @@ pub fn add(plugin: &Plugin, permissions: impl IntoIterator<Item = String>) -> Re
     Ok(path)
 }
 
-/// The permissions of the plugins of a chain: built-in ones have all that they ask for, others what was granted.
+/// Returns the effective permissions of a chain's plugins. Built-in plugins get all that they request, and other plugins get only their
+/// grants.
 pub fn permissions(resolved: &Resolved, granted: &Grants) -> Grants {
     let mut grants = granted.clone();
     for service in services(resolved) {
@@ -159,12 +160,12 @@ pub fn permissions(resolved: &Resolved, granted: &Grants) -> Grants {
     grants
 }
 
-/// The permission of a plugin to read another role's secret item.
+/// Returns the name of the permission to read another role's secret item.
 pub fn take_permission(role: &str, item: &str) -> String {
     format!("take:{role}/{item}")
 }
 
-/// (maker role, taker role, item) on which the maker's descriptor, the taker's and the user agree.
+/// Returns the secret sharing that both plugins' descriptors and the user approve, as (creating role, receiving role, item).
 pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
     // A consent covers a whole role, so a node's own plugin would otherwise use the consent of the chain's plugin.
     let withheld: Consents = offers(resolved)
@@ -178,7 +179,7 @@ pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
         .collect()
 }
 
-/// Secrets that one plugin asks for and another offers, and the user has not granted: (plugin, permission).
+/// Returns (plugin, permission) for each secret that one plugin requests and another offers, but that the user has not granted.
 pub fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String, String)> {
     let consents = consents(resolved, granted);
     offers(resolved)
@@ -190,7 +191,7 @@ pub fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String
         .collect()
 }
 
-/// A secret item that one plugin asks for and another offers to its role.
+/// A secret item that one plugin requests, and that another plugin offers to the requester's role.
 struct SecretOffer<'a> {
     taker: &'a ResolvedService,
     role: &'a str,

@@ -19,7 +19,7 @@ use crate::intent::{Answer, Intent};
 use crate::repair::OperatorError;
 use crate::{Progress, Result};
 
-/// What a step needs, unless it destroys a last copy.
+/// The consent that a step needs, unless it destroys a last copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Consent {
     /// Nothing, because the user has requested this change.
@@ -36,18 +36,18 @@ pub(crate) enum Consent {
 pub struct Step {
     /// The step as a noun phrase, such as `the repair of node0`.
     pub action: String,
-    /// What it does, such as `deletes PVC demo-node0-data`.
+    /// The step's effects, such as `deletes PVC demo-node0-data`.
     pub effects: Vec<String>,
-    /// The question that confirms it.
+    /// The confirmation question.
     pub question: String,
-    /// The name that the user must type. Without it, the answer is yes or no.
+    /// The name that the user must type to confirm. If `None`, the user answers yes or no.
     pub name: Option<String>,
     pub(crate) consent: Consent,
     /// The other copies of each ledger that loses a copy.
     pub(crate) copies: Copies,
     /// Whether the step may proceed without another copy: `--purge` has requested that, or the data stays on its volume.
     pub(crate) needs_no_copy: bool,
-    /// What the user can do instead, without a loss. A refusal lists these first.
+    /// The alternatives that avoid the loss. A refusal lists these first.
     pub(crate) remedies: Vec<String>,
     /// The command to repeat with a flag, if it is known.
     pub(crate) command: Option<String>,
@@ -77,14 +77,14 @@ impl Step {
         }
     }
 
-    /// Adds what the user can do instead of the step, or before it.
+    /// Adds an action that the user can take instead of the step, or before it.
     #[must_use]
     pub fn with_remedy(mut self, remedy: impl Into<String>) -> Self {
         self.remedies.push(remedy.into());
         self
     }
 
-    /// Returns whether the step proceeds if nobody can be asked.
+    /// Returns whether the step proceeds if the user cannot be asked.
     pub fn is_optional(&self) -> bool {
         self.consent == Consent::Optional
     }
@@ -151,7 +151,7 @@ impl Intent {
     /// Reports a step, and fails unless the step may proceed. Call this before the step has any effect.
     pub async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
         self.preview(&step, progress)?;
-        // The flag for the last copy also confirms a smaller loss, but it does not replace the name of a chain.
+        // The flag for the last copy also confirms a smaller loss, but it does not replace typing the chain's name.
         let is_confirmed = self.yes || (self.allow_data_loss && step.name.is_none());
         if is_confirmed || step.consent == Consent::Implied {
             return Ok(());

@@ -36,6 +36,6 @@ pub enum Answer {
     Yes,
     /// The user has declined the step.
     No,
-    /// Nobody can be asked, as in a script.
+    /// The user cannot be asked, as in a script.
     Unavailable,
 }

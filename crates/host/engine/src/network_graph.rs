@@ -21,13 +21,13 @@ pub use transactions::{RecentTransactions, SeenTransaction};
 /// The statuses of a pod that is starting.
 const STARTING: [&str; 4] = ["Pending", "ContainerCreating", "PodInitializing", "Running"];
 
-/// One chain.
+/// A chain's nodes, connections and ledgers, prepared for drawing.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkGraph {
-    /// Name of the chain.
+    /// The chain's name.
     pub name: String,
-    /// Its primary namespace.
+    /// The chain's primary namespace.
     pub namespace: String,
     /// The stack and its release.
     pub stack: String,
@@ -37,15 +37,15 @@ pub struct NetworkGraph {
     pub faults: Vec<Fault>,
     /// The number of nodes whose health is [`Health::Ready`]. A ready pod does not count if its node does not respond.
     pub ready: usize,
-    /// What one ledger is called, where there are several; else "".
+    /// The stack's term for a ledger if the chain has several ledgers, or "" otherwise.
     pub ledger_word: String,
     /// The owners of nodes, in the order of the nodes.
     pub groups: Vec<Group>,
     /// The nodes, group by group, and then the pods of add-ons.
     pub nodes: Vec<Node>,
-    /// Indexes of nodes that are connected with each other, the lower one first.
+    /// The index pairs of connected nodes, with the lower index first.
     pub links: BTreeSet<(usize, usize)>,
-    /// The ledgers, by name.
+    /// The ledgers, sorted by name.
     pub ledgers: Vec<Ledger>,
 }
 
@@ -53,9 +53,9 @@ pub struct NetworkGraph {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Group {
-    /// Its name.
+    /// The group's name.
     pub name: String,
-    /// How many nodes it has.
+    /// The number of nodes in the group.
     pub size: usize,
 }
 
@@ -66,85 +66,85 @@ pub enum Health {
     /// The node runs, and responded if it was queried.
     #[default]
     Ready,
-    /// Its pod is starting.
+    /// The node's pod is starting.
     Starting,
-    /// Its pod is ready, but the node does not respond or takes no part.
+    /// The pod is ready, but the node does not respond or does not participate in the network.
     Silent,
     /// The node should run, but does not.
     Failed,
-    /// It was stopped.
+    /// The node was deliberately stopped.
     Stopped,
 }
 
-/// One node.
+/// A node in the graph.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Node {
-    /// Its id: `node/node0`.
+    /// The subject ID, such as `node/node0`.
     pub id: String,
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its name without the group: `peer0` of `peer0.org1`.
+    /// The name without the group: `peer0` for `peer0.org1`.
     pub label: String,
-    /// What the stack calls such a node.
+    /// The node's kind, as declared by the stack.
     pub kind: String,
-    /// Index of its group.
+    /// The index of the node's group.
     pub group: usize,
-    /// Its health.
+    /// The node's health.
     pub health: Health,
-    /// Its status as kubectl prints it: `CrashLoopBackOff`.
+    /// The pod status as kubectl prints it, such as `CrashLoopBackOff`.
     pub status: String,
-    /// Why it is unhealthy, in one line.
+    /// A one-line reason why the node is unhealthy.
     pub why: Option<String>,
-    /// What to do about it.
+    /// A suggested fix for an unhealthy node.
     pub hint: Option<String>,
-    /// Names of its containers.
+    /// The names of the pod's containers.
     pub containers: Vec<String>,
-    /// The total restarts of its containers.
+    /// The total number of container restarts.
     pub restarts: i64,
-    /// When its pod was created, RFC 3339.
+    /// The pod's creation time in RFC 3339 format.
     pub created: Option<String>,
-    /// The Kubernetes node that it runs on.
+    /// The Kubernetes node that runs the pod.
     pub host: Option<String>,
     /// The Service ports at which the node is reachable.
     pub endpoints: Vec<EndpointStatus>,
-    /// Where it is drawn.
+    /// The node's position in the drawing.
     pub place: Place,
-    /// Its ledgers.
+    /// The node's view of each of its ledgers.
     pub ledgers: Vec<NodeLedger>,
-    /// The number of its peers, if known.
+    /// The number of the node's peers, if known.
     pub peers: Option<usize>,
 }
 
-/// One ledger, as a node has it.
+/// One node's view of a ledger.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeLedger {
-    /// Its name, "" for the only one.
+    /// The ledger's name, or "" if the chain has only one ledger.
     pub name: String,
-    /// Its height.
+    /// The ledger's height on this node.
     pub height: u64,
     /// How many blocks the node was behind when it was observed.
     pub behind: u64,
-    /// The node's part in the consensus.
+    /// The node's role in the consensus.
     pub part: String,
-    /// Whether it leads.
+    /// Whether the node is the ledger's leader.
     pub leads: bool,
 }
 
-/// One ledger.
+/// The chain-wide state of a ledger.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Ledger {
-    /// Its name, "" for the only one.
+    /// The ledger's name, or "" if the chain has only one ledger.
     pub name: String,
-    /// Its height.
+    /// The greatest height that any node has reported.
     pub height: u64,
-    /// Name of the node that leads.
+    /// The name of the leader node.
     pub leader: Option<String>,
-    /// Milliseconds from one block to the next, on average.
+    /// The average time between blocks in milliseconds.
     pub block_time_ms: Option<u64>,
-    /// The newest blocks, oldest first.
+    /// The most recent blocks, oldest first.
     pub blocks: Vec<SeenBlock>,
 }
 
@@ -156,7 +156,7 @@ impl NetworkGraph {
             .iter()
             .map(|node| (owner(node, head), node))
             .collect();
-        // Stable: within a group nodes keep the order of `status`.
+        // The sort is stable, so the nodes within a group keep their order from `status`.
         let order = group_order(&members);
         members.sort_by_key(|(group, node)| (node.is_addon, order.get(group).copied()));
         let mut groups: Vec<Group> = Vec::new();
@@ -219,12 +219,12 @@ impl NetworkGraph {
     }
 }
 
-/// The id of a node's subject.
+/// Returns the subject ID of a node.
 pub fn id_of(node: &NodeStatus) -> String {
     format!("{}/{}", node.kind, node.name)
 }
 
-/// The name of a node's owner, or else its kind.
+/// Returns the name of a node's owner, or else the node's kind.
 fn owner(node: &NodeStatus, head: Option<&Head>) -> String {
     if node.is_addon {
         return "add-ons".to_owned();
@@ -244,7 +244,8 @@ fn own_part<'n>(name: &'n str, group: &str) -> &'n str {
     own.unwrap_or(name)
 }
 
-/// Groups in the order in which `status` first names one of their nodes, those with several nodes first.
+/// Returns a sort key for each group. Groups with several nodes come first, and then groups follow their order of appearance in
+/// `status`.
 fn group_order(members: &[(String, &NodeStatus)]) -> BTreeMap<String, (bool, usize)> {
     let mut sizes: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for (index, (group, _)) in members.iter().enumerate() {
@@ -257,7 +258,7 @@ fn group_order(members: &[(String, &NodeStatus)]) -> BTreeMap<String, (bool, usi
 }
 
 impl Node {
-    /// A node without its place.
+    /// Builds a node without a position.
     fn new(node: &NodeStatus, seen: &Observations) -> Self {
         let id = id_of(node);
         let observed = seen.nodes.get(&id);
@@ -315,7 +316,7 @@ impl Node {
         }
     }
 
-    /// Whether it leads a ledger.
+    /// Returns whether the node is the leader of any ledger.
     pub fn leads(&self) -> bool {
         self.ledgers.iter().any(|ledger| ledger.leads)
     }

@@ -1,4 +1,4 @@
-//! The whole network as this party's nodes see it: who votes, which nodes take part, and their heights. Every command and view
+//! The whole network as this party's nodes see it: the voters, the participating nodes, and their heights. Every command and view
 //! passes this observation to [`chain_verdict`].
 
 mod findings;
@@ -73,9 +73,9 @@ impl Member {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct OtherParties {
-    /// Their nodes.
+    /// The other parties' nodes.
     pub members: Vec<Member>,
-    /// The changes that they must continue.
+    /// The changes that are waiting for the other parties.
     pub waits: Vec<Wait>,
 }
 
@@ -174,7 +174,7 @@ impl NetworkView {
         view
     }
 
-    /// If no node has answered, the cause is usually on the way to the nodes, such as a missing permission.
+    /// If no node has responded, the cause is usually an access problem, such as a missing permission.
     fn fall_back_to_pods(&mut self) {
         let reported = self.own.values_mut().filter(|member| member.is_reported);
         let reported: Vec<&mut Member> = reported.collect();
@@ -265,8 +265,8 @@ impl NetworkView {
         voters.map(|member| member.id.clone()).collect()
     }
 
-    /// Returns the IDs of the other parties' voters if not one of them can be observed. Some parties never can, and must still
-    /// be able to restart their nodes.
+    /// Returns the IDs of the other parties' voters if the state of all of them is unknown. A party that can never observe those voters
+    /// must still be able to restart its own nodes.
     pub fn unobservable(&self) -> Nodes {
         let mut voters = self.parties.members.iter().filter(|member| member.votes);
         if voters.all(|member| member.state == Liveness::Unknown) {
@@ -276,7 +276,7 @@ impl NetworkView {
         }
     }
 
-    /// Returns whether this party's node has a ready pod, but takes no part in some consensus group.
+    /// Returns whether this party's node has a ready pod, but is absent from at least one consensus group.
     pub fn is_broken(&self, id: &str) -> bool {
         self.own.get(id).is_some_and(|member| match member.state {
             Liveness::Alive => {
@@ -292,7 +292,8 @@ impl NetworkView {
         ids.cloned().collect()
     }
 
-    /// Describes those of `ids` whose absence no pod shows, after a semicolon. Without such members, the result is empty.
+    /// Describes the absent members among `ids`, prefixed with a semicolon, or returns "". Omits members whose pod status already shows
+    /// that they are down.
     pub fn absences(&self, ids: &[String]) -> String {
         let describe = |id: &String| match self.own.get(id) {
             Some(member) => self.is_broken(id).then(|| member.absence(&member.name)),
@@ -306,7 +307,7 @@ impl NetworkView {
         format!("; {}", list(&texts))
     }
 
-    /// `3 of 4 validators must run, and this leaves 2; gamma-node0 of party gamma is down`.
+    /// Describes a shortage, such as `3 of 4 validators must run, and this leaves 2; gamma-node0 of party gamma is down`.
     pub fn describe(&self, shortage: &Shortage<'_>) -> String {
         format!("{shortage}{}", self.absences(&shortage.absent))
     }

@@ -1,11 +1,11 @@
-//! The arguments `NODE...` may begin with the name of their chain: `CHAIN NODE...`.
+//! Parses `NODE...` arguments, which may begin with the chain's name: `CHAIN NODE...`.
 //!
-//! Where a node and its chain have the same name, the word is the node. `chain/NAME` is always a chain.
+//! If a node has the same name as its chain, the name refers to the node. `chain/NAME` always refers to a chain.
 
 use chain_cluster::Records;
 use chain_model::state::Head;
 
-/// The chain that the first word names: the namespace has a chain of that name, and no node of that name.
+/// Returns the chain that the first argument names, if the namespace has a chain but no node with that name.
 pub fn leading_chain<'w>(words: &'w [String], found: &Records) -> Option<&'w str> {
     let first = words.first()?.as_str();
     if let Some(name) = first.strip_prefix("chain/") {
@@ -22,7 +22,7 @@ pub fn leading_chain<'w>(words: &'w [String], found: &Records) -> Option<&'w str
     (known.any(|chain| chain == first) && !is_node).then_some(first)
 }
 
-/// The words without the name of the chain at their beginning.
+/// Returns the arguments without a leading chain name.
 pub fn without_chain<'w>(words: &'w [String], head: &Head) -> &'w [String] {
     match words.split_first() {
         Some((first, rest)) if chain_name(first) == head.chain && !has_subject(head, first) => rest,
@@ -30,12 +30,12 @@ pub fn without_chain<'w>(words: &'w [String], head: &Head) -> &'w [String] {
     }
 }
 
-/// The name in `chain/NAME`, which is how commands print a chain.
+/// Strips the prefix from `chain/NAME`, the form in which commands print a chain.
 fn chain_name(word: &str) -> &str {
     word.strip_prefix("chain/").unwrap_or(word)
 }
 
-/// Whether a subject of the chain, other than the chain itself, has this name or id.
+/// Returns whether any subject other than the chain itself has this name or ID.
 fn has_subject(head: &Head, name: &str) -> bool {
     let mut subjects = head
         .subjects

@@ -224,7 +224,7 @@ impl Layout {
         Ok(Box::pin(NetworkHooks::new(chain)?.view(&ready)).await?)
     }
 
-    /// Adds what decides where each pod can move.
+    /// Adds the constraints that determine where each pod can move.
     async fn add_constraints(&mut self, nodes: &[LiveNode<'_>], needs: &Needs) -> Result<()> {
         let volumes = try_join_all(
             nodes

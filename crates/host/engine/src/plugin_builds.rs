@@ -199,8 +199,7 @@ async fn read(connect: &ConnectFlags, source: Source<'_>, loaded: &LoadedSpec) -
 /// Selects in the catalog the builds that the chain records and that its file pins, except for the accepted plugins. Call it
 /// before you set options in the spec, because options differ between builds.
 ///
-/// # Errors
-/// The file pins another build than the chain uses, and the user has not accepted the change.
+/// Fails if the file pins a different build than the chain uses, and the user has not accepted the change.
 pub async fn select(
     connect: &ConnectFlags,
     catalog: &mut Catalog,

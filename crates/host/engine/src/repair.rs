@@ -262,7 +262,7 @@ async fn lost_nodes(chain: &ChainContext) -> Result<Vec<&str>> {
         .collect())
 }
 
-/// Removes from `entries` those that are in `known` or repeated, and adds the rest to `known`.
+/// Removes known and duplicate values from `entries`, and adds the remaining values to `known`.
 fn retain_new(entries: &mut Vec<String>, known: &mut Vec<String>) {
     entries.retain(|entry| {
         let is_new = !known.contains(entry);

@@ -191,7 +191,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
     let mut file = file_of(&connection, &head, revision).await?;
     let warnings = node_files::omit_paths(&mut file.spec, revision, &engine.catalog);
     checks::plugins(engine, &request, &mut file, revision, &records.folders).await?;
-    // A restore never overwrites a PVC of the user, so these nodes get their own.
+    // A restore never overwrites a user's PVC, so these nodes get new PVCs.
     file.spec.shared.settings.node_claims.clear();
     if let Some(class) = &request.storage_class {
         moving::set_storage_class(&mut file.spec, class);

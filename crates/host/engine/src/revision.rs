@@ -17,7 +17,7 @@ use self::changes::plugins;
 use crate::stored::{home_connection, stored_spec};
 use crate::{Engine, Progress, Result};
 
-/// Names that one line has room for.
+/// The maximum number of names to show on one line.
 const MAX_NAMED: usize = 6;
 
 /// Why a revision cannot be used.
@@ -38,9 +38,9 @@ pub enum RevisionError {
     },
 }
 
-/// An earlier revision.
+/// An earlier revision that a chain can roll back to.
 pub struct EarlierRevision {
-    /// Its number.
+    /// The revision number.
     pub number: u32,
     /// The chain's file as it was. It lists no stopped nodes, because a rollback does not change them.
     pub file: ChainFile,
@@ -71,8 +71,7 @@ pub async fn read(store: &ClusterStore, head: &Head, number: u32) -> Result<Revi
 /// Reads revision `number` of the chain called `name`, or of the only chain. The default is the last configuration before the
 /// current one that did not fail.
 ///
-/// # Errors
-/// There is no such chain or revision, or it is the current one.
+/// Fails if the chain or the revision does not exist, or if the revision is the current one.
 pub async fn earlier(
     engine: &Engine,
     name: Option<&str>,
@@ -120,8 +119,8 @@ pub async fn earlier(
     })
 }
 
-/// Returns the revision that introduced the last configuration before that of `current`. Failed revisions are skipped, and so
-/// are revisions that change no configuration, such as those of `stop` and `start`.
+/// Returns the revision that introduced the configuration preceding the one in `current`. Skips failed revisions, and revisions that
+/// change no configuration, such as the revisions from `stop` and `start`.
 pub(crate) async fn previous_configuration<S: Store>(
     store: &S,
     head: &Head,

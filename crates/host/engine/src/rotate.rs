@@ -165,7 +165,8 @@ impl Engine {
                             .rotations
                             .insert(subject.id.clone(), rotation.clone());
                     });
-                    // A key of the whole chain, such as a shared password, certifies no subject.
+                    // A chain-wide key, such as a shared password, does not certify other subjects, so it does not make their keys
+                    // outdated.
                     if rotation.is_active() && subject.parent.is_some() {
                         head.outdate_removed(&subject.id);
                     }

@@ -1,4 +1,4 @@
-//! What a run takes from its surroundings, once: the time, randomness, a new UID, and the user and host.
+//! The values that a run reads once from its environment: the time, random bytes, a new UID, and the user and host names.
 
 use crate::{ErrorContext as _, Result};
 use chain_model::state::lock::LockRequest;
@@ -6,10 +6,10 @@ use chain_operate::secrets::Consents;
 use chain_render::RunInputs;
 use chain_render::run::{CallOrder, Renewal};
 
-/// Time and randomness of one run.
+/// The time and random values of one run.
 #[derive(Debug, Clone)]
 pub struct RunEntropy {
-    /// Now, in milliseconds since 1970.
+    /// The current time in milliseconds since 1970.
     pub now_ms: u64,
     /// The run's seed for all entropy streams.
     pub seed: [u8; 32],
@@ -20,8 +20,8 @@ pub struct RunEntropy {
     random: String,
 }
 
-/// Reads the clock and the operating system's randomness. A test build takes both from the environment, so that an
-/// interrupted and an uninterrupted run can be compared.
+/// Reads the clock and the operating system's random number generator. A test build takes both from environment variables, so that
+/// tests can compare interrupted and uninterrupted runs.
 pub fn draw() -> Result<RunEntropy> {
     let (mut seed, mut uid) = (random()?, random()?);
     let fixed = std::env::var("CHAIN_TEST_SEED").ok();
@@ -51,7 +51,7 @@ pub fn now_ms() -> Result<u64> {
     Ok(chain_process::clock::now_ms())
 }
 
-/// A UUID of version 4.
+/// Formats random bytes as a version 4 UUID.
 fn version_4(mut bytes: [u8; 16]) -> String {
     if let Some(byte) = bytes.get_mut(6) {
         *byte = (*byte & 0x0f) | 0x40;
@@ -84,12 +84,12 @@ fn user_at_host() -> String {
 }
 
 impl RunEntropy {
-    /// A random id.
+    /// Returns the run's random ID.
     pub fn id(&self) -> String {
         self.random.clone()
     }
 
-    /// How this run asks for the operation lock of a chain.
+    /// Builds this run's request for a chain's operation lock.
     pub fn lock_request(&self, operation: &str) -> LockRequest {
         LockRequest {
             holder: chain_transaction::holder::current_process(&self.random),
@@ -98,7 +98,7 @@ impl RunEntropy {
         }
     }
 
-    /// The same as inputs of the pipeline.
+    /// Converts these values into the inputs of the render pipeline.
     pub fn run_inputs(&self, consents: Consents) -> RunInputs {
         RunInputs {
             now_ms: self.now_ms,

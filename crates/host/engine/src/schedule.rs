@@ -97,8 +97,8 @@ fn recipient(name: &str, key: &str) -> Result<Recipient, ScheduleError> {
 }
 
 impl Run {
-    /// Waits for the lock, and cleans up after an interrupted command. Inside [`exclusive`], the run keeps the lock for its task.
-    /// From now on, `engine` applies only the kinds that the schedule's Role can write.
+    /// Waits for the lock, and cleans up after an interrupted command. Inside [`exclusive`], the run keeps the lock for its task. After
+    /// this call, `engine` applies only the kinds that the schedule's Role can write.
     pub async fn begin(
         engine: &mut Engine,
         connection: &Connection,
@@ -223,7 +223,7 @@ async fn finish_renewal(
             return Err(ScheduleError::OtherVersion(chain.revision.tool).into());
         }
         Err(crate::Error::Change(ChangeError::RevisionPending { .. })) => {
-            // The lock is this run's own, so it does not name the unfinished change.
+            // This run holds the lock, so the lock does not identify the unfinished change.
             let head = chain_model::state::Head {
                 lock: None,
                 ..chain.head

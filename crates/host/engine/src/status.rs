@@ -46,7 +46,7 @@ pub enum StatusEvent<'a> {
     NothingToFix,
 }
 
-/// Why there is no status, or not the awaited status.
+/// An error from reading a status, or from waiting for a status.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum StatusError {
@@ -61,7 +61,7 @@ pub enum StatusError {
 }
 
 impl Engine {
-    /// Reads the selected chains without querying their nodes. Fails if there are none.
+    /// Reads the selected chains without querying their nodes. Fails if no chain matches.
     pub async fn status(
         &self,
         connection: &Connection,

@@ -278,7 +278,7 @@ impl Request {
                 home,
             });
         }
-        // In a namespace with a part of the chain, `--all` may be meant for that part only.
+        // In a secondary namespace, the user may expect `--all` to stop only the nodes in that namespace.
         match stored.from.clone().filter(|_| stop) {
             Some(place) => Err(SelectionError::OutsideNamespace { chain, place, home }),
             None => Ok(None),
@@ -342,7 +342,7 @@ pub fn changed(
             if stop {
                 return Ok(current.clone());
             }
-            // The whole chain is stopped, and some nodes are started: the others stay stopped.
+            // If some nodes of a fully stopped chain are started, the other nodes stay stopped.
             let own = subjects.iter().filter(|subject| !subject.foreign);
             let pods = own.filter(|subject| subject.workload.is_some());
             pods.map(|subject| subject.id.clone()).collect()
@@ -372,7 +372,7 @@ pub fn changed(
     })
 }
 
-/// Whether the whole chain is stopped. A spec may say that with the chain's own name, too.
+/// Returns whether the whole chain is stopped, either with `true` or by listing the chain's own name.
 pub fn is_whole(current: &Stopped, subjects: &[Subject]) -> bool {
     match current {
         Stopped::All(is_all) => *is_all,
@@ -380,7 +380,7 @@ pub fn is_whole(current: &Stopped, subjects: &[Subject]) -> bool {
     }
 }
 
-/// Whether this is the name of the chain itself.
+/// Returns whether `name` refers to the chain itself.
 pub fn is_chain(name: &str, subjects: &[Subject]) -> bool {
     let mut chains = subjects.iter().filter(|subject| subject.kind == "chain");
     chains.any(|chain| find(name, subjects) == Ok(&chain.id))

@@ -352,7 +352,7 @@ async fn prepare(
     Ok(())
 }
 
-/// Whether a node has left one place and is ready in the other. A run that follows an interrupted run waits for that.
+/// Returns whether a node has stopped in one workload and is ready in the other. After an interruption, the next run waits for this.
 fn has_moved(from: Running, to: Running) -> bool {
     from == Running::No && to == Running::Ready
 }

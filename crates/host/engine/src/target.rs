@@ -63,10 +63,8 @@ pub async fn in_folder(folder: &Folder, name: Option<&str>) -> Result<Target> {
     Ok(target)
 }
 
-/// Like [`in_folder`], in the engine's namespace. If the named chain is missing, `list_others` fills [`Target::others`].
-///
-/// # Errors
-/// The chain was deleted.
+/// Like [`in_folder`], in the engine's namespace. If the named chain is missing, `list_others` fills [`Target::others`]. Fails if the
+/// chain was deleted.
 pub async fn in_cluster(
     engine: &Engine,
     name: Option<&str>,
@@ -159,7 +157,7 @@ pub async fn is_stored(engine: &Engine, resolved: &Resolved) -> bool {
     )
 }
 
-/// The default name of a chain, if the only chain has it.
+/// Returns the default chain name if the only existing chain has that name.
 fn default_if_only(others: &[String]) -> Option<&'static str> {
     matches!(others, [one] if one == DEFAULT_NAME).then_some(DEFAULT_NAME)
 }
@@ -176,8 +174,8 @@ async fn chain_names(connection: &Connection) -> Result<Vec<String>, ClusterErro
     Ok(names.into_iter().collect())
 }
 
-/// Returns the namespaces that have a chain called `name`. A user who may not list `ConfigMaps` in the whole cluster is shown
-/// those of the listable namespaces that the user may read.
+/// Returns the namespaces that have a chain called `name`. If the user may not list `ConfigMaps` across the cluster, searches each
+/// namespace that the user can list and read.
 pub async fn namespaces_with(
     connection: &Connection,
     name: &str,

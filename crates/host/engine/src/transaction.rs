@@ -42,7 +42,7 @@ struct Session {
     _renewal: JoinSet<()>,
 }
 
-/// What a command found of another command.
+/// An event about another command's lock or unfinished work.
 #[derive(Debug)]
 pub enum TransactionEvent<'a> {
     /// The command that held this lock was killed, or has now lost the lock.
@@ -55,7 +55,7 @@ pub enum TransactionEvent<'a> {
     CleanupFailed(&'a Error),
 }
 
-/// Why a command does not own its chain.
+/// An error from taking ownership of a chain.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum TransactionError {
@@ -141,8 +141,8 @@ fn before_write<'a>(
     })
 }
 
-/// Never returns if the lock is lost, because the command is then canceled. Writes of objects call this by themselves. Call it
-/// before any other effect, such as a plugin step.
+/// Checks that the command still holds the lock. If the lock is lost, the command is canceled and this never returns. Object writes
+/// call this automatically. Call it before any other side effect, such as a plugin step.
 pub(crate) async fn fence() -> Result<(), StoreError> {
     match session() {
         Some(session) => unless_lost(session.transaction.check(&session.store).await).await,
@@ -150,7 +150,7 @@ pub(crate) async fn fence() -> Result<(), StoreError> {
     }
 }
 
-/// Changes the chain's state in the running transaction, or else in a transaction of its own.
+/// Changes the chain's state in the running transaction, or else in a new transaction.
 pub(crate) async fn edit_head<S: Store>(
     store: &S,
     edit: impl FnMut(&mut Head),
@@ -356,7 +356,7 @@ impl Engine {
             Ok(None) | Err(StoreError::HomeElsewhere { .. }) => return Ok(None),
             Err(error) => return Err(error.into()),
         };
-        // This comes before the lock, which would make such a run fail at its next step.
+        // Check this before taking the lock, because the lock would make the scheduled run fail at its next step.
         if let Some(pod) = head
             .scheduled_pod()
             .filter(|_| self.when_busy == WhenBusy::Fail)

@@ -33,10 +33,8 @@ pub struct Request {
 }
 
 impl Engine {
-    /// Waits until all selected chains meet the condition, and returns their names.
-    ///
-    /// # Errors
-    /// The timeout expires, the first check fails, or no chain exists and the condition needs one.
+    /// Waits until all selected chains meet the condition, and returns their names. Fails if the timeout expires, the first check
+    /// fails, or the condition needs a chain and no chain exists.
     pub async fn wait(
         &self,
         connection: &Connection,

@@ -176,10 +176,8 @@ impl<W: Write> Write for Encryptor<W> {
 /// Returns the decrypted content. A read fails when it reaches a modified chunk or a premature end.
 pub type Decryptor<'a> = StreamReader<Box<dyn BufRead + 'a>>;
 
-/// Starts an encrypted file in `output`, as ASCII text if `armor` is true.
-///
-/// # Errors
-/// A plugin fails, the recipients cannot be combined, or `output` cannot be written.
+/// Starts an encrypted file in `output`, as ASCII text if `armor` is true. Fails if an age plugin fails, the recipients cannot be
+/// combined, or `output` cannot be written.
 pub fn encrypt<W: Write>(output: W, lock: &Lock, armor: bool) -> Result<Encryptor<W>, AgeError> {
     let encryptor = match lock {
         Lock::Keys(recipients) => {
@@ -203,10 +201,7 @@ pub fn encrypt<W: Write>(output: W, lock: &Lock, armor: bool) -> Result<Encrypto
         .map_err(AgeError::File)
 }
 
-/// Opens a binary or ASCII-armored file.
-///
-/// # Errors
-/// The header is invalid, or `unlock` does not decrypt the file.
+/// Opens a binary or ASCII-armored file. Fails if the header is invalid, or if `unlock` does not decrypt the file.
 pub fn decrypt<'a>(file: impl Read + 'a, unlock: &Unlock) -> Result<Decryptor<'a>, AgeError> {
     let decryptor = match age::Decryptor::new_buffered(input::open(file)?) {
         Ok(decryptor) => decryptor,

@@ -1,4 +1,5 @@
-//! The archive in a backup. It is written and read in one pass, with a few megabytes in memory, however large a volume is.
+//! Reads and writes the archive inside a backup. Both directions stream in one pass, and use a few megabytes of memory regardless of
+//! volume size.
 
 use std::io::{self, Read as _, Write};
 use std::path::Path;
@@ -14,23 +15,20 @@ const MAX_HEADERS: u64 = 66 * 1024;
 /// tar pads each entry to a multiple of this size.
 const BLOCK: u64 = 512;
 
-/// Writes an archive.
+/// Writes an encrypted backup archive.
 pub struct ArchiveWriter<W: Write> {
     builder: tar::Builder<Encryptor<W>>,
 }
 
 impl<W: Write> ArchiveWriter<W> {
-    /// An empty archive.
+    /// Starts an empty archive.
     pub fn new(out: Encryptor<W>) -> Self {
         Self {
             builder: tar::Builder::new(out),
         }
     }
 
-    /// Adds a file.
-    ///
-    /// # Errors
-    /// It cannot be written.
+    /// Appends a file with mode 0600.
     pub fn add(&mut self, path: &str, content: &[u8]) -> io::Result<()> {
         let mut header = tar::Header::new_gnu();
         header.set_entry_type(tar::EntryType::Regular);
@@ -41,24 +39,18 @@ impl<W: Write> ArchiveWriter<W> {
         self.builder.append_data(&mut header, path, content)
     }
 
-    /// Adds a compressed part of the volume in `folder`. Parts are numbered from 1.
-    ///
-    /// # Errors
-    /// It cannot be written.
+    /// Appends a compressed part of the volume in `folder`. Parts are numbered from 1.
     pub fn add_part(&mut self, folder: &str, number: u32, packed: &[u8]) -> io::Result<()> {
         self.add(&format!("{folder}/{number:08}.tar.gz"), packed)
     }
 
     /// Writes the end of the archive and returns the output.
-    ///
-    /// # Errors
-    /// It cannot be written.
     pub fn finish(self) -> io::Result<W> {
         self.builder.into_inner()?.finish()
     }
 }
 
-/// Reads an archive from its beginning to its end.
+/// Reads an encrypted backup archive sequentially.
 pub struct ArchiveReader {
     from: Decryptor<'static>,
     /// The unread bytes of the current entry, including its padding.
@@ -66,10 +58,7 @@ pub struct ArchiveReader {
 }
 
 impl ArchiveReader {
-    /// Opens a file or an `s3://` URL.
-    ///
-    /// # Errors
-    /// It cannot be read, is no backup, or what was given does not open it.
+    /// Opens a file or an `s3://` URL. Fails if the file is unreadable or not a backup, or if `unlock` does not decrypt it.
     pub fn open(path: &Path, unlock: &Unlock) -> Result<Self, AgeError> {
         Self::open_until(path, unlock, &Interrupt::default())
     }
@@ -85,10 +74,7 @@ impl ArchiveReader {
         Ok(Self { from, left: 0 })
     }
 
-    /// The path and the length of the next file; none at the end.
-    ///
-    /// # Errors
-    /// The archive is damaged.
+    /// Returns the path and length of the next file, or `None` at the end. Fails if the archive is corrupted.
     pub fn next_file(&mut self) -> Result<Option<(String, u64)>, AgeError> {
         self.skip(self.left)?;
         self.left = 0;
@@ -108,10 +94,7 @@ impl ArchiveReader {
         Ok(Some((path, entry.size())))
     }
 
-    /// The content of the current file, which is a record.
-    ///
-    /// # Errors
-    /// The archive is damaged.
+    /// Reads the current file, which must be a record. Fails if the archive is corrupted.
     pub fn content(&mut self, length: u64) -> Result<Vec<u8>, AgeError> {
         if length > MAX_ENTRY || length > self.left {
             return Err(AgeError::Damaged);
@@ -122,10 +105,7 @@ impl ArchiveReader {
         Ok(content)
     }
 
-    /// The content of the current file, which is a compressed part of a volume.
-    ///
-    /// # Errors
-    /// The archive is damaged.
+    /// Reads the current file, which must be a compressed part of a volume. Fails if the archive is corrupted.
     pub fn part(&mut self, length: u64) -> Result<Vec<u8>, AgeError> {
         if length > part::MAX_SIZE as u64 {
             return Err(AgeError::Damaged);
@@ -133,10 +113,7 @@ impl ArchiveReader {
         self.content(length)
     }
 
-    /// Reads to the end of the file: only then it is certain that nothing is missing.
-    ///
-    /// # Errors
-    /// The archive is damaged.
+    /// Reads to the end of the file, which is the only way to verify that it is complete. Fails if the archive is corrupted.
     pub fn finish(mut self) -> Result<(), AgeError> {
         io::copy(&mut self.from, &mut io::sink())?;
         Ok(())

@@ -1,4 +1,4 @@
-//! What a backup is of: the first record in it.
+//! The first record in a backup, which describes the backup.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,51 +6,50 @@ use serde::{Deserialize, Serialize};
 pub const FORMAT: u32 = 3;
 /// The format of a backup in which the parts of several nodes can be interleaved.
 pub const INTERLEAVED_FORMAT: u32 = 2;
-/// The format of a backup whose nodes follow each other. All releases read it.
+/// The format of a backup that stores its nodes sequentially, without interleaving. All releases can read this format.
 pub const SEQUENTIAL_FORMAT: u32 = 1;
 
 /// The last file of the archive: the block heights that each node had just before it was copied, by node id and ledger. Backups
 /// without this file were not copied in a consistent order.
 pub const HEIGHTS: &str = "heights.json";
 
-/// What a backup is of.
+/// The description of a backup: its chain, origin and volumes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Contents {
     /// The format of the archive; see [`FORMAT`].
     pub format: u32,
-    /// Random: an interrupted restore goes on with the same backup only.
+    /// A random ID. An interrupted restore can resume only from the backup with the same ID.
     pub id: String,
     /// The chain's name.
     pub chain: String,
-    /// Its UID.
+    /// The chain's UID.
     pub uid: String,
-    /// When it was made, in milliseconds since 1970.
+    /// The backup's creation time in milliseconds since 1970.
     pub created_ms: u64,
-    /// By whom: user@host.
+    /// The user who created the backup, as `user@host`.
     pub by: String,
-    /// Version of the host.
+    /// The version of the host that created the backup.
     pub tool: String,
-    /// Where the chain was.
+    /// The chain's location at the time of the backup.
     pub origin: Origin,
-    /// The volumes in it.
+    /// The volumes in the backup.
     pub volumes: Vec<SavedVolume>,
 }
 
-/// Where a chain was when it was saved: there it may still run.
+/// The cluster and namespace of a chain at the time of its backup. The chain may still run there.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Origin {
-    /// Context of the kubeconfig, "" if there was none.
+    /// The kubeconfig context, or "" if no context was used.
     pub context: String,
-    /// URL of the API server.
+    /// The URL of the API server.
     pub server: String,
-    /// The home namespace.
+    /// The chain's primary namespace.
     pub namespace: String,
-    /// Its UID, by which the cluster is known again; "" where it could not be read.
+    /// The UID of the namespace, which identifies the cluster. Empty if it could not be read.
     pub namespace_uid: String,
-    /// What tells the cluster from others whatever its URL is, as `preflight::cluster_uid` says; "" where it could not be
-    /// read.
+    /// The result of `preflight::cluster_uid`, which identifies the cluster regardless of its URL. Empty if it could not be read.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cluster_uid: String,
 }
@@ -59,17 +58,17 @@ pub struct Origin {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SavedVolume {
-    /// The folder in the archive.
+    /// The volume's folder in the archive.
     pub folder: String,
-    /// Id of the subject whose pod uses it.
+    /// The ID of the subject whose pod uses the volume.
     pub subject: String,
-    /// Name of the claim.
+    /// The name of the PVC.
     pub claim: String,
 }
 
 impl Origin {
-    /// Whether a cluster is the one in which the chain was saved. Its URL tells only where one of the UIDs is not known: many
-    /// clusters are called `https://127.0.0.1:6443` by whoever stands beside them.
+    /// Returns whether the backup was made in the given cluster. URLs are compared only if a UID is unknown, because many clusters
+    /// share a local URL such as `https://127.0.0.1:6443`.
     pub fn is_in(&self, server: &str, cluster_uid: &str) -> bool {
         if cluster_uid.is_empty() || self.cluster_uid.is_empty() {
             self.server == server
@@ -80,7 +79,7 @@ impl Origin {
 }
 
 impl SavedVolume {
-    /// A volume of a subject; `place` tells namespaces of several clusters apart.
+    /// Describes a subject's volume. `place` distinguishes namespaces in different clusters.
     pub fn new(subject: &str, place: &str, claim: &str) -> Self {
         Self {
             folder: format!("volumes/{place}/{claim}"),

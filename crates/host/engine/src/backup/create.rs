@@ -68,7 +68,8 @@ impl Request {
 /// How the volumes of running nodes are copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VolumeMethod {
-    /// From snapshots if the storage supports them, otherwise from checkpoints, otherwise as `Stop`. A node with several volumes stops while they are taken.
+    /// Copies from snapshots if the storage supports them, otherwise from checkpoints, and otherwise like `Stop`. A node with several
+    /// volumes is stopped while its snapshots are taken.
     Auto,
     /// From snapshots.
     Snapshot,
@@ -84,9 +85,9 @@ pub enum VolumeMethod {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Copies {
-    /// As the options of the chain's stack select.
+    /// Lets the options of the chain's stack decide.
     Configured,
-    /// One of the running nodes that store the same ledgers.
+    /// Copies only one of the running nodes that store the same ledgers.
     Minimal,
     /// Every node.
     All,
@@ -222,8 +223,8 @@ async fn write(
     }
 }
 
-/// Writes the archive. Returns `None` after it has excluded a failed node from `sources`, or a failed checkpoint. An archive
-/// can only grow, so the next attempt needs a new archive.
+/// Writes the archive. Returns `None` if it had to exclude a failed node from `sources`, or a failed checkpoint. The next attempt then
+/// needs a new archive, because archives are append-only.
 async fn attempt(
     pauses: &Pauses<'_>,
     nodes: &[Node],
@@ -322,7 +323,7 @@ async fn attempt(
     let heights = serde_json::to_vec(&copier.order.heights)?;
     archive.add(HEIGHTS, &heights).context(&not_written)?;
     let target = archive.finish().context(not_written)?;
-    // After a takeover, a node may have run while it was copied.
+    // If another command has taken over the lock, a node may have run while it was copied.
     fence().await?;
     let bytes = target.commit(&request.output)?;
     recovery.context(format!(

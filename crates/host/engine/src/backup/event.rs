@@ -27,7 +27,7 @@ pub enum BackupEvent<'a> {
     },
     /// The snapshot of a PVC could not be deleted.
     SnapshotLeft(&'a str, &'a ClusterError),
-    /// The copy of this node lacks its end.
+    /// The copy of this node is truncated.
     Truncated(&'a str, &'a Resolved),
     /// A minimal backup skips a node, because the copy of `source` restores it.
     Skipped { node: &'a str, source: &'a str },
@@ -43,7 +43,7 @@ pub enum BackupEvent<'a> {
     MayBeRetained { claim: &'a str, object: &'a str },
     /// The restore created a namespace.
     NamespaceCreated(ClusterNamespace<'a>),
-    /// The restore could not be recorded with another copy of the chain, which can therefore still be started.
+    /// The restore could not be recorded in another copy of the chain, so that copy can still be started.
     CopyNotMarked {
         chain: &'a str,
         namespace: &'a str,

@@ -10,7 +10,7 @@ use crate::Progress;
 use crate::operate::OperationEvent;
 use crate::stored::ChainContext;
 
-/// The pause before the first report. It doubles up to the second value.
+/// The initial and maximum intervals between progress reports. The interval doubles after each report.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30));
 
 /// The progress of one volume.

@@ -1,9 +1,9 @@
 //! Creates backups. A backup is a tar archive that is encrypted with age. The programs `age` and `tar` can extract it.
 //!
 //! ```text
-//! backup.json                     what it is of, and which volumes follow
+//! backup.json                     the description of the backup and its volumes
 //! head.json  revisions/3.json  public/DIGEST.json
-//! vaults/NAME.json                the Secrets as `kubectl create -f` takes them
+//! vaults/NAME.json                the key Secrets, ready for `kubectl create -f`
 //! replicas.json                   the nodes that are restored from the copy of another node
 //! volumes/NAMESPACE/CLAIM/00000001.tar.gz ...   together one archive of the volume
 //! ```

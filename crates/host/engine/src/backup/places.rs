@@ -1,5 +1,5 @@
-//! Whether a chain can move to another namespace: not where its own address is in something that never changes, such as a
-//! certificate or a genesis block.
+//! Checks whether a chain can move to another namespace. It cannot if immutable data, such as a certificate or a genesis block,
+//! contains an address in its current namespace.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -8,15 +8,15 @@ use chain_model::state::PublicData;
 
 const PEM: &[u8] = b"-----BEGIN ";
 
-/// What names the namespace in an address and stays as it is for ever: `ITEM of SUBJECT`. None where nothing does.
+/// Finds immutable data that contains an address in `namespace`, and describes it as `ITEM of SUBJECT`.
 pub fn fixed_address(public: &PublicData, namespace: &str) -> Option<String> {
     let names = |text: &str| {
         BASE64
             .decode(text)
-            .is_ok_and(|it| has_address(&it, namespace))
+            .is_ok_and(|bytes| has_address(&bytes, namespace))
     };
     for (subject, services) in &public.configured {
-        let mut files = services.values().flat_map(|it| &it.files);
+        let mut files = services.values().flat_map(|result| &result.files);
         if let Some((name, _)) = files.find(|(_, text)| names(text)) {
             return Some(format!("{name} of {subject}"));
         }
@@ -30,10 +30,11 @@ pub fn fixed_address(public: &PublicData, namespace: &str) -> Option<String> {
     None
 }
 
-/// Whether `SERVICE.NAMESPACE` stands somewhere in these bytes, or in what they have as PEM.
+/// Returns whether `SERVICE.NAMESPACE` occurs in the bytes, or in any PEM block that they contain.
 fn has_address(bytes: &[u8], namespace: &str) -> bool {
     let wanted = format!(".{namespace}").into_bytes();
-    let is_label = |it: Option<&u8>| it.is_some_and(|it| it.is_ascii_alphanumeric() || *it == b'-');
+    let is_label =
+        |byte: Option<&u8>| byte.is_some_and(|byte| byte.is_ascii_alphanumeric() || *byte == b'-');
     let plain = bytes.windows(wanted.len()).enumerate().any(|(at, found)| {
         let before = at.checked_sub(1).and_then(|at| bytes.get(at));
         found == wanted && is_label(before) && !is_label(bytes.get(at + wanted.len()))
@@ -41,16 +42,16 @@ fn has_address(bytes: &[u8], namespace: &str) -> bool {
     plain || pem_blocks(bytes).any(|block| has_address(&block, namespace))
 }
 
-/// What is behind each `-----BEGIN …-----`, decoded.
+/// Returns the decoded content of each PEM block.
 fn pem_blocks(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     let starts = bytes.windows(PEM.len()).enumerate();
     let starts = starts.filter(|(_, found)| *found == PEM);
     starts.filter_map(|(at, _)| {
         let block = bytes.get(at..)?;
-        let lines = block.split(|it| *it == b'\n').skip(1);
+        let lines = block.split(|byte| *byte == b'\n').skip(1);
         let mut text = Vec::new();
-        for line in lines.take_while(|it| !it.starts_with(b"-----END")) {
-            text.extend(line.iter().filter(|it| !it.is_ascii_whitespace()));
+        for line in lines.take_while(|line| !line.starts_with(b"-----END")) {
+            text.extend(line.iter().filter(|byte| !byte.is_ascii_whitespace()));
         }
         BASE64.decode(text).ok()
     })

@@ -1,4 +1,4 @@
-//! The records of a chain as a backup has them: head, revisions, public parts, folders and vaults.
+//! Saves and restores a chain's records: the state record, revisions, public data, folders and key Secrets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -19,22 +19,22 @@ use chain_model::state::{
 use chain_runtime::recorded::{builds_of, stored_address};
 use chain_transaction::{CommitError, Transaction};
 
-/// How many vaults are read or written at once.
+/// The maximum number of key Secrets to read or write concurrently.
 const MAX_CONCURRENT: usize = 16;
 
-/// Why records are refused.
+/// An error from saving or restoring a chain's records.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordsError {
-    /// One cannot be read or written in its store.
+    /// The store cannot read or write a record.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The file cannot be written.
+    /// The backup file cannot be written.
     #[error("cannot write the backup")]
     File(#[from] io::Error),
-    /// One in the backup is not what it should be, or is not there.
+    /// A record in the backup is missing or invalid.
     #[error("{0} in the backup is missing or cannot be read by this version")]
     Missing(String),
-    /// There is a vault of that name with other keys.
+    /// A key Secret with this name already exists and has different keys.
     #[error("Secret {0:?} already exists, and its keys differ from the backup")]
     OtherKeys(String),
 }
@@ -42,27 +42,24 @@ pub enum RecordsError {
 /// All records of a chain.
 #[derive(Debug, Default)]
 pub struct Records {
-    /// The head; none until it was read.
+    /// The state record, or `None` until it has been read.
     pub head: Option<Head>,
-    /// Its revisions.
+    /// The chain's revisions.
     pub revisions: Vec<Revision>,
-    /// Their public parts, by digest.
+    /// The public data of the revisions, by digest.
     pub public: BTreeMap<String, PublicData>,
-    /// The archives of their folders, and their plugin builds, by digest.
+    /// The folder archives and plugin builds of the revisions, by digest.
     pub folders: BTreeMap<String, Vec<u8>>,
-    /// The vaults, by the names of their Secrets.
+    /// The key Secrets, by name.
     pub vaults: BTreeMap<String, Vault>,
 }
 
 impl Records {
-    /// Reads what a store has of a chain.
-    ///
-    /// # Errors
-    /// Something of a subject that the chain still has is missing or may not be read.
+    /// Reads all records of a chain from a store. Fails if a record of a current subject is missing or unreadable.
     pub async fn read<S: Store>(store: &S, head: Head) -> Result<Self, StoreError> {
         let mut records = Self::default();
         for number in store.list_revisions().await? {
-            // Later ones were left by a run that did not get to its end.
+            // Later revisions are leftovers from an interrupted run.
             if number <= head.revision {
                 records.revisions.push(store.read_revision(number).await?);
             }
@@ -70,7 +67,7 @@ impl Records {
         let digests: BTreeSet<String> = records
             .revisions
             .iter()
-            .map(|it| it.public.clone())
+            .map(|revision| revision.public.clone())
             .collect();
         for digest in digests {
             let public = store.read_public(&digest).await?;
@@ -102,7 +99,7 @@ impl Records {
         Ok(records)
     }
 
-    /// Adds the local builds of a chain from an earlier release, which stores none.
+    /// Adds the chain's plugin builds from this computer, because earlier releases did not store builds with the chain.
     pub(crate) fn add_builds(&mut self, resolved: &chain_render::Resolved) -> crate::Result<()> {
         for plugin in chain_render::resolve::outside::plugins(resolved) {
             if let Some(address) = stored_address(&plugin.digest)
@@ -116,7 +113,7 @@ impl Records {
         Ok(())
     }
 
-    /// Returns the third-party builds of a revision, each with whether it is among these records.
+    /// Returns the third-party builds of a revision, each with a flag that is true if these records include the build.
     pub(crate) fn builds(&self, number: u32) -> Vec<(OutsidePlugin, bool)> {
         let builds = self
             .revisions
@@ -133,16 +130,13 @@ impl Records {
         builds.map(|build| (build.clone(), has(&build))).collect()
     }
 
-    /// Adds them to an archive.
-    ///
-    /// # Errors
-    /// It cannot be written.
+    /// Appends all records to an archive.
     pub fn save<W: Write>(&self, archive: &mut ArchiveWriter<W>) -> Result<(), RecordsError> {
         if let Some(head) = &self.head {
             archive.add("head.json", &json(head)?)?;
             for (name, vault) in &self.vaults {
                 let namespace = head.subjects.get(&vault.subject);
-                let namespace = namespace.map_or("", |it| it.namespace.as_str());
+                let namespace = namespace.map_or("", |subject| subject.namespace.as_str());
                 let object = vault_manifest(&head.chain, namespace, name, vault)?;
                 archive.add(&format!("vaults/{name}.json"), &json(&object)?)?;
             }
@@ -160,10 +154,7 @@ impl Records {
         Ok(())
     }
 
-    /// Takes a file of an archive. Returns false for one that is no record.
-    ///
-    /// # Errors
-    /// It is none that this version reads.
+    /// Loads a file from an archive. Returns false if the file is not a record. Fails if this version cannot parse the record.
     pub fn take(&mut self, path: &str, content: &[u8]) -> Result<bool, RecordsError> {
         let folder = path.split_once('/').map_or("", |(folder, _)| folder);
         let name = path.rsplit('/').next().unwrap_or_default();
@@ -187,16 +178,16 @@ impl Records {
         Ok(true)
     }
 
-    /// The head, once it is certain that all that it names is there, and what it was.
-    ///
-    /// # Errors
-    /// Something is missing.
+    /// Returns the state record after verifying that all records it refers to are present and unmodified.
     pub fn check(&self) -> Result<&Head, RecordsError> {
         let missing = RecordsError::Missing;
         let Some(head) = &self.head else {
             return Err(missing("the chain's state ConfigMap".to_owned()));
         };
-        let current = self.revisions.iter().find(|it| it.number == head.revision);
+        let current = self
+            .revisions
+            .iter()
+            .find(|revision| revision.number == head.revision);
         let Some(current) = current else {
             return Err(missing(format!("revision {}", head.revision)));
         };
@@ -207,22 +198,22 @@ impl Records {
         if let Some(digest) = public.folders.iter().find(is_missing) {
             return Err(missing(format!("folder {digest}")));
         }
-        let wanted = |it: &&SubjectRecord| !it.retired;
+        let wanted = |subject: &&SubjectRecord| !subject.retired;
         for listed in head
             .subjects
             .values()
             .filter(wanted)
-            .flat_map(|it| &it.vaults)
+            .flat_map(|subject| &subject.vaults)
         {
             let vault = self.vaults.get(&listed.name);
-            if vault.is_none_or(|it| it.digest() != listed.digest) {
+            if vault.is_none_or(|vault| vault.digest() != listed.digest) {
                 return Err(missing(format!("secret {}", listed.name)));
             }
         }
         Ok(head)
     }
 
-    /// Writes all records except the state. Keeps those that an interrupted restore has written.
+    /// Writes all records except the state record. Keeps the records that an interrupted restore has already written.
     pub(crate) async fn restore<S: Store>(
         &self,
         transaction: &Transaction,
@@ -255,10 +246,8 @@ impl Records {
         }
     }
 
-    /// Writes all but the head into a store. What is there already, from a run before, stays.
-    ///
-    /// # Errors
-    /// Something of the same name is there with other content, or the store refuses.
+    /// Writes all records except the state record to a store. Records from an earlier run are kept. Fails if a record with the same
+    /// name has different content.
     #[deprecated(note = "use `Engine::restore`")]
     #[allow(deprecated)]
     pub async fn write<S: Store>(&self, store: &S, head: &Head) -> Result<(), RecordsError> {

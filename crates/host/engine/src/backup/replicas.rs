@@ -13,7 +13,7 @@ use crate::operate::network_hooks::{Heights, lag, raise};
 
 /// The file of the archive that lists the replicas.
 pub const FILE: &str = "replicas.json";
-/// A node that is more blocks behind is not a good source, because the backup would have to wait for it.
+/// The maximum number of blocks that a source may lag behind. With a greater lag, the backup would have to wait for the source.
 const MAX_LAG: u64 = 100;
 
 /// A node that is restored from the copy of another node.
@@ -130,7 +130,7 @@ impl Replica {
     }
 }
 
-/// Returns the index of the node to copy. Each candidate has whether it votes, and its heights.
+/// Returns the index of the node to copy. Each candidate consists of a voter flag and the node's heights.
 fn best_source(candidates: &[(bool, &Heights)]) -> usize {
     let mut newest = Heights::new();
     for (_, heights) in candidates {

@@ -95,7 +95,8 @@ impl From<S3Error> for io::Error {
     }
 }
 
-/// Runs a request until it ends or is interrupted. Uses a separate runtime, because the caller may be blocking its own.
+/// Runs a request until it ends or is interrupted. Uses a separate async runtime, because the caller may be blocking the current
+/// runtime.
 fn wait<T: Send>(
     interrupt: &Interrupt,
     request: impl Future<Output = object_store::Result<T>> + Send,

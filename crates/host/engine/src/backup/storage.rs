@@ -1,4 +1,4 @@
-//! Where backups are stored. A path that starts with `s3://` names an object, and a path that is no URL names a file.
+//! Selects the storage for a backup. A path that starts with `s3://` names an S3 object, and a plain path names a file.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};

@@ -1,27 +1,28 @@
-//! A file that appears under its name only when it is whole. Until then it is written beside it, as `NAME.part`.
+//! Writes a file atomically. The content goes to `NAME.part` in the same folder, which is renamed once it is complete.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// Why no such file can be begun or ended.
+/// An error from creating or committing a [`TargetFile`].
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
-    /// Another run writes it.
+    /// Another run is writing the file.
     #[error("{} is being written by another command", .0.display())]
     InUse(PathBuf),
-    /// It cannot be written.
+    /// The file cannot be written.
     #[error("cannot write {}", path.display())]
     File {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
 }
 
-/// A file that is being written. Unless [`commit`](Self::commit) is called, nothing of it is left, and what has its name stays.
+/// A file that is being written. If it is dropped without a [`commit`](Self::commit), the partial file is removed and any existing file
+/// is left unchanged.
 #[derive(Debug)]
 pub struct TargetFile {
     path: PathBuf,
@@ -31,10 +32,8 @@ pub struct TargetFile {
 }
 
 impl TargetFile {
-    /// Begins a file that only the user can read. What a run that was killed left of it is written over.
-    ///
-    /// # Errors
-    /// The folder cannot be written, or another run writes the same file.
+    /// Creates a file that only the user can read, overwriting any partial file from a killed run. Fails if the folder is not writable,
+    /// or if another run is writing the same file.
     pub fn create(path: &Path) -> Result<Self, TargetError> {
         let mut name = path.file_name().unwrap_or_default().to_owned();
         name.push(".part");
@@ -47,14 +46,14 @@ impl TargetFile {
             return Err(failed(io::ErrorKind::IsADirectory.into()));
         }
         let mut options = OpenOptions::new();
-        // Not emptied before it is known that nobody else writes it.
+        // Truncate only after taking the lock, because another run may be writing the file.
         options.write(true).create(true).truncate(false);
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let file = options.open(&partial).map_err(failed)?;
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => return Err(TargetError::InUse(path.to_owned())),
-            // Some file systems know no locks.
+            // Some file systems do not support locks.
             Ok(()) | Err(TryLockError::Error(_)) => {}
         }
         file.set_len(0).map_err(failed)?;
@@ -66,10 +65,7 @@ impl TargetFile {
         })
     }
 
-    /// Gives the file its name, in place of one that was there.
-    ///
-    /// # Errors
-    /// It cannot be written to the end.
+    /// Syncs the file and renames it to its final name, replacing any existing file.
     pub fn commit(mut self) -> Result<(), TargetError> {
         let renamed = self
             .file

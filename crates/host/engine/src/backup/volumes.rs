@@ -54,7 +54,7 @@ impl NodeVolumes {
         claims.find(|claim| *claim == name)
     }
 
-    /// The mounts of a pod that has each of the node's PVCs in a folder of the same name.
+    /// Returns the mounts that place each of the node's PVCs in a folder with the PVC's name.
     pub fn mounts(&self) -> Vec<(String, String)> {
         let claims = self.volumes.iter().map(|volume| &volume.claim);
         claims.map(|claim| (claim.clone(), claim.clone())).collect()
@@ -91,7 +91,7 @@ impl NodeVolumes {
         ))
     }
 
-    /// Runs `work` with a temporary pod. Deletes the pod afterward; after a kill, the next command does.
+    /// Runs `work` with a temporary pod, and then deletes the pod. If this command is killed, the next command deletes the pod.
     pub(crate) async fn with_pod(
         &self,
         chain: &ChainContext,
@@ -255,7 +255,7 @@ pub async fn find(chain: &ChainContext, progress: &Progress) -> Result<Vec<NodeV
     Ok(nodes)
 }
 
-/// The workloads and claims of a chain in the namespaces of these subjects.
+/// Lists a chain's workloads and PVCs in the namespaces of these subjects.
 async fn list(
     connection: &Connection,
     cluster: &str,

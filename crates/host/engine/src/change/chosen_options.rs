@@ -27,7 +27,7 @@ struct Answer {
 }
 
 impl ResolvedRequest {
-    /// Prepares a request that was applied for its second revision, if a hook has asked for one. There is no third.
+    /// Prepares an applied request for a second revision, if a hook has requested one. A request never gets a third revision.
     pub(super) fn prepare_follow_up(&mut self) -> bool {
         let attempts = &mut self.attempts;
         if !attempts.needs_follow_up || std::mem::replace(&mut attempts.is_follow_up, true) {
@@ -39,7 +39,7 @@ impl ResolvedRequest {
         true
     }
 
-    /// Returns whether the command exists to roll out settings, unlike an operation that changes one thing.
+    /// Returns whether the command's purpose is to roll out settings, as opposed to an operation that changes one thing.
     fn may_restart(&self) -> bool {
         let options = &self.options;
         let is_apply =

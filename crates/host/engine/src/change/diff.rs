@@ -31,7 +31,7 @@ const MAX_CONCURRENT: usize = 64;
 pub struct Diff {
     /// The objects that would be created, changed or deleted.
     pub changes: Vec<ObjectChange>,
-    /// The objects that are no longer part of the chain but would be kept, each with whether it holds data.
+    /// The objects that are no longer part of the chain but would be kept, each with a flag that is true if it holds data.
     pub kept: Vec<(ObjectId, bool)>,
     /// The nodes whose pods would restart, each with the reason.
     pub restarts: Vec<(String, Reason)>,
@@ -44,7 +44,7 @@ pub struct Diff {
 pub struct RestartGroup {
     /// The names of the nodes.
     pub nodes: Vec<String>,
-    /// How many of them may be down at once.
+    /// The number of these nodes that may be down at once.
     pub max_unavailable: usize,
 }
 
@@ -127,7 +127,7 @@ impl Plan {
             let result = std::mem::replace(&mut preview.result, Ok(Value::Null));
             let merged = match result {
                 Ok(merged) => merged,
-                // A node port that moves within the chain is free once its old Service has been changed.
+                // A node port that moves within the chain becomes free once its old Service is updated.
                 Err(error) if error.is_about_node_ports() => {
                     let is_same = |object: &&Value| {
                         let namespace = &part.connection.namespace;

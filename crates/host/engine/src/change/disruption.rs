@@ -1,4 +1,4 @@
-//! Groups of workloads of which only some may be down at once.
+//! Builds the groups that limit how many workloads may be down at once.
 
 use chain_cluster::apply::DisruptionGroup;
 use chain_model::state::ObjectId;

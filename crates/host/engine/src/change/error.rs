@@ -111,9 +111,9 @@ pub enum ChangeError {
         "plugin {plugin} chose an invalid value for option `{option}`; report this to the plugin's author"
     )]
     InvalidChosenOption {
-        /// The plugin.
+        /// The plugin's name.
         plugin: String,
-        /// The option.
+        /// The option's name.
         option: String,
     },
     /// A program would refuse the data of its newer version. The text has the remedies.

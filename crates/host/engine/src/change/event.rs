@@ -48,7 +48,7 @@ pub enum ChangeEvent<'a> {
     UnresolvedHosts(&'a [&'a str]),
     /// A plugin described the effect of its changed options. The text is the plugin's own.
     OptionsChanging(&'a str),
-    /// A node is removed, but its vote cannot be.
+    /// A node is removed, but its vote cannot be removed.
     VoterRemoved(&'a RemovedVoter),
     /// A namespace was created.
     NamespaceCreated { cluster: &'a str, name: &'a str },

@@ -24,7 +24,7 @@ impl Plan {
         for part in &self.parts {
             let mut findings = match Box::pin(self.examine_part(part)).await {
                 Ok(findings) => findings,
-                // One cluster that does not answer does not hide the others.
+                // An unreachable cluster must not hide the findings of the other clusters.
                 Err(error) => vec![
                     Code::CheckFailed.error(chain_cluster::error::one_line(&error), error.hint()),
                 ],

@@ -114,7 +114,7 @@ impl Plan {
         }
     }
 
-    /// Records that the configuration works after all. `stop` and `start` may have copied its revision.
+    /// Clears the recorded failures of a configuration that now works. `stop` and `start` may have copied its revision.
     async fn clear_failures(&self) -> Result<(), StoreError> {
         let (store, current) = (&self.chain.store, &self.prepared.revision);
         for number in (1..=current.number)

@@ -43,7 +43,7 @@ pub(super) struct Replacement {
     claims: BTreeSet<String>,
 }
 
-/// What a request remembers of its earlier attempts.
+/// The state that a request keeps between attempts.
 #[derive(Default)]
 pub(super) struct Attempts {
     pub has_reported_notes: bool,
@@ -108,7 +108,7 @@ impl ResolvedRequest {
         }
     }
 
-    /// Chooses a value in place of one that another chain has claimed since the checks.
+    /// Chooses a replacement for a value that another chain has claimed since the preflight checks.
     fn replacement_for(&self, error: &ChainUpdateError) -> Option<Replacement> {
         let ChainUpdateError::Claimed { claim, .. } = error else {
             return None;
@@ -257,7 +257,7 @@ impl Plan {
             return Ok(None);
         };
         let head = &self.prepared.head;
-        // Chains that are created at the same moment see the same free blocks: the UID decides which one each takes.
+        // Chains that are created concurrently see the same free blocks, so use the UID to spread their choices.
         let skip = match self.request.attempts.refusals {
             0 => 0,
             times => {

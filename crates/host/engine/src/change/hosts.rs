@@ -15,7 +15,7 @@ use crate::Progress;
 /// The timeout of all lookups together. Names without an answer are not reported.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Each lookup takes a thread.
+/// The maximum number of concurrent DNS lookups. Each lookup occupies a thread.
 const MAX_CONCURRENT: usize = 16;
 
 /// Reports the `hosts` that do not resolve.

@@ -1,5 +1,5 @@
-//! Recreates a chain whose key Secrets were restored without its state ConfigMap. The recreated head looks like that of an
-//! interrupted `create`, so the next attempt completes it.
+//! Recreates a chain whose key Secrets were restored without its state ConfigMap. The new state record looks like the result of an
+//! interrupted `create`, so the next attempt completes the chain.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +52,8 @@ impl Plan {
         Err(refusal.into())
     }
 
-    /// Whether plugins still generate keys when they see these. A later release of a plugin may give only new chains a chain key.
+    /// Returns whether plugins would generate more keys, given these existing keys. A later plugin release may generate a chain key
+    /// only for new chains.
     async fn needs_new_keys(&self, keys: &[FoundVault]) -> Result<bool> {
         let head = recreated_head(&self.prepared.head, keys);
         let store = self.chain.store.clone().with_uid(&head.uid);

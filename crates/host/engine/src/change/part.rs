@@ -21,11 +21,11 @@ pub(super) struct Part {
     /// The name in the spec. It is empty for the primary cluster.
     pub cluster: String,
     pub connection: Connection,
-    /// The objects, as they are sent.
+    /// The objects to send to the API server.
     pub objects: Vec<Value>,
     /// The namespaces that contain objects of the chain.
     pub namespaces: BTreeSet<String>,
-    /// The live objects, and when they were listed.
+    /// The live objects, and the time at which they were listed.
     pub listed: Option<(LiveObjects, Instant)>,
     /// Whether a tool applies the chain from Git.
     pub from_git: bool,
@@ -38,7 +38,7 @@ impl Part {
         (time.elapsed() < LIST_VALID_FOR).then_some(live)
     }
 
-    /// Returns the claims to check in this cluster. Other chains record theirs in the primary cluster only.
+    /// Returns the claims to check in this cluster. Other chains record their claims only in the primary cluster.
     pub fn claims<'a>(&self, claims: &'a [String]) -> &'a [String] {
         if self.cluster.is_empty() { claims } else { &[] }
     }

@@ -1,6 +1,7 @@
 //! Keeps the permissions that a user has granted to the chain's patches.
 //!
-//! The stored spec cannot prove a grant, because a user who may not create a privileged pod could have edited it. The live objects do.
+//! Only the live objects can prove a grant. The stored spec cannot, because a user who may not create a privileged pod could have
+//! edited it.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Finds what only `apply` and `rollback` may roll out: a failed or unfinished revision, and the output of another binary.
+//! Detects changes that only `apply` and `rollback` may roll out: a failed or unfinished revision, or different output from another
+//! binary.
 
 use serde_json::Value;
 
@@ -65,7 +66,7 @@ impl<'a> Latest<'a> {
         })
     }
 
-    /// Refuses a revision that has not reached all objects, unless `command` has made it or `wanted` replaces all of its changes.
+    /// Fails if the current revision is only partly applied, unless `command` created it or `wanted` replaces all of its changes.
     async fn check_finished(&self, command: &str, wanted: &Value) -> Result<()> {
         let (head, revision) = (self.head, self.revision);
         let is_own = revision

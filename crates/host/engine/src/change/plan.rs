@@ -148,7 +148,7 @@ impl Plan {
         Ok((plan, namespace))
     }
 
-    /// Reports the notes of plugins, and that a chain to create exists. Later attempts do not repeat this.
+    /// Reports the plugins' notes, and whether the chain to create already exists. Later attempts do not repeat this.
     pub(super) fn report_notes(&mut self, progress: &Progress) {
         if std::mem::replace(&mut self.request.attempts.has_reported_notes, true) {
             return;

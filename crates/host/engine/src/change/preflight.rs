@@ -20,7 +20,7 @@ use super::{ChangeEvent, Plan, hosts};
 use crate::stored::other_copies::{CopySearch, is_down};
 use crate::{Engine, Progress, Result};
 
-/// What the preflight checks found out. Namespaces are given as (cluster, name).
+/// The results of the preflight checks. Namespaces are given as (cluster, name).
 #[derive(Default)]
 pub(super) struct Preflight {
     /// Namespaces that are not known to exist.

@@ -10,7 +10,7 @@ use super::{ChangeEvent, Plan};
 use crate::{Error, Progress, Result};
 use chain_cluster::object_api::identify;
 
-/// Who compares the objects of a dry run with the live objects.
+/// The method for comparing the objects of a dry run with the live objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Comparison {
     /// The engine. No object is sent.

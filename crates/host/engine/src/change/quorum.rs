@@ -1,7 +1,7 @@
-//! Keeps a change from stopping so many voters that the chain loses its quorum, unless the user allows it.
+//! Prevents a change from stopping so many voters that the chain loses quorum, unless the user allows it.
 //!
-//! The nodes are asked only when voters are removed, stopped or restarted, or when new ones vote before they run. Any
-//! other change costs no request.
+//! The nodes are queried only if voters are removed, stopped or restarted, or if new nodes count as voters before they run. Other
+//! changes send no requests.
 
 mod messages;
 pub(super) mod restarts;
@@ -86,7 +86,7 @@ impl Plan {
                     let intact = view.own.keys().filter(|id| !self.needs_repair(id));
                     change.returning.extend(intact.cloned());
                 }
-                // A party whose nodes are down may be gone, and its removal takes nothing away.
+                // Another party's nodes that are down may never return, and removing them loses no working vote.
                 change.removing.retain(|id| {
                     view.own.contains_key(id) || view.state(id) != Some(Liveness::Down)
                 });
@@ -109,7 +109,7 @@ impl Plan {
     ) -> Result<()> {
         let chain = &self.prepared.head.chain;
         for quorum in view.needs.quorums.iter().filter(|quorum| !quorum.follows) {
-            // The other party may be gone, so its removal must stay possible.
+            // The other party may no longer exist, so its removal must stay possible.
             let foreign = changes
                 .removed
                 .iter()

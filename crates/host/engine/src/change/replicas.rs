@@ -340,7 +340,8 @@ impl Plan {
         };
         let name = live.pointer("/metadata/name");
         let mut objects = self.parts.iter().flat_map(|part| &part.objects);
-        !has_rules(live) && objects.any(|it| it.pointer("/metadata/name") == name && has_rules(it))
+        !has_rules(live)
+            && objects.any(|object| object.pointer("/metadata/name") == name && has_rules(object))
     }
 
     pub(super) fn live_workload(&self, node: &chain_runtime::contract::Subject) -> Option<&Value> {

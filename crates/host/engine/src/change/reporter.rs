@@ -20,7 +20,7 @@ type HookResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 pub(super) struct ApplyReporter<'a> {
     rollout: &'a Rollout<'a>,
     hooks: HookRun<'a, ClusterStore>,
-    /// The workloads whose pods are ready although their nodes take no part.
+    /// The workloads whose pods are ready although their nodes do not participate in the network.
     broken: RefCell<BTreeSet<ObjectId>>,
     /// The `ConfigMaps` that were updated in place.
     updated_files: RefCell<Vec<ObjectId>>,
@@ -98,7 +98,7 @@ impl Hooks for ApplyReporter<'_> {
             return;
         }
         if Box::pin(self.hooks.prepare_new_nodes(workloads, options.timeout)).await {
-            // The restarts that follow may need the new nodes in place of the old ones.
+            // The restarts that follow may rely on the new nodes to cover for the old nodes.
             plan.follow_catch_up(&|id| workloads.contains(&id), progress)
                 .await;
         }

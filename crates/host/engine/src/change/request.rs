@@ -1,4 +1,4 @@
-//! What a caller asks for, and how the request is rendered into objects.
+//! Defines change requests, and renders them into objects.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -134,7 +134,7 @@ pub struct ResolvedRequest {
     pub options: Options,
     pub(crate) entropy: RunEntropy,
     pub(crate) runtime: Runtime,
-    /// What the user granted, and what built-in plugins ask for.
+    /// The permissions that the user granted, plus the permissions that built-in plugins request.
     pub(super) permissions: Grants,
     pub(super) consents: Consents,
     pub(super) hook_timeout: Option<Duration>,
@@ -155,7 +155,7 @@ pub(crate) struct PrepareOptions<'a> {
     pub keep_files: bool,
     /// Items to generate again, such as certificates.
     pub renew: &'a Renewal,
-    /// The other clusters, as they are known now.
+    /// The current records of the chain's additional clusters.
     pub clusters: &'a BTreeMap<String, ClusterRecord>,
     /// Use a placeholder for each address between clusters that is not known yet.
     pub placeholder_addresses: bool,
@@ -257,7 +257,7 @@ impl ResolvedRequest {
         self.prepare_from(stored, store, verb, options).await
     }
 
-    /// Like [`ResolvedRequest::prepare`], with a head that is already read. A new chain has none.
+    /// Like [`ResolvedRequest::prepare`], but takes a state record that was already read, or `None` for a new chain.
     pub(super) async fn prepare_from<S: Store>(
         &self,
         mut stored: Option<StoredHead>,

@@ -104,7 +104,7 @@ impl<'a> Rollout<'a> {
                     primary_uid = primary_uid.or(namespace_uid(&state));
                 }
             }
-            // The UIDs of new namespaces identify their clusters from now on.
+            // Record the UIDs of the new namespaces, which identify their clusters in later runs.
             chain.clusters.identify(&mut chain.records).await?;
             chain_update::record_clusters(&mut prepared.head, &chain.records);
         }
@@ -115,7 +115,8 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Writes the head, the key Secrets and the revision. For an unchanged chain, only restores each missing reference ConfigMap.
+    /// Writes the state record, the key Secrets and the revision. For an unchanged chain, only restores each missing reference
+    /// ConfigMap.
     async fn write_state(&mut self) -> Result<()> {
         let lacks_references = std::mem::take(&mut self.plan.preflight.lacks_references);
         let (store, prepared) = (&self.plan.chain.store, &self.plan.prepared);

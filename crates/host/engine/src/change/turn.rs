@@ -1,5 +1,5 @@
-//! The order in which nodes are stopped one at a time: group by group, as the stack declares them. Within a group, plugins
-//! choose the nodes that go last, such as a leader.
+//! Orders the nodes that are stopped one at a time. Groups follow the stack's order. Within a group, plugins choose the nodes to stop
+//! last, such as a leader.
 
 use std::collections::BTreeSet;
 

@@ -17,7 +17,7 @@ use crate::operate::hooks::subject_of;
 use crate::operate::network_hooks::{Heights, observed_heights};
 use crate::{Error, Progress, Result, catch_up, with_causes};
 
-/// How long a wait lasts before it looks for nodes that catch up.
+/// How long to wait before checking for nodes that are catching up.
 const SHOW_AFTER: Duration = Duration::from_secs(45);
 
 /// Reports the end of a wait when it is dropped, so that a canceled wait ends too.
@@ -50,7 +50,7 @@ impl Plan {
     fn addon_workloads(&self) -> BTreeSet<ObjectId> {
         let subjects = self.prepared.outcome.subjects.iter();
         subjects
-            .filter(|it| chain_runtime::addon::addon_of(it).is_some())
+            .filter(|subject| chain_runtime::addon::addon_of(subject).is_some())
             .filter_map(workload)
             .collect()
     }

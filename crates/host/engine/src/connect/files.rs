@@ -66,10 +66,8 @@ impl Folder {
         self.path.join(ENV_FILE)
     }
 
-    /// Writes the files and the shell script. Private files get mode 0600, and a new folder is hidden from Git.
-    ///
-    /// # Errors
-    /// Also if a file exists with other content, unless an earlier call wrote that file.
+    /// Writes the files and the shell script. Private files get mode 0600, and a new folder is hidden from Git. Fails if a file exists
+    /// with different content, unless an earlier call wrote that file.
     pub fn write(&self, answer: &Answer) -> Result<()> {
         let file = |path: &str, text: &str, secret: bool| OutputFile {
             path: path.to_owned(),

@@ -46,8 +46,7 @@ impl<'a> Forwarder<'a> {
     /// Opens a local port for each endpoint that has a node: the preferred port if it is free, or else any port. A connection
     /// waits up to `timeout` for a ready node.
     ///
-    /// # Errors
-    /// All nodes are stopped, their pods cannot be listed, or no port can be opened.
+    /// Fails if all nodes are stopped, their pods cannot be listed, or no port can be opened.
     pub async fn open(
         chain: &'a ChainContext,
         endpoints: Vec<Endpoint>,
@@ -68,7 +67,10 @@ impl<'a> Forwarder<'a> {
             None => {}
         }
         let mut routes = Vec::new();
-        for endpoint in endpoints.into_iter().filter(|it| !it.nodes.is_empty()) {
+        for endpoint in endpoints
+            .into_iter()
+            .filter(|endpoint| !endpoint.nodes.is_empty())
+        {
             let (port, listeners) = match listen(endpoint.local_port).await {
                 Ok(opened) => opened,
                 Err(_) => listen(0).await.context("cannot open a local port")?,
@@ -147,7 +149,7 @@ impl<'a> Forwarder<'a> {
         let is_other = route
             .used
             .replace(Some(index))
-            .is_some_and(|it| it != index);
+            .is_some_and(|previous| previous != index);
         if (route.is_waiting.replace(false) || is_other)
             && let Some(node) = route.nodes.get(index)
         {

@@ -14,7 +14,10 @@ pub(super) async fn ready_pod(
     chain: &str,
     node: &Subject,
 ) -> Result<Option<String>, ClusterError> {
-    let workload = node.workload.as_deref().and_then(|it| it.split_once('/'));
+    let workload = node
+        .workload
+        .as_deref()
+        .and_then(|workload| workload.split_once('/'));
     let (Some((_, workload)), Some(kind)) = (workload, ApiKind::known("", "Pod")) else {
         return Ok(None);
     };

@@ -21,7 +21,7 @@ pub(super) fn put_first(findings: &mut [Finding]) {
             && matches!(finding.remedy, Remedy::Rollback { .. })
     };
     if let Some(cause) = findings.iter().find(is_undone).cloned() {
-        // The objects that the change has not reached differ from it, and must not be updated.
+        // Objects that the change has not reached differ from the revision, and must not be updated.
         for finding in findings
             .iter_mut()
             .filter(|finding| finding.code == Code::Drift)

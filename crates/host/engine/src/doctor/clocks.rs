@@ -1,7 +1,8 @@
-//! Whether the clocks of the machines agree: blocks and certificates carry times, and nodes refuse those of tomorrow.
+//! Checks the clocks of the Kubernetes nodes for skew. Blocks and certificates have timestamps, and nodes reject timestamps in the
+//! future.
 //!
-//! Containers have the clock of their machine, so one pod on each is asked for the time. An image without the program `date`,
-//! or a user who may not run one, leaves its machine out.
+//! Containers share their Kubernetes node's clock, so the check runs `date` in one pod per Kubernetes node. A Kubernetes node is
+//! skipped if the image lacks `date` or the user may not run commands in the pod.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -13,29 +14,30 @@ use chain_cluster::exec::{ExecRequest, exec};
 use chain_cluster::status::ChainStatus;
 use chain_model::finding::{Code, Finding};
 
-/// Seconds by which clocks may differ.
+/// The maximum tolerated clock skew in seconds.
 const TOLERATED: f64 = 2.0;
 
-/// How long one pod may take.
+/// The timeout for querying one pod.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How far a clock is ahead of that of this machine: at least and at most, in seconds.
+/// The lower and upper bounds, in seconds, of how far a clock is ahead of the local clock.
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Ahead {
     least: f64,
     most: f64,
 }
 
-/// Findings about the clocks of the machines on which the chain runs.
+/// Returns findings about clock skew on the Kubernetes nodes that run the chain.
 pub(super) async fn check(stored: &ChainContext, chains: &[ChainStatus]) -> Vec<Finding> {
     let mut asked = BTreeMap::new();
     for node in chains
         .iter()
-        .flat_map(|it| &it.nodes)
-        .filter(|it| it.is_ready)
+        .flat_map(|chain| &chain.nodes)
+        .filter(|node| node.is_ready)
     {
         let subjects = stored.topology.subjects.iter();
-        let mut subjects = subjects.filter(|it| it.name == node.name && it.kind == node.kind);
+        let mut subjects =
+            subjects.filter(|subject| subject.name == node.name && subject.kind == node.kind);
         if let (Some(host), Some(pod), Some(container), Some(subject)) = (
             &node.host,
             &node.pod,
@@ -65,7 +67,7 @@ pub(super) async fn check(stored: &ChainContext, chains: &[ChainStatus]) -> Vec<
                 .trim()
                 .parse()
                 .ok()?;
-            // It told whole seconds, at some moment between the two.
+            // The pod reported whole seconds, at some moment between `begun` and `ended`.
             let ahead = Ahead {
                 least: told - ended,
                 most: told + 1.0 - begun,
@@ -76,7 +78,7 @@ pub(super) async fn check(stored: &ChainContext, chains: &[ChainStatus]) -> Vec<
     findings(&clocks)
 }
 
-/// Seconds since 1970.
+/// Returns the local time in seconds since 1970.
 fn now() -> f64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     now.unwrap_or_default().as_secs_f64()
@@ -86,8 +88,8 @@ fn findings(clocks: &[(String, Ahead)]) -> Vec<Finding> {
     let by = |key: fn(&Ahead) -> f64| {
         move |a: &&(String, Ahead), b: &&(String, Ahead)| key(&a.1).total_cmp(&key(&b.1))
     };
-    let first = clocks.iter().max_by(by(|it| it.least));
-    let last = clocks.iter().min_by(by(|it| it.most));
+    let first = clocks.iter().max_by(by(|offset| offset.least));
+    let last = clocks.iter().min_by(by(|offset| offset.most));
     let (Some((first, ahead)), Some((last, behind))) = (first, last) else {
         return Vec::new();
     };
@@ -99,7 +101,7 @@ fn findings(clocks: &[(String, Ahead)]) -> Vec<Finding> {
             "configure both Kubernetes nodes with the same NTP servers, and check that they can reach those servers",
         )];
     }
-    // All agree, so one stands for them.
+    // The cluster's clocks agree with each other, so compare them with the local clock.
     let (way, seconds) = if ahead.least > TOLERATED {
         ("behind", ahead.least)
     } else if behind.most < -TOLERATED {
@@ -125,7 +127,7 @@ mod tests {
                 ((*host).to_owned(), Ahead { least, most })
             });
             let found = findings(&clocks.collect::<Vec<_>>());
-            let told: Vec<String> = found.into_iter().map(|it| it.message).collect();
+            let told: Vec<String> = found.into_iter().map(|finding| finding.message).collect();
             told.join("\n")
         };
         assert_eq!(clocks(&[]), "");

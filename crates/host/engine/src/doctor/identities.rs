@@ -1,4 +1,4 @@
-//! Identities that run twice. Two nodes with one key sign different things, and others then exclude them.
+//! Detects identities that run twice. Two nodes with the same key sign conflicting messages, and the other nodes then exclude them.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +8,8 @@ use chain_model::finding::{Code, Finding};
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::{Suggestion, suggest};
 
-/// Findings about copies of the chain in other namespaces, as a restored backup makes them, and about nodes with two pods. Where
-/// the user may not list the chains of all namespaces, copies there are not found.
-///
-/// # Errors
-/// The server does not answer.
+/// Returns findings about nodes with several pods, and about copies of the chain in other namespaces, such as restored backups. Copies
+/// are found only if the user may list chains in all namespaces.
 pub(super) async fn check(
     home: &Connection,
     head: &Head,
@@ -49,7 +46,7 @@ fn copies(home: &str, head: &Head, all: &[(String, Head)]) -> Vec<Finding> {
     findings.collect()
 }
 
-/// Nodes of one name that have two pods.
+/// Returns a finding for each node that runs in more than one pod.
 fn twins(chain: &ChainStatus) -> Vec<Finding> {
     let mut pods: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
     for node in &chain.nodes {

@@ -25,7 +25,7 @@ pub(super) fn check(chain: &ChainContext) -> Vec<Finding> {
         let built_in = &base.unwrap_or(plugin).name;
         for (name, image) in &service.images {
             let mut owners = std::iter::once(plugin).chain(base);
-            let Some(affected) = owners.find_map(|it| advisories::affecting(it, name, image))
+            let Some(affected) = owners.find_map(|owner| advisories::affecting(owner, name, image))
             else {
                 continue;
             };

@@ -71,8 +71,8 @@ pub(super) fn check(
                 let export = suggest!("export", chain.head.chain, "--host", host).in_namespace(&chain.resolved.namespace);
                 let mut hint = format!("set `host` to {actual} or to a DNS name, and apply the chain file");
                 // An export confirms only one host.
-                let mut addresses = own_subjects(subjects).flat_map(|it| &it.endpoints).filter_map(|it| it.outside.as_deref());
-                if addresses.all(|it| host_of(it) == Some(host)) {
+                let mut addresses = own_subjects(subjects).flat_map(|subject| &subject.endpoints).filter_map(|endpoint| endpoint.outside.as_deref());
+                if addresses.all(|address| host_of(address) == Some(host)) {
                     hint = format!("{hint}; if {host} does lead to {name}, as with NAT, run: {export} > bundle.yaml");
                 }
                 Code::AddressMismatch.warning(message, hint)

@@ -151,7 +151,8 @@ pub fn is_published(head: &Head, public: &PublicData) -> bool {
     let mut addresses = nodes.flat_map(|node| &node.endpoints);
     head.parsed_mark("chain", PUBLISHED) == Some(true)
         || Record::of(head).map_or(!public.parties.is_empty(), |record| {
-            !record.settings.same_cluster || addresses.any(|it| !it.address.contains(".svc:"))
+            !record.settings.same_cluster
+                || addresses.any(|endpoint| !endpoint.address.contains(".svc:"))
         })
 }
 

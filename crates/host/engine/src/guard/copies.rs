@@ -1,4 +1,4 @@
-//! Finds the copies of a ledger that outlast a step. Only a node that answers now is a copy.
+//! Finds the copies of a ledger that survive a step. Only a node that currently responds counts as a copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::stored::ChainContext;
 
 /// The only ledger of a chain, in messages.
 const ONLY_LEDGER: &str = "the ledger";
-/// How many blocks may be on their way to a node that is up to date.
+/// The number of blocks that a node may lag behind and still count as up to date.
 const BLOCKS_IN_TRANSIT: u64 = 2;
 
 /// For each ledger that loses a copy, the other copies that were seen. Both are given as they appear in messages.
@@ -50,7 +50,7 @@ impl Copies {
 pub(crate) struct Holders {
     /// The own nodes, without add-ons.
     pub nodes: Vec<Subject>,
-    /// The IDs of the own nodes that are ready, and do not wait for a repair.
+    /// The IDs of this party's nodes that are ready and do not need a repair.
     pub(super) ready: BTreeSet<String>,
     /// The kinds of nodes that have the hook `observe`.
     pub(super) observed: BTreeSet<String>,
@@ -63,7 +63,7 @@ pub(crate) struct Holders {
 }
 
 impl Holders {
-    /// Asks the running nodes for their heights and for those of other parties. A plugin that fails has seen nothing.
+    /// Queries the running nodes for their own heights and the other parties' heights. A failing plugin reports no copies.
     pub async fn observe(chain: &ChainContext) -> Result<Self> {
         let network = NetworkHooks::new(chain)?;
         let is_intact = |id: &String| chain.head.lost_volumes(id).is_empty();
@@ -158,7 +158,7 @@ impl Holders {
         all
     }
 
-    /// Describes those of `nodes`, and the nodes of other parties, that have blocks of a ledger.
+    /// Describes the nodes that have blocks of a ledger, among `nodes` and the other parties' nodes.
     fn holding(&self, ledger: &str, nodes: &[&Subject]) -> Vec<String> {
         let height = |node: &Subject| Some(self.reported(node)?.ledgers.get(ledger)?.height);
         let own = nodes.iter();

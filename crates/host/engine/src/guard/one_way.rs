@@ -25,11 +25,12 @@ use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
 use crate::{Progress, Result};
 
-/// The keyword at the top level of `options`. Its `argument` lets an older version start, and its `option` lists extra arguments.
-/// `versionOption` states the version of an image. No argument helps below one of the `barriers`.
+/// The keyword at the top level of `options`. In its value, `argument` is the argument that lets an older version start, `option` names
+/// the option for extra arguments, and `versionOption` names the option with the image's version. No argument allows a downgrade below
+/// one of the `barriers`.
 const KEYWORD: &str = "x-chain-one-way";
 
-/// What a revision does to the versions that have opened the nodes' data.
+/// The upgrade or downgrade that a revision causes, relative to the versions that have opened the nodes' data.
 #[derive(Default)]
 pub(crate) struct Moves {
     pub upgrade: Option<Step>,

@@ -1,29 +1,29 @@
-//! Places nodes on a ring, so that all connections show as chords. Nodes of one group stand side by side, with a gap before the
-//! next group. The same nodes have the same places everywhere: on the page and in files.
+//! Places nodes on a ring, so that every connection is visible as a chord. The nodes of a group are adjacent, with a gap before the
+//! next group. The layout is deterministic, so the dashboard and exported files show the same positions.
 
 use serde::Serialize;
 
-/// Width and height of the picture.
+/// The width and height of the drawing.
 pub const SIZE: f64 = 1000.0;
 
-/// Radius of the ring. The rest is for names.
+/// The radius of the ring. The remaining space is for labels.
 const RADIUS: f64 = 320.0;
 
-/// Room between two groups, in nodes.
+/// The gap between two groups, as a fraction of the distance between two nodes.
 const GAP: f64 = 0.6;
 
-/// The place of a node.
+/// The position of a node in the drawing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
 pub struct Place {
-    /// From the left.
+    /// The distance from the left edge.
     pub x: f64,
-    /// From above.
+    /// The distance from the top edge.
     pub y: f64,
-    /// Degrees clockwise from the right: in which direction its name is written.
+    /// The direction of the node's label, in degrees clockwise from the right.
     pub angle: f64,
 }
 
-/// The places of nodes, for the number of nodes in each group.
+/// Returns the positions of all nodes, given the number of nodes in each group.
 pub fn ring(groups: &[usize]) -> Vec<Place> {
     let count = |number: usize| f64::from(u32::try_from(number).unwrap_or(u32::MAX));
     let total: usize = groups.iter().sum();
@@ -50,7 +50,7 @@ pub fn ring(groups: &[usize]) -> Vec<Place> {
     places
 }
 
-/// The place at a part of the ring, which begins at the top.
+/// Returns the position at a fraction of the way around the ring, starting from the top.
 fn place(part: f64) -> Place {
     let angle = part * 360.0 - 90.0;
     let (sin, cos) = angle.to_radians().sin_cos();

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, VecDeque};
 use chain_plugin_sdk::observe::{Answer, Ledger, Node};
 use serde::Serialize;
 
-/// Blocks of each ledger whose times are remembered.
+/// The number of block times to remember for each ledger.
 const REMEMBERED_BLOCKS: usize = 60;
 
-/// What is known of the nodes and ledgers of a chain.
+/// The accumulated observations of a chain's nodes and ledgers.
 #[derive(Debug, Clone, Default)]
 pub struct Observations {
-    /// What one ledger is called, where the chain has several.
+    /// The stack's term for a ledger, if the chain has several ledgers.
     pub called: String,
     /// The latest report of each node, by id.
     pub nodes: BTreeMap<String, ObservedNode>,
@@ -22,7 +22,7 @@ pub struct Observations {
 /// The latest report of one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedNode {
-    /// Its ledgers by name, each with the number of blocks that it was behind then.
+    /// The node's ledgers by name, each with the number of blocks that the node was behind when it reported.
     pub ledgers: BTreeMap<String, (Ledger, u64)>,
     /// Its peers, if known.
     pub peers: Option<Vec<String>>,
@@ -30,29 +30,29 @@ pub struct ObservedNode {
     pub fault: String,
 }
 
-/// A ledger, as its highest node has it.
+/// The state of a ledger on the node with the greatest height.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedLedger {
-    /// Its height.
+    /// The greatest height that any node has reported.
     pub height: u64,
-    /// Id of the node that leads.
+    /// The ID of the leader node.
     pub leader: Option<String>,
-    /// The newest blocks that were seen, oldest first.
+    /// The most recently seen blocks, oldest first.
     pub blocks: VecDeque<SeenBlock>,
 }
 
-/// When a ledger had a height.
+/// A ledger's height at a point in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SeenBlock {
-    /// The height.
+    /// The block height.
     pub height: u64,
-    /// Milliseconds since 1970.
+    /// The time in milliseconds since 1970.
     pub time_ms: u64,
 }
 
 impl Observations {
-    /// Adds the answer of one turn, which was given at `now_ms`.
+    /// Adds the result of one poll, received at `now_ms`.
     pub fn add(&mut self, answer: Answer, now_ms: u64) {
         if !answer.called.is_empty() {
             self.called = answer.called;
@@ -115,7 +115,7 @@ impl ObservedLedger {
         }
     }
 
-    /// Milliseconds from one block to the next, on average over those that are remembered.
+    /// Returns the average time between the remembered blocks, in milliseconds.
     pub fn block_time_ms(&self) -> Option<u64> {
         let (first, last) = (self.blocks.front()?, self.blocks.back()?);
         let time = last.time_ms.saturating_sub(first.time_ms);

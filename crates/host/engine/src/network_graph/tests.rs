@@ -1,4 +1,4 @@
-//! Two organisations of an invented stack, and what their nodes say.
+//! Tests the graph with two organizations of a made-up stack, and reports from their nodes.
 
 use serde_json::json;
 
@@ -62,12 +62,15 @@ fn nodes_stand_with_those_to_whom_they_belong() {
         ("bird/bird", "chain"),
     ]);
     let graph = NetworkGraph::new(&status, Some(&head), &Observations::default());
-    let names: Vec<&str> = graph.nodes.iter().map(|it| it.name.as_str()).collect();
+    let names: Vec<&str> = graph.nodes.iter().map(|node| node.name.as_str()).collect();
     assert_eq!(names, ["a.north", "c.north", "b.south", "bird"]);
-    let groups = graph.groups.iter().map(|it| (it.name.as_str(), it.size));
+    let groups = graph
+        .groups
+        .iter()
+        .map(|group| (group.name.as_str(), group.size));
     let groups: Vec<_> = groups.collect();
     assert_eq!(groups, [("north", 2), ("south", 1), ("bird", 1)]);
-    let labels: Vec<&str> = graph.nodes.iter().map(|it| it.label.as_str()).collect();
+    let labels: Vec<&str> = graph.nodes.iter().map(|node| node.label.as_str()).collect();
     assert_eq!(labels, ["a", "c", "b", "bird"]);
     assert_eq!(graph.nodes[2].group, 1);
     assert_eq!(graph.stack, "brook v1");
@@ -90,7 +93,7 @@ fn one_end_of_a_connection_is_enough_and_who_is_down_has_none() {
     }));
     let graph = NetworkGraph::new(&status, None, &seen);
     assert_eq!(graph.links, BTreeSet::from([(0, 1)]));
-    let health: Vec<Health> = graph.nodes.iter().map(|it| it.health).collect();
+    let health: Vec<Health> = graph.nodes.iter().map(|node| node.health).collect();
     assert_eq!(
         health,
         [

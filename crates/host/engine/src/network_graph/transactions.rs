@@ -26,7 +26,7 @@ pub struct SeenTransaction {
     pub serial: u64,
     /// The name of the ledger.
     pub ledger: String,
-    /// The transaction.
+    /// The transaction as the plugin reported it.
     #[serde(flatten)]
     pub transaction: Transaction,
 }

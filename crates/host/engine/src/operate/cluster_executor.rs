@@ -1,4 +1,4 @@
-//! Carries out the steps of operations in the clusters of a chain.
+//! Executes the steps of operations in a chain's clusters.
 
 use std::time::Duration;
 
@@ -24,9 +24,9 @@ use chain_runtime::contract::operate::{Failure, Http, Response};
 /// A change of the chain that an operation asks for.
 #[derive(Debug, Clone)]
 pub enum Amendment {
-    /// A merge patch of the user's spec.
+    /// A merge patch for the user's spec.
     Spec(Value),
-    /// The same, for a patch that only stops nodes.
+    /// A merge patch that only stops nodes.
     Stop(Value),
     /// Items to generate again.
     Renew(Renewal),
@@ -42,11 +42,11 @@ pub enum Amendment {
 /// What a `repair` hook may do with its node.
 #[derive(Debug, Clone)]
 pub enum NodeStep {
-    /// Stop it and wait until its pod is gone.
+    /// Stop the node and wait until its pod has terminated.
     Stop,
-    /// Start it.
+    /// Start the node.
     Start,
-    /// Stop it and take data out of use.
+    /// Stop the node and discard the given data.
     Discard(DiscardData),
 }
 
@@ -56,9 +56,9 @@ pub trait Amend {
     fn amend(&self, amendment: Amendment) -> LocalBoxFuture<'_, Result<()>>;
 }
 
-/// Carries out each step in the cluster and namespace of its subject.
+/// Executes each step in the cluster and namespace of its subject.
 pub struct ClusterExecutor<'a, S> {
-    /// The connections.
+    /// The connections to the chain's clusters.
     pub clusters: &'a Clusters,
     /// Where the chain's state is stored.
     pub store: &'a S,
@@ -82,7 +82,7 @@ impl<'a, S> ClusterExecutor<'a, S> {
         }
     }
 
-    /// The connection to the cluster of a subject.
+    /// Returns the connection to a subject's cluster.
     fn connection(&self, on: &Subject) -> Result<&Connection, Failure> {
         let found = self.clusters.of(&on.cluster);
         found.map_err(|error| failure("not-found", error.to_string()))

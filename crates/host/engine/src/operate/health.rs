@@ -16,10 +16,8 @@ use chain_runtime::contract::{Diagnostic, Severity};
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 
-/// Waits until the `health` hooks report no error, and reports their warnings.
-///
-/// # Errors
-/// A node needs `repair`, an error is permanent, or errors remain after `timeout`.
+/// Waits until the `health` hooks report no error, and reports their warnings. Fails if a node needs `repair`, an error is permanent,
+/// or errors remain after `timeout`.
 pub async fn wait(chain: &ChainContext, timeout: Duration, progress: &Progress) -> Result<()> {
     let unhealthy = |problems| {
         let chain = chain.head.chain.clone();

@@ -1,5 +1,5 @@
-//! Hooks of plugins, called by `create` and `apply`: before a subject is added, after it is ready, before it is
-//! removed, and before and between the restarts of one disruption group.
+//! Calls the plugin hooks of `create` and `apply`. Hooks run before a subject is added, after it is ready, before it is removed, and
+//! before and between the restarts of a disruption group.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -64,39 +64,38 @@ impl fmt::Display for HookCall {
     }
 }
 
-/// What hooks need of the run that calls them.
+/// The context that a run provides to its hooks.
 pub struct HookRun<'a, S> {
-    /// The connections.
+    /// The connections to the chain's clusters.
     pub clusters: &'a Clusters,
     /// Where the chain's state is stored.
     pub store: &'a S,
-    /// The spec.
+    /// The resolved spec.
     pub resolved: &'a Resolved,
-    /// What was computed.
+    /// The computed update of the chain.
     pub prepared: &'a Prepared,
     /// The WebAssembly runtime.
     pub runtime: &'a Runtime,
     /// Receives each call.
     pub progress: &'a Progress,
-    /// Permissions by plugin.
+    /// The granted permissions, by plugin.
     pub granted: &'a Grants,
-    /// Which secrets plugins may take from each other.
+    /// The secrets that plugins may read from each other.
     pub consents: &'a Consents,
-    /// The run's seed.
+    /// The run's random seed.
     pub seed: [u8; 32],
     /// Replaces the time limit that each plugin sets for its hooks.
     pub timeout: Option<Duration>,
 }
 
 impl<S: Store> HookRun<'_, S> {
-    /// Ids of the subjects for which `hook` is due.
+    /// Returns the IDs of the subjects for which `hook` is due.
     pub fn due(&self, hook: &str) -> Vec<String> {
         due(&self.prepared.head, hook)
     }
 
-    /// Calls `hook` for every subject for which it is due, and records each call in the head: first the operations that
-    /// cover many subjects at once, then those about one subject, one after the other. Returns how many subjects there
-    /// were.
+    /// Calls `hook` for every subject for which it is due, and records each call in the state record. Operations that cover many
+    /// subjects run first, followed by the per-subject operations in sequence. Returns the number of subjects.
     pub async fn run(&self, hook: &str) -> Result<usize> {
         let due = self.due(hook);
         for (service, operation, whole) in self.covering_operations(hook, &due) {
@@ -146,7 +145,7 @@ impl<S: Store> HookRun<'_, S> {
         !join_all(calls).await.is_empty()
     }
 
-    /// Waits until the chain works, not only its pods: calls the hook `ready` for every subject that has it.
+    /// Calls the `ready` hook for every subject that has it, to wait until the chain itself works and not only its pods.
     pub async fn wait_until_working(&self) -> Result<(), OperateError> {
         for (service, operation) in self.operations(READY) {
             let own = self.prepared.outcome.subjects.iter();
@@ -168,7 +167,7 @@ impl<S: Store> HookRun<'_, S> {
         many.into_iter().chain(of_one).map(HookCall::new).collect()
     }
 
-    /// After the restart of the workload `member`: calls the hook `gate` about its subject, and records that it passed.
+    /// Calls the `gate` hook (the health check between restarts) for the restarted workload `member`, and records that it passed.
     pub async fn gate(&self, member: &ObjectId) -> Result<(), OperateError> {
         let Some(subject) = self.subject_of(member) else {
             return Ok(());
@@ -177,8 +176,8 @@ impl<S: Store> HookRun<'_, S> {
         Ok(self.set_gate_due(subject, false).await?)
     }
 
-    /// Records in the head that `member` is about to be restarted and has to pass its gate: if this run is interrupted,
-    /// the next one could not tell otherwise.
+    /// Records that `member` is about to restart and must pass its health check. If this run is interrupted, the next run relies on
+    /// this record.
     pub async fn record_restart(&self, member: &ObjectId) -> Result<(), StoreError> {
         match self.subject_of(member) {
             Some(subject) => self.set_gate_due(subject, true).await,
@@ -186,7 +185,7 @@ impl<S: Store> HookRun<'_, S> {
         }
     }
 
-    /// Whether an earlier run restarted `member` and was interrupted before its gate passed.
+    /// Returns whether an earlier run restarted `member` and was interrupted before the health check passed.
     pub fn is_gate_pending(&self, member: &ObjectId) -> bool {
         let record = self
             .subject_of(member)
@@ -194,7 +193,7 @@ impl<S: Store> HookRun<'_, S> {
         record.is_some_and(|record| record.due.contains(GATE))
     }
 
-    /// Those of `members` that plugins want to be restarted after the others, as things are now.
+    /// Returns the `members` that plugins currently want to restart last.
     pub async fn restarts_last(
         &self,
         members: &[ObjectId],
@@ -242,7 +241,7 @@ impl<S: Store> HookRun<'_, S> {
         subject_of(&self.prepared.outcome.subjects, workload)
     }
 
-    /// The operations of a hook, each with its service.
+    /// Returns the operations of a hook, each with its service.
     fn operations<'b>(
         &'b self,
         hook: &'b str,
@@ -250,8 +249,8 @@ impl<S: Store> HookRun<'_, S> {
         hooks(&self.prepared.outcome.services, hook)
     }
 
-    /// The operations that cover many subjects at once, where one of those is due, each with the subject that it is
-    /// about.
+    /// Returns the operations that cover many subjects at once, if any covered subject is due. Each comes with the subject to call it
+    /// on.
     fn covering_operations<'b>(
         &'b self,
         hook: &'b str,
@@ -266,7 +265,7 @@ impl<S: Store> HookRun<'_, S> {
             .collect()
     }
 
-    /// The operations about one subject.
+    /// Returns the per-subject operations of a hook that apply to `subject`.
     fn operations_about<'b>(
         &'b self,
         hook: &'b str,
@@ -277,20 +276,20 @@ impl<S: Store> HookRun<'_, S> {
         })
     }
 
-    /// The kind of a subject, also of one that is retired.
+    /// Returns the kind of a subject, even if the subject is retired.
     fn kind(&self, subject: &str) -> &str {
         let record = self.prepared.head.subjects.get(subject);
         record.map_or("", |record| record.kind.as_str())
     }
 
-    /// The only subject of a kind, such as the chain.
+    /// Returns the ID of the only subject of a kind, such as the chain.
     fn of_kind(&self, kind: &str) -> Option<&str> {
         let subjects = &self.prepared.outcome.subjects;
         let found = subjects.iter().find(|subject| subject.kind == kind);
         found.map(|subject| subject.id.as_str())
     }
 
-    /// Calls the operations of a hook about one subject.
+    /// Calls the per-subject operations of a hook for `subject`.
     async fn call_about(&self, hook: &str, subject: &str) -> Result<(), OperateError> {
         for (service, operation) in self.operations_about(hook, subject) {
             self.call(hook, service, operation, subject).await?;
@@ -341,7 +340,7 @@ impl<S: Store> HookRun<'_, S> {
                 .await?,
         };
         let running = run_operation(start, &scope, self.runtime, &executor);
-        // An operation may be cut off at any turn, and the hook stays due.
+        // It is safe to cancel an operation at any step, because the hook stays due.
         let timeout = self.timeout.unwrap_or(Duration::MAX);
         let report =
             tokio::time::timeout(timeout, running)
@@ -359,7 +358,7 @@ impl<S: Store> HookRun<'_, S> {
         Ok(report)
     }
 
-    /// The secrets that a hook may use. The hooks around restarts get none, so that `apply` reads no key.
+    /// Reads the secrets that a hook may use. The hooks around restarts get no secrets, so that `apply` does not need to read keys.
     async fn secrets(
         &self,
         hook: &str,
@@ -386,18 +385,19 @@ impl<S: Store> HookRun<'_, S> {
         .await
     }
 
-    /// The topology without retired subjects: a hook about one that is removed sees only the others.
+    /// Returns the topology without retired subjects. A hook for a removed subject sees only the remaining subjects.
     fn topology(&self) -> Topology {
         topology(self.resolved, self.prepared.outcome.subjects.clone())
     }
 }
 
-/// The permissions on pods that hooks of these services need while a chain is applied: the host forwards ports for their
-/// requests, runs their commands in containers, reads logs, and waits for pods. A stream into a pod begins with a GET,
-/// for which servers require `get`, `create`, or both.
+/// Returns the pod permissions that these services' hooks need during an apply. For hooks, the host forwards ports, runs commands in
+/// containers, reads logs and waits for pods. A stream into a pod starts with a GET, for which API servers require `get`, `create` or
+/// both.
 pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
-    // These are optional: without them the stored records say who votes, and only changed options may need an answer.
+    // These hooks are optional. Without them, the voters come from the stored records, and only changed options may require a hook's
+    // result.
     let optional = [
         BACKUP,
         BEFORE_APPLY,
@@ -425,7 +425,7 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     rights
 }
 
-/// The subject whose workload this is. Workloads in different namespaces may have the same name.
+/// Returns the subject that owns a workload. Workloads in different namespaces may have the same name.
 pub fn subject_of<'a>(subjects: &'a [Subject], workload: &ObjectId) -> Option<&'a Subject> {
     let name = format!("{}/{}", workload.kind.to_lowercase(), workload.name);
     subjects.iter().find(|subject| {
@@ -434,7 +434,7 @@ pub fn subject_of<'a>(subjects: &'a [Subject], workload: &ObjectId) -> Option<&'
     })
 }
 
-/// Ids of the subjects for which `hook` is due.
+/// Returns the IDs of the subjects for which `hook` is due.
 pub fn due(head: &Head, hook: &str) -> Vec<String> {
     head.subjects
         .iter()

@@ -49,10 +49,7 @@ pub struct NetworkHooks<'a> {
 }
 
 impl<'a> NetworkHooks<'a> {
-    /// Reads the user's grants for the chain's plugins.
-    ///
-    /// # Errors
-    /// The file with the grants cannot be read.
+    /// Reads the user's grants for the chain's plugins. Fails if the grants file cannot be read.
     pub fn new(chain: &'a ChainContext) -> Result<Self> {
         let grants = read(&chain.resolved, &[])?;
         Ok(Self {
@@ -89,10 +86,7 @@ impl<'a> NetworkHooks<'a> {
         self.executor(&self.quiet, None)
     }
 
-    /// Reads the secrets that an operation names.
-    ///
-    /// # Errors
-    /// A key Secret is missing or may not be read.
+    /// Reads the secrets that an operation names. Fails if a key Secret is missing or unreadable.
     pub async fn secrets(
         &self,
         (service, operation): ServiceOperation<'_>,
@@ -109,10 +103,7 @@ impl<'a> NetworkHooks<'a> {
         Secrets::of_operation(&chain.store, &chain.head, &chain.public, subjects, &user).await
     }
 
-    /// Runs one operation about a subject.
-    ///
-    /// # Errors
-    /// The operation fails.
+    /// Runs one operation for a subject.
     pub async fn call(
         &self,
         (service, operation): ServiceOperation<'_>,
@@ -189,10 +180,7 @@ impl<'a> NetworkHooks<'a> {
         found
     }
 
-    /// The voters of each consensus. Plugins may ask the `ready` nodes; without any, they answer from the stored state.
-    ///
-    /// # Errors
-    /// A plugin fails.
+    /// Returns the voters of each consensus group. Plugins may query the `ready` nodes, and use the stored state if `ready` is empty.
     pub async fn quorums(&self, ready: &[String]) -> Result<Vec<Group>, OperateError> {
         Ok(self.view(ready).await?.needs.quorums)
     }
@@ -241,10 +229,7 @@ impl<'a> NetworkHooks<'a> {
         ))
     }
 
-    /// The heights of those of `nodes` that answer, by id.
-    ///
-    /// # Errors
-    /// A plugin fails.
+    /// Returns the heights of the given nodes by ID, omitting nodes that do not respond.
     pub async fn heights(
         &self,
         nodes: Vec<String>,
@@ -254,10 +239,7 @@ impl<'a> NetworkHooks<'a> {
         observed_heights(&chain.services, &scope, nodes, &chain.runtime, &executor).await
     }
 
-    /// The merged answers of all `backup` hooks.
-    ///
-    /// # Errors
-    /// A plugin fails.
+    /// Returns the merged results of all `backup` hooks.
     pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
         Ok(self.backup_rules_and_risks().await?.0.answer)
     }
@@ -297,7 +279,7 @@ impl<'a> NetworkHooks<'a> {
     }
 }
 
-/// Calls the hook `observe`, and returns the heights of those of `nodes` that answer.
+/// Calls the `observe` hook, and returns the heights of the `nodes` that respond.
 pub(crate) async fn observed_heights(
     services: &[chain_render::ResolvedService],
     scope: &OperationScope<'_>,
@@ -328,7 +310,7 @@ pub struct Lag {
     pub ledger: String,
     /// The node's height.
     pub height: u64,
-    /// The height that it must reach.
+    /// The height that the node must reach.
     pub wanted: u64,
 }
 
@@ -355,7 +337,7 @@ pub fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
     })
 }
 
-/// Raises each height in `greatest` to the one in `heights`.
+/// Raises each height in `greatest` to at least the matching height in `heights`.
 pub fn raise(greatest: &mut Heights, heights: &Heights) {
     for (ledger, height) in heights {
         let known = greatest.entry(ledger.clone()).or_default();

@@ -67,13 +67,13 @@ impl ObservedChain {
         self
     }
 
-    /// Whether this is the chain in the state that a head describes, so that it need not be read again.
+    /// Returns whether this chain has the same UID and revision as `head`, and so does not need to be reloaded.
     pub fn is_current(&self, head: &Head) -> bool {
         let own = &self.stored.head;
         own.uid == head.uid && own.revision == head.revision
     }
 
-    /// The same chain, read again, with what was seen before.
+    /// Carries the observations of `before` over to this newly loaded chain.
     #[must_use]
     pub fn after(mut self, before: Option<Self>) -> Self {
         // A chain that was deleted and created again has other blocks.
@@ -85,7 +85,7 @@ impl ObservedChain {
         self
     }
 
-    /// Ids of the nodes that can be asked: those that are ready, and about which a plugin has questions.
+    /// Returns the IDs of the nodes that are ready and that a plugin can observe.
     pub fn askable(&self, status: &ChainStatus) -> Vec<String> {
         let ready = status.nodes.iter().filter(|node| node.is_ready);
         ready
@@ -94,10 +94,8 @@ impl ObservedChain {
             .collect()
     }
 
-    /// Asks some nodes for their newest blocks, and with `peers` for their connections.
-    ///
-    /// # Errors
-    /// A plugin failed. A node that does not answer is no error.
+    /// Queries nodes for their latest blocks and, if `peers` is true, their connections. Fails if a plugin fails. An unresponsive node
+    /// is not an error.
     pub async fn ask(&mut self, nodes: Vec<String>, peers: bool) -> Result<(), OperateError> {
         let scope = self.scope();
         // The nodes are polled every few seconds, so the steps are not reported.
@@ -132,10 +130,8 @@ impl ObservedChain {
             .map_or(&[], |recent| &recent.items)
     }
 
-    /// Returns the endpoints for applications. Reads no Secret and queries no node.
-    ///
-    /// # Errors
-    /// A plugin failed, or its answer is invalid.
+    /// Returns the endpoints for applications. Reads no Secret and queries no node. Fails if a plugin fails or returns an invalid
+    /// result.
     pub async fn endpoints(&self) -> Result<Vec<connect::Endpoint>, ConnectError> {
         let (scope, arguments) = (self.scope(), connect::Arguments::default());
         let described = describe(
@@ -174,7 +170,8 @@ impl ObservedChain {
         Ok(survey)
     }
 
-    /// Runs the checks of `status --probe` that need no Secret. They can wait a minute for a block, so the future borrows nothing.
+    /// Runs the checks of `status --probe` that need no Secret. They can wait a minute for a block, so the future does not borrow
+    /// `self`.
     pub fn probe(&self, status: &ChainStatus) -> impl Future<Output = Result<Examination>> + use<> {
         let (chain, status) = (self.stored.clone(), status.clone());
         async move {

@@ -41,10 +41,8 @@ impl Outcome {
     }
 }
 
-/// Commits one transaction on each ledger. After a failure, adds the errors of the hook `health`, which name the cause.
-///
-/// # Errors
-/// The chain is stopped, has no hook `test`, or the hook cannot run.
+/// Commits one transaction on each ledger. After a failure, adds the errors of the `health` hook, which name the cause. Fails if the
+/// chain is stopped, has no `test` hook, or the hook cannot run.
 pub async fn run(chain: &ChainContext, timeout: Duration) -> Result<Outcome> {
     let (name, running) = (chain.head.chain.clone(), chain.running()?);
     if hooks(&chain.services, TEST).next().is_none() {

@@ -12,7 +12,7 @@ use chain_render::quorum::{Need, Needs};
 
 use super::layout::{Freedom, Layout, Level};
 
-/// Returns the names of the working nodes without any one of which a need fails.
+/// Returns the names of the working nodes that are single points of failure for a need.
 fn essential<'a>(layout: &'a Layout, need: Need<'_>, down: &BTreeSet<String>) -> Vec<&'a str> {
     let nodes = layout
         .members
@@ -68,8 +68,8 @@ pub fn stopped_nodes(
     (!nodes.is_empty()).then(|| finding.resolved_by(Remedy::Start { nodes }, chain, home))
 }
 
-/// Returns the needs that the loss of one domain breaks. A cluster with one domain offers no choice. A need that has lost its
-/// fault tolerance to a node that is down has another finding.
+/// Returns the needs that would fail if one failure domain were lost. Skips a cluster with only one domain, which offers no
+/// alternative. Also skips a need that lost its fault tolerance because a node is down, which is reported separately.
 fn at_risk<'a>(layout: &Layout, needs: &'a Needs, level: Level) -> Vec<Need<'a>> {
     let domains: BTreeSet<&str> = layout
         .hosts

@@ -31,9 +31,9 @@ pub struct Member {
 
 #[derive(Clone, Default)]
 pub struct Layout {
-    /// By name.
+    /// The Kubernetes nodes, by name.
     pub hosts: BTreeMap<String, Host>,
-    /// By subject ID.
+    /// The chain's nodes, by subject ID.
     pub members: BTreeMap<String, Member>,
     /// The IDs of this party's nodes that do not work.
     pub down: BTreeSet<String>,

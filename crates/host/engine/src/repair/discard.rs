@@ -10,7 +10,7 @@ use crate::backup::size;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Result};
 
-/// Prints the KiB that the node will fetch again, and the KiB that will be free. The arguments are those of [`DISCARD`].
+/// Prints the KiB that the node will fetch again, and the KiB that will be free. Takes the same arguments as [`DISCARD`].
 const MEASURE: &str = r#"for folder; do :; done
 cd "$folder" && free=$(df -Pk . | awk 'END { print $(NF - 2) }') && [ -n "$free" ] || exit 0
 size() { du -sk "$1" 2>/dev/null | { read -r size _; echo "${size:-0}"; }; }
@@ -110,8 +110,8 @@ fn parse(output: &[u8]) -> Option<(u64, u64)> {
     let bytes = |text: &str| {
         text.parse::<u64>()
             .ok()
-            .filter(|it| *it < 1 << 50)
-            .map(|it| it << 10)
+            .filter(|kibibytes| *kibibytes < 1 << 50)
+            .map(|kibibytes| kibibytes << 10)
     };
     Some((bytes(needed)?, bytes(free)?))
 }

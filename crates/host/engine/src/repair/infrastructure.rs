@@ -145,7 +145,7 @@ async fn review(
     Ok(())
 }
 
-/// Keeps the plugins from mistaking a node that is starting for a broken node. They examine a node that does not start, too.
+/// Waits for starting nodes, so that the plugins do not mistake them for broken nodes. A node that fails to start is still examined.
 async fn await_starts(repairs: &[NodeRepair<'_>], nodes: &BTreeSet<&String>) {
     let starting = repairs
         .iter()
@@ -211,7 +211,7 @@ impl NodeRepair<'_> {
             .extend(claims.iter().map(|claim| format!("delete PVC {claim}")));
         self.approve(plan)?;
         if !claims.is_empty() {
-            // The plugins list what the network cannot give back, or refuse, while the PVCs still exist.
+            // While the PVCs still exist, the plugins list the data that the network cannot restore, or refuse the repair.
             let volumes = claims.iter().filter_map(|claim| {
                 claim
                     .strip_prefix(label(&node.pod, WORKLOAD))?

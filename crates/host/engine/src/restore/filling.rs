@@ -30,7 +30,7 @@ const READ_AHEAD: usize = 2;
 /// How many nodes are filled from one copy in one pass over the backup. This bounds the memory.
 const TARGETS_PER_PASS: usize = 8;
 
-/// How often a pass begins if its pods are killed. A broken connection needs no new pass.
+/// The maximum number of attempts for a pass whose pods are killed. A broken connection does not need a new pass.
 const ATTEMPTS: usize = 3;
 
 /// A part that another thread decompresses.

@@ -62,7 +62,7 @@ pub(super) fn check_address(
     }
 }
 
-/// Gives all volumes one storage class.
+/// Sets one storage class for all volumes, and removes any overrides.
 pub(super) fn set_storage_class(spec: &mut ChainSpec, class: &str) {
     let mut own = vec![&mut spec.storage];
     if let Some(Nodes::List(nodes)) = &mut spec.nodes {

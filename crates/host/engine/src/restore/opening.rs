@@ -21,13 +21,13 @@ use crate::{Error, ErrorContext as _, Result};
 /// How many parts are verified in parallel.
 const BATCH: usize = 8;
 
-/// What a backup has besides volumes.
+/// The contents of a backup, except for the volume data.
 pub(super) struct Saved {
     pub contents: Contents,
     pub records: Records,
     /// The nodes with data, in the order in which they were copied.
     pub copied: Vec<NodeData>,
-    /// The IDs of the nodes whose copies lack their end. A restore leaves these nodes stopped.
+    /// The IDs of the nodes whose copies are truncated. A restore leaves these nodes stopped.
     pub truncated: BTreeSet<String>,
     /// The nodes that are filled from the copy of another node.
     pub replicas: Vec<Replica>,
@@ -122,7 +122,7 @@ impl Saved {
 
 /// A backup that is complete and undamaged.
 pub struct Verified {
-    /// The third-party builds that a restore needs, each with whether the backup contains it.
+    /// The third-party builds that a restore needs, each with a flag that is true if the backup contains the build.
     pub plugins: Vec<(chain_model::spec::OutsidePlugin, bool)>,
     /// The chain and the volumes in the backup.
     pub contents: Contents,
@@ -176,7 +176,7 @@ pub fn unlock(path: &Path, keys: Vec<Identity>) -> Result<Option<Unlock>> {
     }
 }
 
-/// Reads all of a backup.
+/// Reads a backup from start to end.
 pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
     let named = |error| unreadable(path, error);
     let mut archive = ArchiveReader::open(path, unlock).map_err(named)?;

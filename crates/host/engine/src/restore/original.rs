@@ -9,10 +9,8 @@ use crate::stored::other_copies::{CopySearch, Lookup, OtherCopy, place_of};
 use crate::transaction::edit_head;
 use crate::{Engine, Progress, Result};
 
-/// Returns the stopped or deleted copies of the chain in other places.
-///
-/// # Errors
-/// A copy runs, or the original cannot be checked and `original_is_gone` is false.
+/// Returns the stopped or deleted copies of the chain in other places. Fails if a copy is running, or if the original cannot be checked
+/// and `original_is_gone` is false.
 pub(super) async fn find(
     engine: &Engine,
     connection: &Connection,
@@ -53,10 +51,8 @@ pub(super) async fn find(
     Ok(copies)
 }
 
-/// Records the places of the other copies in the restored chain's state, and the restored chain's place in theirs.
-///
-/// # Errors
-/// The restored chain's state cannot be written.
+/// Records the locations of the other copies in the restored chain's state, and the restored chain's location in their state. Fails if
+/// the restored chain's state cannot be written.
 pub(super) async fn link(
     copies: &[OtherCopy],
     here: &Connection,

@@ -1,7 +1,7 @@
 //! Keeps restored voters from forking a ledger that other parties have continued since the backup.
 //!
-//! The journal holds every node that may vote, so no command can start it. The nodes without a vote start, and so does one voter
-//! that is no quorum by itself. These nodes observe the other parties, and may fetch their newer blocks.
+//! The journal blocks every node that may vote, so that no command can start it. The non-voting nodes start, along with one voter that
+//! cannot form a quorum alone. These nodes observe the other parties, and may fetch their newer blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -80,8 +80,8 @@ fn can_commit(quorums: &[Group], nodes: &Nodes) -> bool {
         })
 }
 
-/// Compares the heights of the `restored` voters with the other parties. `followed` has the ledgers of the own nodes without a
-/// vote, which would see any other party on those ledgers.
+/// Compares the heights of the `restored` voters with the other parties' heights. `followed` holds the ledgers of this party's
+/// non-voting nodes, which would see any other party on those ledgers.
 fn compare(view: &NetworkView, restored: &Heights, followed: &Heights) -> Option<Obstacle> {
     let members = &view.parties.members;
     for member in members {

@@ -39,7 +39,7 @@ pub(super) const ALONE: Duration = Duration::from_mins(1);
 pub(super) struct Stages {
     /// The last-copied voter of each consensus.
     pub(super) newest: BTreeSet<String>,
-    /// Those, and the next newest voters up to a quorum.
+    /// The nodes of the first stage, plus enough of the next newest voters to form a quorum.
     quorum: BTreeSet<String>,
 }
 
@@ -283,8 +283,8 @@ impl Starter<'_> {
         prevents_start(why.text()).then(|| why.text().to_owned())
     }
 
-    /// Waits until the voters of a stage have the `wanted` heights, and returns their heights. If their pods are ready and none
-    /// of them can be asked, readiness must do.
+    /// Waits until the voters of a stage reach the `wanted` heights, and returns their heights. If no voter can be queried, ready pods
+    /// are accepted instead.
     async fn wait(
         &self,
         hooks: &NetworkHooks<'_>,

@@ -1,4 +1,4 @@
-//! What changed from one revision of a chain to the next, in words.
+//! Describes the changes between two revisions of a chain.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,10 @@ pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
         lines.insert(0, "restored from a backup".to_owned());
     }
     if lines.is_empty() && before.public != after.public {
-        let is_join = after.command.as_ref().is_some_and(|it| it.name == "join");
+        let is_join = after
+            .command
+            .as_ref()
+            .is_some_and(|command| command.name == "join");
         let what = if is_join {
             "the nodes of another party"
         } else {
@@ -63,7 +66,7 @@ fn without_replaced_pins(revision: &Revision, other: &Revision) -> Value {
     spec
 }
 
-/// Plugins of which the later revision has another build.
+/// Describes each plugin whose build differs between the two revisions.
 pub(super) fn plugins(before: &Revision, after: &Revision) -> Vec<String> {
     let changed = after.lock.iter().filter_map(|(role, is)| {
         let was = before.lock.get(role)?;

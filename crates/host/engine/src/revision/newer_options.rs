@@ -4,8 +4,8 @@ use chain_render::options::PREVIOUS_DEFAULT;
 use chain_runtime::Catalog;
 use serde_json::{Value, json};
 
-/// Gives the spec `then` the previous default of each option that only the spec `now` has. Other plugins than the built-in
-/// plugins need no values, because a rollback returns to their earlier builds.
+/// For each option that is in the spec `now` but not in `then`, adds its previous default to `then`. Third-party plugins are skipped,
+/// because a rollback returns to their earlier builds.
 pub(super) fn reset(then: &mut Value, now: &Value, catalog: &Catalog) {
     let services = now
         .get("services")

@@ -37,11 +37,15 @@ fn own_expiries(chain: &ChainContext) -> Vec<Expiry<'_>> {
         .filter(|subject| !subject.foreign);
     let own: BTreeSet<&str> = own.map(|subject| subject.id.as_str()).collect();
     let mut all = expiries(&chain.public, |id| own.contains(id));
-    // Nobody can renew a revoked identity, and nothing depends on a user's.
+    // A revoked identity cannot be renewed, so skip it unless the network depends on it.
     let revoked = revoked(chain);
     let is_revoked =
-        |it: &&Expiry<'_>| revoked.contains(&it.id) && !is_essential(chain, it.subject);
-    let users: BTreeSet<&str> = all.iter().filter(is_revoked).map(|it| it.subject).collect();
+        |expiry: &&Expiry<'_>| revoked.contains(&expiry.id) && !is_essential(chain, expiry.subject);
+    let users: BTreeSet<&str> = all
+        .iter()
+        .filter(is_revoked)
+        .map(|expiry| expiry.subject)
+        .collect();
     all.retain(|expiry| !users.contains(expiry.subject));
     all
 }
@@ -87,18 +91,18 @@ fn rotation(chain: &ChainContext, expiry: &Expiry<'_>) -> Option<Remedy> {
         .topology
         .subjects
         .iter()
-        .find(|it| it.id == expiry.subject)?;
+        .find(|subject| subject.id == expiry.subject)?;
     let key = chain.services.iter().find_map(|service| {
         let descriptor = &service.plugin.descriptor;
         let is_public = |item: &String| {
             descriptor
                 .kept
                 .iter()
-                .any(|it| it.name == *item && !it.secret)
+                .any(|kept| kept.name == *item && !kept.secret)
         };
         descriptor.keys().into_iter().find(|(_, key)| {
             key.refusal.is_none()
-                && key.items.iter().any(|it| it == expiry.item)
+                && key.items.iter().any(|item| item == expiry.item)
                 && key.items.iter().all(is_public)
         })
     });
@@ -129,9 +133,9 @@ pub(crate) fn of_backup(head: &Head, public: &PublicData) -> Vec<String> {
 /// Returns the findings about the certificates of this party's own subjects.
 pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
     let operations = chain.services.iter();
-    let mut operations = operations.flat_map(|it| &it.plugin.descriptor.operations);
-    // Who makes certificates has an operation that makes them again, and calls it so.
-    let renew = operations.find(|it| it.name.contains("renew"));
+    let mut operations = operations.flat_map(|service| &service.plugin.descriptor.operations);
+    // By convention, a plugin that issues certificates has an operation with `renew` in its name.
+    let renew = operations.find(|operation| operation.name.contains("renew"));
     // The nodes of an expired CA reject each other until all of them have restarted.
     let is_ca = |id: &String| chain.nodes().all(|node| node.id != *id);
     let has_expired_ca = expired(chain).iter().any(is_ca);
@@ -155,7 +159,10 @@ pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
     });
     let now = chain_cluster::clock::now();
     let mut groups: Vec<(Option<Remedy>, Vec<Expiry<'_>>)> = Vec::new();
-    for expiry in own_expiries(chain).into_iter().filter(|it| it.is_due(now)) {
+    for expiry in own_expiries(chain)
+        .into_iter()
+        .filter(|expiry| expiry.is_due(now))
+    {
         // A rotation needs a working network, which an expired CA does not allow.
         let rotation = rotation(chain, &expiry).filter(|_| expiry.is_valid(now));
         match groups.iter_mut().find(|(other, _)| *other == rotation) {
@@ -185,7 +192,7 @@ pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
 /// The issuer and the serial number of a certificate.
 type CertificateId = (String, Vec<u8>);
 
-/// The end of one certificate.
+/// The expiry of one certificate.
 struct Expiry<'a> {
     subject: &'a str,
     item: &'a str,
@@ -297,7 +304,9 @@ mod tests {
         let told = |now: &str| {
             let now = now.parse().unwrap();
             let found = findings(&expiries(&public, |id| id != "peer/far"), |_| true, now);
-            let found = found.into_iter().map(|it| (it.severity, it.message));
+            let found = found
+                .into_iter()
+                .map(|finding| (finding.severity, finding.message));
             found.collect::<Vec<_>>()
         };
         assert_eq!(told("2030-01-01T00:00:00Z"), []);

@@ -1,5 +1,4 @@
-//! `status -A`: the chains of all namespaces. Heads are listed once for the whole cluster, and then each namespace with one is
-//! read as by itself.
+//! Implements `status -A`. It lists the state records of the whole cluster once, and then reads each namespace that has a chain.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +11,11 @@ use chain_cluster::{ConnectFlags, Connection, heads};
 use chain_model::state::Head;
 use chain_transaction::holder::expire;
 
-/// Namespaces that are read at once.
+/// The maximum number of namespaces to read concurrently.
 const AT_ONCE: usize = 8;
 
 impl Selection {
-    /// Reads the chains of all namespaces, by namespace and name. A namespace that may not be read is a warning.
+    /// Reads the chains of all namespaces, sorted by namespace and name. An unreadable namespace causes only a warning.
     pub(super) async fn read_everywhere(
         &self,
         flags: &ConnectFlags,
@@ -47,8 +46,8 @@ impl Selection {
         while let Some((home, heads, shown)) = reading.next().await {
             match shown {
                 Ok(mut shown) => {
-                    // Parts of chains that are at home elsewhere stand with those.
-                    shown.retain(|it| heads.iter().any(|head| head.chain == it.name));
+                    // A chain with a different primary namespace is shown under that namespace.
+                    shown.retain(|chain| heads.iter().any(|head| head.chain == chain.name));
                     seen.chains.extend(shown);
                 }
                 Err(error) => progress.emit(StatusEvent::NamespaceSkipped(&home.namespace, &error)),

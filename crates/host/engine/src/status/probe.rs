@@ -1,7 +1,7 @@
 //! `status --probe` and `doctor`: what the nodes report through the hooks `status` and `health` of their plugins.
 //!
-//! All nodes are asked at once. A node that does not answer, or for which its plugin reports an error, is a fault,
-//! whatever its pod looks like; everything else that a plugin notes is a warning.
+//! The nodes are queried concurrently. An unresponsive node or a plugin error counts as an error, regardless of the pod's status. All
+//! other plugin notes are warnings.
 
 mod causes;
 mod notes;
@@ -29,17 +29,17 @@ use chain_render::addons::view::kind_for;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Report, Response};
 
-/// Nodes that are asked at once.
+/// The maximum number of nodes to query concurrently.
 const AT_ONCE: usize = 64;
 
-/// A cell of a node that was not asked.
+/// The table cell for a node that was not queried.
 const NOT_ASKED: &str = "-";
 
-/// What the status hook returned for one node.
+/// The result of the `status` hook for one node.
 struct NodeReply {
     name: String,
     report: Result<Report, OperateError>,
-    /// Whether anything in its pod answered, if anything was asked.
+    /// Whether the node's pod responded to any request. True if no request was sent.
     answers: bool,
     /// Whether each request failed before it reached a program: the port is closed, or port forwarding is not permitted.
     is_unreachable: bool,
@@ -56,7 +56,7 @@ pub struct Probe {
     pub node_faults: Vec<Finding>,
     /// Problems of the network as a whole.
     pub network_faults: Vec<Finding>,
-    /// What may become a problem.
+    /// The findings that may become problems.
     pub warnings: Vec<Finding>,
     /// Whether no request reached any node, so that `node_faults` says nothing about the nodes themselves.
     pub is_unreachable: bool,
@@ -102,11 +102,17 @@ pub(crate) async fn own_nodes(
     let all = hooks(&stored.services, STATUS).map(|(service, operation)| {
         let (running, network) = (&running, &network);
         async move {
-            let own = stored.topology.subjects.iter().filter(|it| !it.foreign);
+            let own = stored
+                .topology
+                .subjects
+                .iter()
+                .filter(|subject| !subject.foreign);
             let subjects: Vec<&Subject> = own
-                .filter(|it| kind_for(service, it) == Some(about(operation)))
+                .filter(|subject| kind_for(service, subject) == Some(about(operation)))
                 .collect();
-            let asked = subjects.iter().filter(|it| running.contains(&it.name));
+            let asked = subjects
+                .iter()
+                .filter(|subject| running.contains(&subject.name));
             let asked = asked.map(|subject| async {
                 let start = OperationCall {
                     service,
@@ -116,7 +122,7 @@ pub(crate) async fn own_nodes(
                     args: serde_json::json!({}),
                     files: Vec::new(),
                     seed: chain_operate::chain_hook::random_seed(),
-                    // Showing a status needs no key.
+                    // The `status` hook needs no keys.
                     secrets: Secrets::default(),
                 };
                 let reply = ask(stored, network, start, subject).await;
@@ -124,7 +130,7 @@ pub(crate) async fn own_nodes(
                 reply
             });
             let replies: Vec<NodeReply> = stream::iter(asked).buffered(AT_ONCE).collect().await;
-            let names = subjects.into_iter().map(|it| it.name.clone());
+            let names = subjects.into_iter().map(|subject| subject.name.clone());
             (
                 operation.columns.as_slice(),
                 names.collect::<Vec<_>>(),
@@ -190,14 +196,14 @@ async fn ask(
     }
 }
 
-/// Puts a value into each column for each node: `?` where the plugin gives none.
+/// Fills in each column for each node, using `?` if the plugin returned no value.
 fn fill(columns: &mut ExtraColumns, headers: &[String], names: &[String], replies: &[NodeReply]) {
     let tables: BTreeMap<&str, Value> = replies
         .iter()
-        .map(|it| {
-            let table = it.report.as_ref().ok();
-            let table = table.and_then(|it| serde_json::from_str(&it.table).ok());
-            (it.name.as_str(), table.unwrap_or_default())
+        .map(|reply| {
+            let table = reply.report.as_ref().ok();
+            let table = table.and_then(|report| serde_json::from_str(&report.table).ok());
+            (reply.name.as_str(), table.unwrap_or_default())
         })
         .collect();
     for header in headers {
@@ -212,7 +218,7 @@ fn fill(columns: &mut ExtraColumns, headers: &[String], names: &[String], replie
             };
             (name.clone(), value)
         });
-        // Pods of different kinds may fill one column.
+        // Nodes of different kinds may share a column.
         match columns.iter_mut().find(|(known, _)| known == header) {
             Some((_, all)) => all.extend(values),
             None => columns.push((header.clone(), values.collect())),
@@ -220,8 +226,8 @@ fn fill(columns: &mut ExtraColumns, headers: &[String], names: &[String], replie
     }
 }
 
-/// Runs the steps of a status hook. It prints none of them, since the table shows the result, and records whether the
-/// node answers.
+/// Executes the steps of a `status` hook, and records whether the node responds. The steps are not printed, because the table shows the
+/// result.
 struct ProbeExecutor<'a, A> {
     executor: &'a A,
     node: &'a str,

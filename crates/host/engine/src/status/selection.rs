@@ -32,9 +32,9 @@ pub struct Selection {
 
 /// The chains that were read.
 pub struct SeenChains {
-    /// By name.
+    /// The status of each chain, sorted by name.
     pub chains: Vec<ChainStatus>,
-    /// The heads that were read, each with a connection to its home.
+    /// The state records, each with a connection to the chain's primary namespace.
     pub heads: Vec<(Connection, Head)>,
     /// The names of deleted chains that were left out.
     pub deleted: Vec<String>,
@@ -61,8 +61,8 @@ impl SeenChains {
     }
 }
 
-/// The status of all of a chain of which the connection's namespace has only a part, read from its home. None, with a
-/// note why, if the home cannot be read: then only the part is shown.
+/// Reads a chain's full status from its primary namespace, when the connection's namespace holds only part of the chain. If the primary
+/// namespace is unreadable, reports the reason and returns `None`, so that only the local part is shown.
 async fn read_from_home(
     flags: &ConnectFlags,
     connection: &Connection,
@@ -95,8 +95,8 @@ async fn read_from_home(
     }
 }
 
-/// The status of the chains with a head or with workloads in the connection's namespace. `here` are the objects there,
-/// if they were read already.
+/// Returns the status of the chains that have a state record or workloads in the connection's namespace. `here` holds that namespace's
+/// objects, if the caller has already read them.
 pub(super) async fn read_status(
     flags: &ConnectFlags,
     connection: &Connection,
@@ -104,7 +104,7 @@ pub(super) async fn read_status(
     chain: Option<&str>,
     here: Option<NamespaceObjects>,
 ) -> Result<Vec<ChainStatus>, ClusterError> {
-    let at_home = |it: &Head| (connection.namespace.clone(), it.clone());
+    let at_home = |head: &Head| (connection.namespace.clone(), head.clone());
     let known: Vec<(String, Head)> = heads.iter().map(at_home).collect();
     let other_namespaces = list_other_namespaces(flags, connection, &known, chain).await;
     let view = StatusReader {
@@ -146,7 +146,7 @@ impl Selection {
         Ok(seen)
     }
 
-    /// Reads the heads and the objects of the chains, both at once.
+    /// Reads the state records and the objects of a namespace's chains concurrently.
     async fn read_namespace(
         &self,
         flags: &ConnectFlags,
@@ -172,7 +172,7 @@ impl Selection {
         own.iter_mut().for_each(expire);
         if name.is_none_or(|name| !seen.contains(name)) {
             let mut here = read_status(flags, connection, &own, name, Some(here)).await?;
-            here.retain(|it| !seen.contains(&it.name));
+            here.retain(|chain| !seen.contains(&chain.name));
             chains.extend(here);
         }
         heads.extend(own.into_iter().map(|head| (connection.clone(), head)));
@@ -184,19 +184,19 @@ impl Selection {
         })
     }
 
-    /// Takes out chains that were deleted and of which nothing runs, unless one was named. Returns their names.
+    /// Removes deleted chains that have no nodes, unless the user named a chain. Returns the names of the removed chains.
     fn leave_deleted_out(&self, chains: &mut Vec<ChainStatus>) -> Vec<String> {
-        let is_deleted = |it: &ChainStatus| {
-            let phase = it.phase.as_deref();
-            self.chain.is_none() && phase == Some("tombstone") && it.nodes.is_empty()
+        let is_deleted = |chain: &ChainStatus| {
+            let phase = chain.phase.as_deref();
+            self.chain.is_none() && phase == Some("tombstone") && chain.nodes.is_empty()
         };
-        let deleted = chains.iter().filter(|it| is_deleted(it));
-        let deleted = deleted.map(|it| it.name.clone()).collect();
-        chains.retain(|it| !is_deleted(it));
+        let deleted = chains.iter().filter(|chain| is_deleted(chain));
+        let deleted = deleted.map(|chain| chain.name.clone()).collect();
+        chains.retain(|chain| !is_deleted(chain));
         deleted
     }
 
-    /// The error when there is no chain to show.
+    /// Builds the error for a selection that matches no chain.
     pub(crate) fn no_chain(&self, connection: &Connection, deleted: &[String]) -> crate::Error {
         let namespace = &connection.namespace;
         let names = deleted.join(", ");
@@ -241,7 +241,7 @@ pub async fn has_labels(
 fn note_not_listed(chains: &[ChainStatus], progress: &Progress) {
     let kinds: BTreeSet<&str> = chains
         .iter()
-        .flat_map(|it| it.not_listed.iter().map(String::as_str))
+        .flat_map(|chain| chain.not_listed.iter().map(String::as_str))
         .collect();
     if !kinds.is_empty() {
         let kinds: Vec<&str> = kinds.into_iter().collect();

@@ -1,5 +1,5 @@
-//! The one answer to "can this chain commit?" that `status`, `doctor` and the dashboard show, with the fault tolerance and the
-//! state of the members.
+//! Determines whether a chain can commit transactions, along with its fault tolerance and the state of its members. `status`, `doctor`
+//! and the dashboard all show this result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +62,7 @@ pub struct Survey {
     pub commits: Commits,
     /// Whether the nodes have reported their state. Otherwise, every ready pod counts toward the fault tolerance.
     pub has_evidence: bool,
-    /// This party's nodes that take no part although their pods are ready: the description by ID.
+    /// Describes each of this party's nodes that has a ready pod but does not participate, by ID.
     pub broken: BTreeMap<String, String>,
     /// The plugin and image tag by which users know the chain.
     pub program: Option<String>,
@@ -166,7 +166,7 @@ impl Survey {
             broken,
             ..Self::default()
         };
-        // This costs a request per node, and only a halt can be a false result of a takeover.
+        // An unfinished takeover can look like a halt. Check for it only after a halt, because the check costs a request per node.
         if survey.commits.state == CommitState::No
             && Box::pin(crate::take_over::is_under_way(chain))
                 .await
@@ -278,7 +278,7 @@ impl Survey {
         }
     }
 
-    /// Adds the findings to those of a probe. A lost quorum replaces the outages that it causes.
+    /// Adds the findings to the probe's findings. A lost quorum replaces the outages that it causes.
     pub(crate) fn complete(&self, examined: &Examination) -> Probe {
         let mut probe = examined.probe.clone();
         if self
@@ -350,10 +350,7 @@ fn commits(
 }
 
 impl Engine {
-    /// Asks the nodes of a chain that have a pod.
-    ///
-    /// # Errors
-    /// The user's grants or the stored spec cannot be read.
+    /// Queries the nodes of a chain that have a pod. Fails if the user's grants or the stored spec cannot be read.
     pub async fn probe(
         &self,
         stored: &ChainContext,

@@ -1,4 +1,4 @@
-//! The addresses of a chain's ports: those in the user's file, else those that the clusters assigned.
+//! Finds the addresses of a chain's ports. Addresses in the user's file take precedence over addresses that the clusters assigned.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,25 +16,22 @@ pub struct AddressFinder<'a> {
     subjects: &'a [Subject],
     resolved: &'a Resolved,
     nodes: Vec<NodeEntry>,
-    /// By the name of the cluster.
+    /// The assigned addresses, by cluster name.
     addresses: BTreeMap<String, Addresses>,
-    /// By the name of the port.
+    /// The purpose of each port, by port name.
     ports: BTreeMap<String, PortUse>,
 }
 
-/// What a port is for.
+/// The purpose of a port.
 #[derive(Debug, Clone, Copy)]
 struct PortUse {
-    /// Whether peers of other parties need it.
+    /// Whether other parties' peers need the port.
     for_peers: bool,
     web_socket: bool,
 }
 
 impl<'a> AddressFinder<'a> {
-    /// Asks the clusters about the Services and Ingresses of a chain.
-    ///
-    /// # Errors
-    /// They may not be listed, or a server does not answer.
+    /// Reads a chain's Services and Ingresses from its clusters. Fails if they cannot be listed.
     pub async fn read(
         clusters: &Clusters,
         resolved: &'a Resolved,
@@ -75,18 +72,18 @@ impl<'a> AddressFinder<'a> {
         })
     }
 
-    /// As [`read`](Self::read), of a stored chain.
+    /// Like [`read`](Self::read), for a stored chain.
     pub async fn of(chain: &'a ChainContext) -> Result<Self, ClusterError> {
         let subjects = &chain.topology.subjects;
         Self::read(&chain.clusters, &chain.resolved, &chain.services, subjects).await
     }
 
-    /// Whether peers of other parties need the port of this name.
+    /// Returns whether other parties' peers need the named port.
     pub fn is_for_peers(&self, port: &str) -> bool {
         self.ports.get(port).is_some_and(|kind| kind.for_peers)
     }
 
-    /// The address at which other parties reach a port. Node ports are reached at `host`.
+    /// Returns the address at which other parties reach a port. For a node port, the address uses `host`.
     pub fn for_parties(
         &self,
         subject: &Subject,
@@ -98,7 +95,7 @@ impl<'a> AddressFinder<'a> {
         configured.or_else(|| self.assigned(subject, endpoint, reach, host))
     }
 
-    /// The address that the cluster assigned, whatever the file says.
+    /// Returns the address that the cluster assigned, ignoring any address in the file.
     pub fn assigned(
         &self,
         subject: &Subject,
@@ -111,7 +108,7 @@ impl<'a> AddressFinder<'a> {
         addresses.of(self.service_port(subject, endpoint), reach, host)
     }
 
-    /// Whether the load balancer of a port has no address yet.
+    /// Returns whether a port's load balancer is still waiting for an address.
     pub fn is_awaited(&self, subject: &Subject, endpoint: &Endpoint) -> bool {
         let addresses = self.addresses.get(&subject.cluster);
         addresses.is_some_and(|found| found.is_awaited(self.service_port(subject, endpoint)))
@@ -127,7 +124,7 @@ impl<'a> AddressFinder<'a> {
         addresses.of_load_balancer(self.service_port(subject, endpoint))
     }
 
-    /// The subjects of the chain, each own endpoint with the address at which clients outside reach it.
+    /// Returns the chain's subjects, with the address for external clients filled in on each of this party's endpoints.
     pub fn subjects_for_clients(&self) -> Vec<Subject> {
         let mut subjects = self.subjects.to_vec();
         for subject in subjects.iter_mut().filter(|subject| !subject.foreign) {
@@ -150,7 +147,7 @@ impl<'a> AddressFinder<'a> {
         subjects
     }
 
-    /// The host that the spec names for the node of a subject, or for its cluster.
+    /// Returns the `host` that the spec sets for a subject's node, or else for its cluster.
     fn host(&self, subject: &Subject) -> Option<&str> {
         let node = node_of(subject, self.subjects).and_then(|node| self.nodes.get(node));
         let of_cluster = || {

@@ -1,4 +1,4 @@
-//! A stored chain, ready for operations: its spec is resolved again from its current revision.
+//! Loads a stored chain for operations, by resolving the spec of its current revision again.
 
 use std::collections::BTreeSet;
 
@@ -21,22 +21,22 @@ use chain_runtime::contract::{Subject, Topology};
 use chain_runtime::recorded::{first_word, install_command, stored_address};
 use chain_runtime::{Catalog, Runtime};
 
-/// One chain, with what operations need of it.
+/// A stored chain, with everything that operations need.
 #[derive(Clone)]
 pub struct ChainContext {
     /// The content of the state ConfigMap.
     pub head: Head,
-    /// Facts and results of the current revision.
+    /// The public data of the current revision.
     pub public: PublicData,
-    /// The spec, resolved.
+    /// The resolved spec.
     pub resolved: Resolved,
     /// The stack and the services.
     pub services: Vec<ResolvedService>,
-    /// All subjects.
+    /// The chain's topology, including all subjects.
     pub topology: Topology,
-    /// The clusters that it runs in.
+    /// The connections to the chain's clusters.
     pub clusters: Clusters,
-    /// Where its state is stored.
+    /// The store that holds the chain's state.
     pub store: ClusterStore,
     /// The WebAssembly runtime.
     pub runtime: Runtime,
@@ -77,8 +77,8 @@ impl ChainContext {
         })
     }
 
-    /// Reads the chain of `head`, whose primary namespace is that of `connection`. The engine then uses the plugin builds that
-    /// the chain records.
+    /// Reads the chain of `head`. `connection` must use the chain's primary namespace. The engine then uses the plugin builds that the
+    /// chain records.
     pub async fn of(
         engine: &mut Engine,
         connection: &Connection,
@@ -278,7 +278,7 @@ impl ChainContext {
         self.resolved.placeholders().map(warning).collect()
     }
 
-    /// The chain's stored file.
+    /// Returns the chain file of the current revision.
     pub async fn file(&self) -> Result<ChainFile> {
         let home = self.clusters.of("")?;
         stored_spec::file_of(home, &self.head, &self.revision).await
@@ -300,10 +300,8 @@ impl ChainContext {
         named(&self.topology.subjects, kind, name)
     }
 
-    /// Ids of the subjects that are stopped on purpose, or paused.
-    ///
-    /// # Errors
-    /// The stored spec names a subject that does not exist.
+    /// Returns the IDs of the subjects that are deliberately stopped or paused. Fails if the stored spec names a subject that does not
+    /// exist.
     pub fn stopped(&self) -> Result<BTreeSet<String>> {
         let named = self.resolved.spec.stopped.clone().unwrap_or_default();
         let mut ids = stopped(&named, &self.topology.subjects)?;
@@ -324,7 +322,7 @@ impl ChainContext {
         Ok(ids.filter(|id| !stopped.contains(id)).collect())
     }
 
-    /// Subjects of a kind that are this party's own.
+    /// Returns this party's subjects of the given kind.
     pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Subject> {
         self.topology
             .subjects

@@ -10,17 +10,15 @@ use chain_process::suggestion::Scope;
 pub struct HomeConnection {
     /// The connection, in the primary namespace.
     pub connection: Connection,
-    /// The state.
+    /// The chain's state record.
     pub head: Head,
-    /// The namespace that the command was run in, if its reference led here.
+    /// The namespace that the command was run in, if the command followed a reference from there.
     pub from: Option<String>,
 }
 
-/// Finds the chain called `name`, or the only chain. A chain whose primary namespace is that of the connection comes first.
-/// Otherwise a reference is followed.
-///
-/// # Errors
-/// No chain or several chains match, or the primary namespace is in another cluster or may not be read.
+/// Finds the chain called `name`, or the only chain. Prefers a chain whose primary namespace is the connection's namespace, and
+/// otherwise follows a reference. Fails unless exactly one chain matches, or if its primary namespace is in another cluster or
+/// unreadable.
 pub async fn find(
     connection: &Connection,
     name: Option<&str>,
@@ -30,7 +28,7 @@ pub async fn find(
     find_in(connection, found, name, progress).await
 }
 
-/// As [`find`], among the records of the connection's namespace.
+/// Like [`find`], but uses records that were already read from the connection's namespace.
 pub async fn find_in(
     connection: &Connection,
     mut found: Records,
@@ -83,8 +81,7 @@ pub fn note_home(home_reference: &HomeReference, progress: &Progress) {
 /// Returns the connection to the primary namespace of the chain called `name`, and its state. If the chain does not exist,
 /// returns the same connection and `None`.
 ///
-/// # Errors
-/// The primary namespace is in another cluster, or may not be read.
+/// Fails if the primary namespace is in another cluster or is unreadable.
 pub async fn follow_reference(
     connection: Connection,
     name: &str,

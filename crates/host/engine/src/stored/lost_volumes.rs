@@ -26,9 +26,6 @@ pub fn needs_repair(services: &[ResolvedService], kind: &str) -> bool {
 
 /// Finds the PVCs among the `applied` objects that are missing or being deleted. `subjects` are all subjects of the chain, and
 /// `is_checked` selects the nodes to check. Sends one request per namespace.
-///
-/// # Errors
-/// PVCs cannot be listed.
 pub async fn find<'a>(
     clusters: &Clusters,
     chain: &str,
@@ -68,10 +65,7 @@ pub async fn find<'a>(
     Ok(lost)
 }
 
-/// The volumes of one node of a stored chain whose PVCs are missing or being deleted.
-///
-/// # Errors
-/// PVCs cannot be listed.
+/// Returns the volumes of a stored chain's node whose PVCs are missing or being deleted.
 pub async fn of_node(chain: &ChainContext, node: &str) -> Result<BTreeSet<String>, ClusterError> {
     let lost = find(
         &chain.clusters,

@@ -11,21 +11,21 @@ use chain_cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads}
 use chain_model::state::{Head, Phase, Store as _, StoreError};
 use chain_process::suggestion::{Suggestion, suggest};
 
-/// How long another cluster may take to answer. It may be gone, which is a common reason for a restore.
+/// The timeout for another cluster to respond. That cluster may no longer exist, which is a common reason for a restore.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A copy of a chain in another namespace or cluster.
 pub struct OtherCopy {
-    /// The connection to its primary namespace.
+    /// The connection to the copy's primary namespace.
     pub connection: Connection,
-    /// Its state.
+    /// The copy's state record.
     pub head: Head,
-    /// Its kubeconfig context. Empty for the current context.
+    /// The copy's kubeconfig context, or "" for the current context.
     pub context: String,
 }
 
 impl OtherCopy {
-    /// Whether any of its nodes may run.
+    /// Returns whether any of the copy's nodes may be running.
     pub fn is_running(&self) -> bool {
         !is_down(self.head.phase)
     }
@@ -38,11 +38,11 @@ impl OtherCopy {
     }
 }
 
-/// What is known about a chain in one place.
+/// The result of looking for a chain in one place.
 pub enum Lookup {
-    /// The chain is not there.
+    /// The chain does not exist in that place.
     Missing,
-    /// The chain is there.
+    /// The chain exists in that place.
     Found(Box<OtherCopy>),
     /// The place cannot be checked, for this reason.
     Unknown(String),
@@ -54,9 +54,6 @@ pub fn is_down(phase: Phase) -> bool {
 }
 
 /// Describes the connection's namespace so that a later command can find it again.
-///
-/// # Errors
-/// The server does not answer.
 pub async fn place_of(home: &Connection) -> Result<Origin, ClusterError> {
     let namespace_uid = match namespace_state(home, &home.namespace).await? {
         NamespaceState::Exists { uid, .. } => uid,
@@ -84,10 +81,7 @@ pub struct CopySearch<'a> {
 }
 
 impl CopySearch<'_> {
-    /// The copies in other namespaces of this cluster. Empty if the user may not list all namespaces.
-    ///
-    /// # Errors
-    /// The server does not answer.
+    /// Returns the copies in other namespaces of this cluster. The result is empty if the user may not list chains in all namespaces.
     pub async fn in_cluster(&self) -> Result<Vec<OtherCopy>, ClusterError> {
         let found = match heads(self.here, None).await {
             Err(error) if error.is_forbidden() => Vec::new(),
@@ -155,10 +149,7 @@ impl CopySearch<'_> {
         }
     }
 
-    /// Removes the recorded replacements that cannot be found from a chain's state. Those that exist stay recorded.
-    ///
-    /// # Errors
-    /// The state cannot be written.
+    /// Updates a chain's state to forget the recorded replacement copies that can no longer be found.
     pub async fn forget_missing(
         &self,
         head: &Head,
@@ -176,8 +167,7 @@ impl CopySearch<'_> {
     /// Refuses to start a stopped or deleted chain while another copy runs. `head` names the copies in other clusters, and
     /// those in namespaces that the user cannot list.
     ///
-    /// # Errors
-    /// Another copy runs, or the copy that replaced this one cannot be checked.
+    /// Fails if another copy is running, or if the copy that replaced this one cannot be checked.
     pub async fn check_start(&self, head: &Head, progress: &Progress) -> Result<()> {
         let chain = self.chain;
         let mut copies = self.in_cluster().await?;

@@ -1,4 +1,4 @@
-//! The file of a stored chain: `get` shows it, and commands without a file change it.
+//! Rebuilds the chain file of a stored chain. `get` prints this file, and commands that receive no file modify it.
 
 use crate::{ErrorContext as _, Result};
 use chain_cluster::live::common_metadata;
@@ -6,10 +6,8 @@ use chain_cluster::{ClusterError, Connection};
 use chain_model::spec::{ChainFile, Metadata};
 use chain_model::state::{Head, ObjectMetadata, Revision};
 
-/// The file of a chain in a cluster, as its current revision has it. The connection is that of its primary namespace.
-///
-/// # Errors
-/// The spec does not fit this host, or the server does not answer.
+/// Returns the chain file for a revision of a chain in a cluster. `connection` must use the chain's primary namespace. Fails if this
+/// host cannot parse the stored spec.
 pub async fn file_of(
     connection: &Connection,
     head: &Head,
@@ -21,11 +19,8 @@ pub async fn file_of(
     Ok(file)
 }
 
-/// Labels and annotations that the user's file has for every object. A revision from an older host lacks them: then
-/// they are read from the objects.
-///
-/// # Errors
-/// The server does not answer.
+/// Returns the labels and annotations that the user's file sets on every object. A revision from an older host lacks them, so they are
+/// read from the live objects instead.
 pub async fn metadata_of(
     connection: &Connection,
     head: &Head,
@@ -37,10 +32,7 @@ pub async fn metadata_of(
     })
 }
 
-/// The file of a chain whose state is in a folder.
-///
-/// # Errors
-/// The spec does not fit this host.
+/// Returns the chain file of a chain that is stored in a folder. Fails if this host cannot parse the stored spec.
 pub fn file_in_folder(chain: &str, revision: &Revision) -> Result<ChainFile> {
     let metadata = revision.metadata.clone().unwrap_or_default();
     with_metadata(chain, revision, metadata)

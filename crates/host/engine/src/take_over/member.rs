@@ -1,4 +1,4 @@
-//! A node that moves, and the steps in both directions.
+//! Moves one node from its predecessor workload to the chain's workload, or back.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ pub(super) struct Member {
 }
 
 impl Member {
-    /// All nodes of a chain whose workloads have a predecessor.
+    /// Returns all nodes of a chain whose workloads have a predecessor.
     pub async fn all(stored: &ChainContext) -> Result<Vec<Self>> {
         let mut members = Vec::new();
         for subject in stored.nodes() {
@@ -49,7 +49,7 @@ impl Member {
         Ok(members)
     }
 
-    /// `statefulset/NAME`.
+    /// Returns the node's workload as `statefulset/NAME`.
     pub fn workload_name(&self) -> String {
         format!("statefulset/{}", self.workload.name)
     }
@@ -141,7 +141,7 @@ impl Member {
         Ok(())
     }
 
-    /// Stops or starts the node in the chain's spec, and applies that.
+    /// Stops or starts the node in the chain's spec, and applies the change.
     async fn set_stopped(
         &self,
         engine: &Engine,

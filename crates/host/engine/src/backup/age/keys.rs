@@ -199,8 +199,8 @@ fn parse_ssh_identity(
     }
 }
 
-/// An SSH key that asks for its passphrase only if the file was encrypted for it, as the program `age` does. The crate's
-/// adapter asks once for every recipient of the file.
+/// An SSH key that, like the `age` program, prompts for its passphrase only if the file was encrypted for this key. The crate's adapter
+/// would prompt once for every recipient of the file.
 struct EncryptedSshKey<F> {
     /// The first argument of the stanzas for this key.
     fingerprint: String,

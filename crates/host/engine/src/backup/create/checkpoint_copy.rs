@@ -45,7 +45,7 @@ pub(super) fn report_stop(
     }));
 }
 
-/// Returns what a script has printed if it has failed, and any other error as it is.
+/// Returns the output of a failed script. Any other error is passed through unchanged.
 fn reason(error: CopyError) -> Result<Attempt> {
     match error {
         CopyError::Failed { said, .. } => Ok(Attempt::Unavailable(format!(

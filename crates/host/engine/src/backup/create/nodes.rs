@@ -71,7 +71,8 @@ pub(super) async fn find(
             .collect();
         own.volumes
             .sort_by_key(|volume| ordered.iter().position(|claim| *claim == volume.claim));
-        // Snapshots of two volumes are not taken at the same moment. But no command can stop a node that is applied from Git.
+        // Snapshots of two volumes are not simultaneous, so such a node should stop. However, no command can stop a node that is
+        // applied from Git.
         let keeps_running =
             own.volumes.len() == 1 || (is_from_git && ordered.len() == own.volumes.len());
         let method = match wanted {

@@ -23,7 +23,7 @@ use crate::stored::ChainContext;
 /// Pause between two requests for a node's height.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How often a node that has answered before is asked for its heights.
+/// The number of attempts to query the heights of a node that has responded before.
 const ATTEMPTS: usize = 5;
 
 /// Decides when each node is copied.
@@ -41,7 +41,7 @@ pub(super) struct CopyOrder<'a> {
     pub view: NetworkView,
     /// The nodes that are not copied.
     pub replicas: Vec<Replica>,
-    /// Upper bounds of the heights in the copies so far, and at least the heights when the backup began.
+    /// An upper bound on the heights of the copies so far. It is never lower than the heights at the start of the backup.
     floor: Heights,
     /// The heights of each node when the backup began.
     initial: BTreeMap<String, Heights>,
@@ -52,10 +52,8 @@ pub(super) struct CopyOrder<'a> {
 }
 
 impl<'a> CopyOrder<'a> {
-    /// Asks the running nodes for their votes and heights, and selects the nodes that restore others.
-    ///
-    /// # Errors
-    /// The plugins require a stopped chain, and `request` would copy the nodes at different times.
+    /// Asks the running nodes for their votes and heights, and selects the nodes that restore others. Fails if the plugins require a
+    /// stopped chain and `request` would copy the nodes at different times.
     pub(super) async fn new(
         chain: &'a ChainContext,
         nodes: &[Node],
@@ -118,7 +116,7 @@ impl<'a> CopyOrder<'a> {
         })
     }
 
-    /// Returns the node whose turn it is and its heights, if another node could be copied instead.
+    /// Returns the current node and its heights, if another node could be copied instead.
     pub(super) fn replaceable_source(&self, sources: &Sources) -> Option<(String, Heights)> {
         let id = self.previous.as_ref()?;
         self.replicas
@@ -140,7 +138,7 @@ impl<'a> CopyOrder<'a> {
         groups.into_values().collect()
     }
 
-    /// Asks a node for its heights. If the node has answered before, a lost request must not skip its place in the order.
+    /// Queries a node's heights. Retries if the node has responded before, so that a lost request does not break the copy order.
     async fn heights_of(&self, id: &str) -> Result<Option<Heights>> {
         for _ in 0..ATTEMPTS {
             let heights = self.hooks.heights(vec![id.to_owned()]).await?.remove(id);
@@ -154,14 +152,12 @@ impl<'a> CopyOrder<'a> {
         Ok(None)
     }
 
-    /// Records the heights of a node that is copied next. A voter or a source must first get the blocks of all earlier copies.
-    ///
-    /// # Errors
-    /// The node does not get those blocks in time.
+    /// Records the heights of the node that is copied next. A voter or a source must first receive the blocks of all earlier copies.
+    /// Fails if it does not receive them in time.
     pub(super) async fn before_copy(&mut self, node: &Node) -> Result<()> {
         let id = &node.own.id;
         if let Some(previous) = self.previous.replace(id.clone()) {
-            // That node runs again, so it has at least the blocks of its copy.
+            // The previous node is running again, so it has at least the blocks of its copy.
             if let Some(heights) = self.heights_of(&previous).await? {
                 raise(&mut self.floor, &heights);
             }

@@ -21,7 +21,7 @@ use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use chain_verdict::Change;
 use tokio::time::Instant;
 
-/// How often a node is started again because a voter of another party went down with it.
+/// The maximum number of times to restart a paused node because another party's voter went down at the same time.
 const MAX_YIELDS: u32 = 2;
 
 /// Pauses and resumes nodes of one chain.
@@ -67,7 +67,8 @@ impl Pauses<'_> {
         Box::pin(self.copy_each(&stopping, copier)).await
     }
 
-    /// Pauses each node for its snapshots, or else restarts it for its checkpoints, or else pauses it for its copy.
+    /// Pauses each node for its snapshots, restarts it for its checkpoints, or pauses it for a direct copy, in that order of
+    /// preference.
     async fn copy_each(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
         if nodes.is_empty() {
             return Ok(());
@@ -216,8 +217,8 @@ impl Pauses<'_> {
         resumed
     }
 
-    /// Pauses the batches in order, runs `work`, and resumes them. The inner result is an error if only the resumption failed.
-    /// Otherwise, it is whether all nodes were ready before the pause.
+    /// Pauses the batches in order, runs `work`, and resumes them. The inner result is an error if only resuming failed. Otherwise, it
+    /// holds whether all nodes were ready before the pause.
     async fn while_paused(
         &self,
         plan: &Plan,

@@ -1,4 +1,4 @@
-//! Checks the permissions that a backup first uses after it has stopped a node.
+//! Checks in advance the permissions that a backup needs only after it has stopped a node.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::operate::hooks::pod_rights;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Result};
 
-/// Fails with a Role for each namespace in which the user cannot pause, copy, resume or check a node.
+/// Fails if the user cannot pause, copy, resume or check a node. The error includes a Role for each affected namespace.
 pub(super) async fn check(chain: &ChainContext) -> Result<()> {
     let mut for_pods = pod_rights(&chain.services);
     for_pods.extend(Right::each(

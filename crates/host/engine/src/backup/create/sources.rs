@@ -14,8 +14,8 @@ use crate::{Error, Progress, Result, with_causes};
 /// How many failed sources are replaced. Each attempt may restart a node, and the cause may affect all nodes.
 const MAX_FAILED: usize = 2;
 
-/// Checks the health of the network, and reports its errors as warnings. After a fork or a permanent error that has no node as its
-/// path, any node may have wrong data, so the result has no groups. A halt says nothing about the data.
+/// Checks the network's health, and reports errors as warnings. After a fork, or a permanent error that names no node, any node may
+/// have wrong data, so the result has no groups. A halt does not imply wrong data.
 pub(super) async fn check(
     chain: &ChainContext,
     groups: &[Replicas],

@@ -34,7 +34,7 @@ impl fmt::Display for RemovedVoter {
     }
 }
 
-/// Messages about a quorum that would be lost.
+/// Builds the messages for a change that would lose quorum.
 pub(super) struct QuorumMessages<'a> {
     pub chain: &'a str,
     pub changes: &'a NodeChanges,
@@ -73,7 +73,7 @@ impl QuorumMessages<'_> {
         names.join(", ")
     }
 
-    /// Why a change is refused, if it would lose the quorum.
+    /// Returns the reason to refuse a change, if it would lose quorum.
     pub fn refusal(&self, quorum: &Group, change: &Change) -> Option<String> {
         let shortage = self.view.judge_group(quorum, change).refusal()?;
         let mut added = Vec::from_iter(&change.joining);
@@ -187,7 +187,7 @@ impl QuorumMessages<'_> {
         )
     }
 
-    /// What to do about a node that is down.
+    /// Returns advice on how to recover a node that is down.
     fn recovery(&self, id: &str) -> String {
         let (name, chain) = (self.name(id), self.chain);
         if self.changes.stopped.contains(id) || self.changes.starting.contains(id) {
@@ -211,7 +211,7 @@ fn must_run<T: AsRef<str>>(quorum: &Group, voters: &[T]) -> String {
     }
 }
 
-/// `4 validators`, `1 validator`.
+/// Formats a count with its noun: `4 validators`, `1 validator`.
 fn counted(count: usize, called: &str) -> String {
     let called = if called.is_empty() { "voters" } else { called };
     let (first, rest) = called

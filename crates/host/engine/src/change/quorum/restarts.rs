@@ -106,8 +106,8 @@ impl Plan {
             .await
     }
 
-    /// Refuses to restart the selected workloads one at a time, if voters whose absence no pod shows leave no margin. The
-    /// rollout waits for pods that are down, and restarts the broken nodes among the selected ones first.
+    /// Refuses a rolling restart of the selected workloads if absent voters leave no margin. This counts only absences that pod status
+    /// does not show. The rollout itself waits for pods that are down, and restarts the selected broken nodes first.
     pub(in crate::change) async fn check_restarts(
         &self,
         restarts: impl Fn(&ObjectId) -> bool,
@@ -202,7 +202,7 @@ impl Plan {
             let working = working.filter_map(|id| Some((id, places.get(id)?)));
             let mut limit = DownLimit {
                 members: BTreeSet::new(),
-                // If the chain pauses without a voter in any case, the voters restart one at a time.
+                // If the chain pauses whenever any voter is down, restart the voters one at a time.
                 most: view
                     .read(|all| {
                         spare_voters(&View {
@@ -232,7 +232,7 @@ impl Plan {
         Ok((limits, broken.collect()))
     }
 
-    /// Fails if `nodes`, which have just stopped, should not have stopped with the voters that run now.
+    /// Fails if stopping `nodes`, which have just stopped, turns out to be unsafe given the voters that run now.
     pub(crate) async fn check_after_stop(&self, nodes: &Nodes, progress: &Progress) -> Result<()> {
         let view = self.observe(&NodeChanges::default(), progress).await?;
         let refusal = view.judge(&restart(&view, nodes, nodes)).refusal();
@@ -275,7 +275,7 @@ impl Plan {
         }
     }
 
-    /// Returns when `nodes` may go down, which the caller must cause at once. Waits up to `timeout` for absent voters.
+    /// Waits until `nodes` may go down, allowing up to `timeout` for absent voters. The caller must then stop the nodes immediately.
     pub(in crate::change) async fn wait_for_turn(
         &self,
         nodes: &Nodes,

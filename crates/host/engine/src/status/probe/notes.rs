@@ -9,7 +9,7 @@ use chain_runtime::contract::Severity;
 
 use super::NodeReply;
 
-/// Splits the notes about nodes into faults and warnings, each once for all nodes with it.
+/// Splits the notes about nodes into errors and warnings. Nodes with the same note share one finding.
 pub(super) fn classify(
     replies: impl IntoIterator<Item = NodeReply>,
     chain: &str,
@@ -57,7 +57,7 @@ fn group_notes(
             }
             Ok(report) => {
                 for note in report.notes {
-                    // A warning about a node that did not answer explains that fault.
+                    // If the node did not respond, treat a warning as the explanation of that error.
                     let is_fault = note.severity == Severity::Error || !answers;
                     explained |= is_fault;
                     let notes = if is_fault { &mut faults } else { &mut warnings };
@@ -98,9 +98,9 @@ impl ProbeNotes {
         for ((code, hint), notes) in self.0 {
             // Several plugins of one node can report the same problem.
             let mut seen = BTreeSet::new();
-            let notes = notes.iter().map(|(name, it)| (name.as_str(), it));
+            let notes = notes.iter().map(|(name, reason)| (name.as_str(), reason));
             for (names, line) in
-                groups(notes.filter(|(name, it)| seen.insert((*name, it.pattern()))))
+                groups(notes.filter(|(name, reason)| seen.insert((*name, reason.pattern()))))
             {
                 let finding = code.clone().finding(severity, line, hint.clone());
                 findings.push(match names.first() {
@@ -168,7 +168,10 @@ mod tests {
             reply("node5", Severity::Warning, "", true),
         ];
         let (faults, warnings) = classify(all, "demo", "team");
-        let faults: Vec<&str> = faults.iter().map(|it| it.message.as_str()).collect();
+        let faults: Vec<&str> = faults
+            .iter()
+            .map(|finding| finding.message.as_str())
+            .collect();
         assert_eq!(
             faults,
             [
