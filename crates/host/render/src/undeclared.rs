@@ -157,8 +157,8 @@ pub fn unused_volumes(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Di
     notes.collect()
 }
 
-/// Returns what the third-party plugin of a single node renders without a permission. Its output is later merged under the name
-/// of the chain's plugin in that role, whose grants it must not use.
+/// Returns the problems in the output of third-party plugins that individual nodes use. This output is later merged under the name of
+/// the role's chain-wide plugin, so it is checked here to keep it from using that plugin's grants.
 pub(crate) fn problems_of_node_plugins(
     resolved: &Resolved,
     outcome: &Outcome,

@@ -152,7 +152,7 @@ impl ResolvedRequest {
 }
 
 impl Plan {
-    /// Returns the stored head if the chain was created earlier.
+    /// Returns the stored state record if the chain was created earlier.
     fn existing_head(&self) -> Option<&Head> {
         let stored = self.prepared.stored.as_ref().map(|stored| &stored.head);
         stored.filter(|head| head.revision > 0)

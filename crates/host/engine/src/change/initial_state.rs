@@ -40,10 +40,10 @@ fn is_forbidden(error: &StoreError) -> bool {
 }
 
 impl ResolvedRequest {
-    /// Reads the head and renders the objects. Adds the values that were chosen for the chain earlier to the request.
+    /// Reads the state record and renders the objects. Adds the values that were chosen for the chain earlier to the request.
     ///
-    /// A chain to create rarely exists. To save time, this renders a new chain while it waits for the head, and discards the
-    /// result if a head exists.
+    /// For `create`, the chain rarely exists already. To save time, this renders a new chain while it waits for the state record, and
+    /// discards the result if the record exists.
     pub(super) async fn read_initial_state(
         &mut self,
         engine: &Engine,

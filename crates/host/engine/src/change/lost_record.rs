@@ -66,7 +66,7 @@ impl Plan {
         Ok(!prepared.await?.outcome.vaults.is_empty())
     }
 
-    /// Writes the head of the chain that these key Secrets belong to.
+    /// Writes the state record of the chain that these key Secrets belong to.
     pub(super) async fn recreate_head(
         &self,
         keys: &[FoundVault],
@@ -89,7 +89,7 @@ impl Plan {
     }
 }
 
-/// Returns the head of a chain whose key Secrets are written but not listed yet.
+/// Returns the state record of a chain whose key Secrets are written but not listed yet.
 fn recreated_head(new: &Head, vaults: &[FoundVault]) -> Head {
     let mut head = new.clone();
     head.phase = Phase::Forming;

@@ -56,7 +56,7 @@ impl Rollout<'_> {
         self.plan.replace_objects(prepared)
     }
 
-    /// Applies the Services, stores their addresses in the head, and renders the objects with them.
+    /// Applies the Services, stores their addresses in the state record, and renders the objects with those addresses.
     async fn render_with_addresses(&self) -> Result<Prepared> {
         let Plan {
             request,

@@ -1,9 +1,9 @@
 //! Lets a stack replace a subject in two steps: the new subject starts beside the old one, and the old one is removed after an
 //! operation has switched over.
 //!
-//! The head records the `extra` of each subject that has the key `digest` in it, and `expand` gets that `extra` back. The stack
-//! can therefore keep returning an old subject, with `draining: true`. When an operation remembers `{"drained": true}` about
-//! that subject, the head forgets its `extra`, and the stack drops the subject.
+//! The state record stores a subject's `extra` if it contains the key `digest`, and passes it back to `expand`. The stack can therefore
+//! keep returning an old subject, with `draining: true`. Once an operation stores `{"drained": true}` for that subject, its `extra` is
+//! deleted, and the stack drops the subject.
 
 use serde_json::Value;
 
@@ -47,7 +47,7 @@ pub(super) fn forget_drained(head: &mut Head) {
     records.filter(|record| is_drained(record)).for_each(forget);
 }
 
-/// The `extra` of a subject, if the head must record it.
+/// Returns the `extra` of a subject, if the state record must store it.
 fn extra_to_record(subject: &Subject) -> Option<Value> {
     // Most subjects have no digest, and large chains have thousands of them.
     if subject.foreign || !subject.extra.contains(DIGEST) {
@@ -81,8 +81,8 @@ pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Re
         .for_each(forget);
 }
 
-/// Fills in a head that an older version wrote without any `extra`, before the entries of the stack's kinds change: expands
-/// the entries of the last revision. Without this, the first replacement after an update of the tool would happen in place.
+/// Recovers the `extra` values that an older version did not store, by expanding the last revision's entries. This runs before the
+/// entries of the stack's kinds change. Otherwise, the first replacement after upgrading the tool would happen in place.
 pub(super) fn recover_extras(
     head: &mut Head,
     last: &Revision,
