@@ -122,22 +122,22 @@ pub enum Command {
     Version(version::Version),
 }
 
-/// Commands that have the flags of plugins.
+/// The commands that accept plugin flags.
 const WITH_PLUGIN_FLAGS: [&str; 4] = ["create", "apply", "diff", "join"];
 
-/// The whole command line as clap sees it, with the flags of the plugins in `catalog`.
+/// Builds the parser of the whole command line, including the flags of the plugins in `catalog`.
 pub fn command(catalog: &Catalog) -> clap::Command {
     command_for(catalog, None, |_| true)
 }
 
-/// The same, but with the flags of plugins only at the commands that are `wanted`, and of `stack` alone if there is one: there
-/// are hundreds of them. Completion of one verb wants that verb.
+/// Like [`command`], but adds plugin flags only to the `wanted` commands, and only the flags of `stack` if it is set. There are
+/// hundreds of plugin flags, so callers select only the command that was typed.
 fn command_for(
     catalog: &Catalog,
     stack: Option<&str>,
     wanted: impl Fn(&str) -> bool,
 ) -> clap::Command {
-    // A negative number is passed on as a value, so that the parser of the flag can say what is wrong with it.
+    // Accept negative numbers as values, so that the flag's own parser can explain why they are invalid.
     let mut command = Cli::command()
         .name(program::binary())
         .bin_name(program::typed())
@@ -159,7 +159,7 @@ fn command_for(
     command
 }
 
-/// Puts the name that the program has here into all texts of help, before they are wrapped.
+/// Substitutes the program's invoked name into all help texts, before clap wraps them.
 fn with_renamed_texts(command: clap::Command) -> clap::Command {
     let renamed = |text: &StyledStr| program::renamed(&text.ansi().to_string()).into_owned();
     let mut command = command
@@ -185,20 +185,21 @@ fn with_renamed_texts(command: clap::Command) -> clap::Command {
     command
 }
 
-/// Lets the value of a flag begin with a dash where it is a number.
+/// Allows a negative number as the value of a flag.
 fn allow_negative_value(arg: clap::Arg) -> clap::Arg {
     let takes = arg.get_action().takes_values() && !arg.is_positional();
     arg.allow_negative_numbers(takes)
 }
 
-/// Parses `args`. The matches have the values of the flags that plugins add.
+/// Parses `args`. The returned matches contain the values of plugin flags.
 pub fn parse<I, T>(args: I, catalog: &Catalog) -> Result<(Cli, ArgMatches), clap::Error>
 where
     I: IntoIterator<Item = T>,
     T: Into<OsString> + Clone,
 {
     let args: Vec<OsString> = args.into_iter().map(Into::into).collect();
-    // Adding the flags of plugins takes longer than parsing. Help and errors need them, and are left to the second attempt.
+    // Adding plugin flags takes longer than parsing, so first try without them. Help and errors need them, and fall through to the
+    // second attempt.
     let own = || command_for(catalog, None, |_| false);
     if may_take_plugin_flags(&args)
         && has_only_own_flags(&args)
@@ -217,20 +218,20 @@ where
     Ok((Cli::from_arg_matches(&matches)?, matches))
 }
 
-/// Whether no word of `args` asks for help or could be the flag of a plugin.
+/// Returns `true` if no word in `args` asks for help or could be a plugin flag.
 fn has_only_own_flags(args: &[OsString]) -> bool {
     let words = args.iter().filter_map(|word| word.to_str());
     let mut flags = words.filter_map(|word| word.strip_prefix("--")?.split('=').next());
     flags.all(|flag| flag != "help" && RESERVED.contains(&flag))
 }
 
-/// As [`takes_plugin_flags`], but quick, and true of a chain that is called `create`, too.
+/// A fast approximation of [`takes_plugin_flags`]. It also returns `true` for a chain named `create`.
 fn may_take_plugin_flags(args: &[OsString]) -> bool {
     let is_named = |verb: &&str| args.iter().any(|word| word == verb);
     WITH_PLUGIN_FLAGS.iter().any(is_named)
 }
 
-/// The command that `args` name.
+/// Returns the name of the subcommand in `args`.
 fn verb(args: &[OsString]) -> Option<String> {
     let command = Cli::command();
     let mut words = args.iter().skip(1);
@@ -238,12 +239,12 @@ fn verb(args: &[OsString]) -> Option<String> {
     verb.map(|verb| verb.get_name().to_owned())
 }
 
-/// Whether the command that `args` names has flags of plugins.
+/// Returns whether the subcommand in `args` accepts plugin flags.
 fn takes_plugin_flags(args: &[OsString]) -> bool {
     verb(args).is_some_and(|verb| WITH_PLUGIN_FLAGS.contains(&verb.as_str()))
 }
 
-/// The stack that `--stack` names: help then shows only this stack's flags.
+/// Returns the stack that `--stack` names. Help then shows only this stack's flags.
 fn stack_of(args: &[OsString], catalog: &Catalog) -> Option<String> {
     let mut words = args.iter().filter_map(|word| word.to_str());
     let name = words.find_map(|word| word.strip_prefix("--stack="));
@@ -255,7 +256,7 @@ fn stack_of(args: &[OsString], catalog: &Catalog) -> Option<String> {
     let plugin = if is_file_name(name) {
         let path = std::path::Path::new(name).display().to_string();
         let named = catalog.all().find(|plugin| plugin.origin == path);
-        // The very same plugin may be installed: then it is in the catalog as such.
+        // If an identical plugin is installed, the catalog lists it under the installed origin instead of this path.
         named.cloned().or_else(|| catalog.clone().find(name).ok())
     } else {
         catalog.stack(&spec_flags::stack_name(name, catalog)).ok()
@@ -270,8 +271,8 @@ mod tests {
     use super::*;
     use chain_runtime::flags::TAKEN_LATER;
 
-    /// A flag that is added to one of these commands takes a name from all plugins. Those that have it already must keep working, so
-    /// it belongs into `SHARED`.
+    /// A new host flag on one of these commands takes its name away from all plugins. Plugins that already use the name must keep
+    /// working, so add the name to `SHARED`.
     #[test]
     fn every_flag_beside_those_of_plugins_is_reserved() {
         let mut command = command(&Catalog::default());
@@ -281,7 +282,7 @@ mod tests {
             .flat_map(|verb| command.find_subcommand(verb).unwrap().get_arguments())
             .filter_map(|arg| arg.get_long().map(ToOwned::to_owned))
             .collect();
-        // `--allow-data-loss` and `--force-unlock` yield to the flag of a plugin.
+        // A plugin's flag takes precedence over `--allow-data-loss` and `--force-unlock`.
         let reserved = RESERVED
             .into_iter()
             .chain(TAKEN_LATER)
@@ -290,7 +291,7 @@ mod tests {
         let reserved: BTreeSet<String> = reserved.map(ToOwned::to_owned).collect();
         let missing: Vec<_> = found.difference(&reserved).collect();
         assert!(missing.is_empty(), "{missing:?}");
-        // Words that are kept free without being flags of these: few, and on purpose.
+        // A few names are reserved on purpose, although these commands have no such flags.
         let free: Vec<&str> = reserved.difference(&found).map(String::as_str).collect();
         assert_eq!(
             free,
@@ -336,7 +337,7 @@ mod tests {
         assert!(matches.subcommand().unwrap().1.contains_id("spec:stack-v"));
     }
 
-    /// All commands below one, with what is typed for each.
+    /// Collects `command` and its subcommands recursively, each with its full invocation.
     fn all<'c>(
         command: &'c clap::Command,
         typed: &str,
@@ -345,7 +346,7 @@ mod tests {
         into.push((typed.to_owned(), command));
         for below in command
             .get_subcommands()
-            .filter(|it| it.get_name() != "help")
+            .filter(|subcommand| subcommand.get_name() != "help")
         {
             all(below, &format!("{typed} {}", below.get_name()), into);
         }
@@ -389,7 +390,7 @@ mod tests {
                     .split_whitespace()
                     .skip(1)
                     .map(|word| word.trim_matches('\''));
-                // Parsed by the host's own flags and those of all built-in plugins.
+                // Parse with the host's flags and the flags of all built-in plugins.
                 if let Err(fault) = parse(words, &catalog)
                     && fault.kind() != clap::error::ErrorKind::DisplayHelp
                 {

@@ -1,4 +1,4 @@
-//! `kubectl-chain`: parse, run, map the error to an exit code. A broken pipe is success.
+//! The `kubectl-chain` executable. It runs the command line and maps errors to exit codes. A broken pipe counts as success.
 
 use std::process::ExitCode;
 

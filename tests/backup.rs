@@ -1,5 +1,5 @@
-//! `backup` and `restore` on two real control planes: what the page says, and what must not happen. Volumes are folders
-//! of this machine here, which the pod that copies them sees through a `sh` of the test.
+//! Tests `backup` and `restore` on two real control planes: the commands of the backup guide, and the failure cases. Volumes are local
+//! folders, which the copy pod reaches through a wrapper around `sh`.
 #![allow(deprecated, reason = "a test forges the lock of another command")]
 
 mod checkpoints;
@@ -28,16 +28,16 @@ use crate::support::operator;
 use crate::support::pages;
 use crate::support::plane;
 
-/// The example of the specification of age.
+/// The example key from the age specification.
 const PRIVATE: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
 pub const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
 
-/// The folder with the volumes of a plane: `NAMESPACE/CLAIM`.
+/// Returns the folder that holds a control plane's volumes as `NAMESPACE/CLAIM`.
 fn volumes(plane: &ControlPlane) -> PathBuf {
     let programs = plane.exec_folder();
     let store = programs.with_file_name("store");
     std::fs::create_dir_all(&store).unwrap();
-    // The folder is the last word: a volume is mounted when the pod starts.
+    // The last argument is the volume's folder. Create it, because a real pod would have it mounted at startup.
     let script = format!(
         "#!/bin/sh\nif [ \"$CONTAINER_NAME\" = volumes ]; then\n\tfor last; do :; done\n\tmkdir -p \"{0}/$POD_NAMESPACE/$last\"\n\tcd \"{0}/$POD_NAMESPACE\" || exit\nfi\nexec /bin/sh \"$@\"\n",
         store.display()
@@ -51,20 +51,23 @@ fn volumes(plane: &ControlPlane) -> PathBuf {
     store
 }
 
-/// What is in each volume of a namespace, by claim.
+/// Reads the content of each volume in a namespace, by claim name.
 fn data(store: &std::path::Path, of: &Operator) -> BTreeMap<String, String> {
     let folder = store.join(&of.admin.namespace);
     let claims = std::fs::read_dir(folder).into_iter().flatten();
     claims
-        .map(|it| it.unwrap().path())
-        .map(|it| {
-            let name = it.file_name().unwrap().to_string_lossy().into_owned();
-            (name, std::fs::read_to_string(it.join("deep/file")).unwrap())
+        .map(|entry| entry.unwrap().path())
+        .map(|volume| {
+            let name = volume.file_name().unwrap().to_string_lossy().into_owned();
+            (
+                name,
+                std::fs::read_to_string(volume.join("deep/file")).unwrap(),
+            )
         })
         .collect()
 }
 
-/// Writes something into each volume of a chain.
+/// Writes test data to each volume of a chain.
 async fn write_data(store: &std::path::Path, of: &Operator) {
     for claim in of.of_chain("", "PersistentVolumeClaim").await.into_keys() {
         let folder = store.join(&of.admin.namespace).join(&claim).join("deep");
@@ -78,28 +81,28 @@ pub fn write_keys(of: &Operator) {
     of.write_file("backup.pub", &format!("{PUBLIC}\n"));
 }
 
-/// The digest of each vault, by name.
+/// Returns the digest of each key Secret, by name.
 async fn keys(of: &Operator) -> BTreeMap<String, Value> {
     let secrets = of.of_chain("", "Secret").await.into_iter();
-    let vaults = secrets.filter(|(_, it)| it["type"] == "chain.dev/vault");
+    let vaults = secrets.filter(|(_, secret)| secret["type"] == "chain.dev/vault");
     vaults
-        .map(|(name, it)| {
+        .map(|(name, secret)| {
             (
                 name,
-                it["metadata"]["annotations"]["chain.dev/digest"].clone(),
+                secret["metadata"]["annotations"]["chain.dev/digest"].clone(),
             )
         })
         .collect()
 }
 
-/// The commands of the page, as they stand there, with the namespaces of the test.
+/// Returns the commands of the backup guide, with the test's namespaces substituted.
 fn commands(home: &Operator, west: &Operator) -> Vec<Vec<String>> {
     let page = std::fs::read_to_string("docs/guides/backup.md").unwrap();
     let blocks = pages::blocks(&page);
-    let lines = blocks.iter().flat_map(|it| pages::commands(it));
+    let lines = blocks.iter().flat_map(|block| pages::commands(block));
     let typed = |line: String| {
         let mut words = pages::words(home.home.path(), &line);
-        match words.iter_mut().find(|it| *it == "blocks") {
+        match words.iter_mut().find(|word| *word == "blocks") {
             Some(word) => west.admin.namespace.clone_into(word),
             None => words.extend(["-n".to_owned(), home.admin.namespace.clone()]),
         }
@@ -108,7 +111,7 @@ fn commands(home: &Operator, west: &Operator) -> Vec<Vec<String>> {
     lines.map(typed).collect()
 }
 
-/// Runs the tool with these words alone.
+/// Runs the program with exactly these arguments.
 fn run(of: &Operator, words: &[String]) -> (Option<i32>, String) {
     let output = of.program().args(words).output().unwrap();
     let said = [output.stdout, output.stderr].concat();
@@ -140,7 +143,7 @@ async fn the_page_moves_a_chain_to_another_cluster() {
     home.run("status demo").assert_contains("3/3 nodes ready");
     run(&home, verify).1.assert_contains("demo.age is valid");
 
-    // It runs where it was saved.
+    // The restore is refused while the original chain is running.
     let (code, said) = run(&home, restore);
     assert_eq!(code, Some(1), "{said}");
     said.assert_contains("is still running");
@@ -156,11 +159,11 @@ async fn the_page_moves_a_chain_to_another_cluster() {
     west.run("status demo").assert_contains("3/3 nodes ready");
     let again = west.run("apply demo");
     again.assert_lines_end_with(" unchanged");
-    // The original knows of the copy in the other cluster.
+    // The original chain refuses to start, because its copy runs in the other cluster.
     let stderr = home.fails("start demo --all");
     let copy = format!("status demo --context west -n {}", west.admin.namespace);
     stderr.assert_contains(&copy);
-    // What was applied here is not touched from there.
+    // The restore leaves the objects in the original cluster alone.
     assert!(!home.of_chain("", "Service").await.is_empty());
     let (code, said) = run(&home, restore);
     assert_eq!(code, Some(1), "{said}");
@@ -178,7 +181,7 @@ async fn what_cannot_be_opened_changes_nothing() {
     home.write_file("wrong", "battery staple\n");
     home.run("create demo --nodes 1 --expose-type ClusterIP --wait");
     write_data(&here, &home).await;
-    // One node of one cannot be spared.
+    // Stopping the only node would lose quorum.
     let said = home.fails("backup demo -o demo.age -R backup.pub");
     said.assert_contains("--allow-quorum-loss");
     home.run("status demo").assert_contains("1/1 nodes ready");
@@ -233,7 +236,7 @@ async fn an_interrupted_restore_starts_nobody_and_goes_on() {
     home.run("backup demo -o demo.age -R backup.pub");
     home.run("delete demo -y --purge");
     std::fs::remove_dir_all(here.join(&home.admin.namespace)).unwrap();
-    // The head, the records, the objects, and the pods that fill volumes.
+    // These crash points fall in the writes of the state ConfigMap, the records, the objects, and the pods that fill the volumes.
     for at in [2, 6, 12, 30] {
         let mut command = home.command("restore demo.age -i key.txt");
         let stopped = command.env("CHAIN_CRASH_AT", at.to_string()).output();
@@ -241,7 +244,7 @@ async fn an_interrupted_restore_starts_nobody_and_goes_on() {
         let (code, _, said) = home.output("start demo --all");
         assert_ne!(code, Some(0), "{at}: {said}");
     }
-    // While another run is at it, this one leaves the volumes alone.
+    // While another run holds the lock, this run must not touch the volumes.
     let store = ClusterStore::new(&home.admin, "demo", "", &home.admin.namespace);
     let lock_of_other = |is_held: bool| {
         let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis();
@@ -298,7 +301,7 @@ async fn a_backup_starts_what_a_killed_one_has_left_and_not_what_the_user_has_st
         }
         home.run("backup demo -o demo.age -R backup.pub --volumes none");
         let sets = home.of_chain("apps", "StatefulSet").await.into_values();
-        let stopped = sets.filter(|it| it["spec"]["replicas"] == 0).count();
+        let stopped = sets.filter(|set| set["spec"]["replicas"] == 0).count();
         assert_eq!(stopped, usize::from(is_meant));
         let left = home.kubectl(&["get", "pods", "-o", "name", "-l"], "chain.dev/record");
         assert_eq!(left, "", "the pod holds a volume");
@@ -335,7 +338,7 @@ async fn secrets_without_a_record_become_the_chain_again() {
     let create = "create bare --stack quorum --nodes 4 --expose-type ClusterIP";
     home.run(&format!("{create} --wait"));
     let (had, genesis) = (keys(&home).await, home.file("genesis.json").await);
-    // What a tool leaves that restores Secrets and volumes.
+    // Simulate a backup tool that restores only Secrets and volumes.
     home.kubectl(&["delete", "configmap,statefulset"], "--all");
     let said = home.fails("create bare --stack quorum --nodes 5 --expose-type ClusterIP");
     said.assert_contains("the keys of node/node4 are missing");
@@ -348,7 +351,7 @@ async fn secrets_without_a_record_become_the_chain_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_snapshots_no_node_is_stopped() {
-    // Of the other plane, since every backup on this one would have its volumes copied so.
+    // Use the second control plane, because the snapshot CRDs would affect every backup test on the first.
     let second = second_plane();
     let here = volumes(second);
     let home = Operator::new(second, "frozen").await;
@@ -382,12 +385,12 @@ async fn with_snapshots_no_node_is_stopped() {
     write_data(&here, &home).await;
     let pods = || async {
         let pods = home.of_chain("", "Pod").await.into_iter();
-        let uids = pods.map(|(name, it)| (name, it["metadata"]["uid"].clone()));
+        let uids = pods.map(|(name, pod)| (name, pod["metadata"]["uid"].clone()));
         uids.collect::<BTreeMap<_, _>>()
     };
     let before = pods().await;
     let mut saving = home.start("backup demo -o demo.age -R backup.pub", &[]);
-    // What the controller of snapshots does.
+    // Act as the snapshot controller.
     let status = saving_is_served(&home, &mut saving).await;
     assert!(status.success());
     assert_eq!(pods().await, before, "nobody was stopped");
@@ -399,7 +402,7 @@ async fn with_snapshots_no_node_is_stopped() {
     assert_eq!(left, "");
 }
 
-/// Makes every snapshot ready until the command has ended.
+/// Marks every snapshot as ready until the command exits.
 async fn saving_is_served(
     home: &Operator,
     saving: &mut std::process::Child,
@@ -413,7 +416,7 @@ async fn saving_is_served(
             .lines()
         {
             let patch = r#"{"status": {"readyToUse": true, "restoreSize": "1Gi"}}"#;
-            // It may be gone by now.
+            // The snapshot may already have been deleted.
             let _ = std::process::Command::new("kubectl")
                 .args(["patch", name, "--type=merge", "-p", patch])
                 .args(["-n", &home.admin.namespace])

@@ -1,4 +1,4 @@
-//! Tests on a real control plane, which all of them share.
+//! The tests that need a real control plane. They share a single instance.
 #![allow(
     clippy::doc_markdown,
     clippy::expect_used,

@@ -1,4 +1,4 @@
-//! One chain in two clusters of one kubeconfig, by one file, on two real control planes.
+//! Tests a chain that spans two clusters, with one kubeconfig and one chain file, on two real control planes.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use crate::support::operator;
 use crate::support::plane;
 use crate::support::sample::sample;
 
-/// Both sides of a chain: the home with a kubeconfig that leads to both, and what is in the other.
+/// The two sides of a chain. `home` is the primary cluster and has a kubeconfig for both clusters. `west` is the other cluster.
 struct Two {
     chain: String,
     home: Operator,
@@ -30,13 +30,13 @@ impl Two {
         }
     }
 
-    /// The file of a chain of nodes, each in a cluster.
+    /// Writes the file of a Quorum chain with these nodes, each in the given cluster.
     fn file(&self, nodes: &[(&str, Option<&str>)], expose: &Value) {
         let of_stack = json!({"stack": "quorum", "services": {"consensus": "qbft"}});
         self.file_of(of_stack, nodes, expose);
     }
 
-    /// The same of any stack.
+    /// Like `file`, but for the stack in `spec`.
     fn file_of(&self, mut spec: Value, nodes: &[(&str, Option<&str>)], expose: &Value) {
         let nodes: Vec<Value> = nodes
             .iter()
@@ -61,7 +61,7 @@ impl Two {
 async fn node_port(of: &Operator, service: &str, port: &str) -> u64 {
     let services = of.of_chain("", "Service").await;
     let ports = services[service]["spec"]["ports"].as_array().unwrap();
-    let found = ports.iter().find(|it| it["name"] == port).unwrap();
+    let found = ports.iter().find(|entry| entry["name"] == port).unwrap();
     found["nodePort"].as_u64().unwrap()
 }
 
@@ -78,7 +78,7 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
     let (home, west) = (&two.home, &two.west);
     two.file(&[("a", None), ("b", Some("west"))], &NODE_PORT());
 
-    // On paper nobody knows which ports the servers will assign.
+    // A client dry run cannot know which node ports the servers will assign.
     let said = home.fails("create -f chain.yaml --dry-run=client");
     said.assert_contains("host");
     let told = home.run("create -f chain.yaml --dry-run=server");
@@ -88,11 +88,11 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
     home.run("create -f chain.yaml --wait");
     assert_eq!(names(home, "apps", "StatefulSet").await, ["wide-a"]);
     assert_eq!(names(west, "apps", "StatefulSet").await, ["wide-b"]);
-    // Keys are where their nodes are, and nowhere else.
+    // Each node's keys are stored only in its own cluster.
     let vaults = |all: Vec<String>| -> Vec<String> {
         let own = all
             .into_iter()
-            .filter(|it| it.starts_with("wide-vault-node-"));
+            .filter(|name| name.starts_with("wide-vault-node-"));
         own.collect()
     };
     let (here, there) = (
@@ -101,10 +101,10 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
     );
     let of = |all: &[String], node: &str| {
         let prefix = format!("wide-vault-node-{node}-");
-        !all.is_empty() && all.iter().all(|it| it.starts_with(&prefix))
+        !all.is_empty() && all.iter().all(|name| name.starts_with(&prefix))
     };
     assert!(of(&here, "a") && of(&there, "b"), "{here:?} {there:?}");
-    // Each knows the other by the port that the other's server assigned.
+    // Each node's peer list has the node port that the other cluster assigned.
     let port = node_port(west, "wide-b-outside", "p2p").await;
     let list = two.peers_of(home).await;
     list.assert_contains(&format!("@west.example:{port}?"));
@@ -143,7 +143,7 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
     home.run("logs b --chain wide --tail=1");
     the_other_cluster_alone(home, west).await;
 
-    // A node more in the other cluster: its Service first, then everybody's list.
+    // Add a node in the other cluster. Its Service is created first, and then every peer list is updated.
     two.file(
         &[("a", None), ("b", Some("west")), ("c", Some("west"))],
         &NODE_PORT(),
@@ -154,7 +154,7 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
         let list = two.peers_of(side).await;
         list.assert_contains(&format!("@west.example:{port}?"));
     }
-    // Its keys stay where they are, so it cannot move.
+    // A node cannot move to another cluster, because its keys stay where they are.
     two.file(
         &[("a", None), ("b", None), ("c", Some("west"))],
         &NODE_PORT(),
@@ -162,7 +162,7 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
     let said = home.fails("apply -f chain.yaml");
     said.assert_contains("of cluster \"west\"");
     said.assert_contains("cannot move");
-    // One less: what was the other cluster's goes there.
+    // Removing the node prunes its objects in the other cluster.
     two.file(&[("a", None), ("b", Some("west"))], &NODE_PORT());
     let told = home.run("apply -f chain.yaml");
     told.assert_contains("statefulset.apps/wide-c pruned in west");
@@ -191,7 +191,7 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
     }
 }
 
-/// Whoever has the other cluster alone sees what is there, and is told where the home is.
+/// Checks that a user with access only to the other cluster sees the nodes there, and learns where the primary cluster is.
 async fn the_other_cluster_alone(home: &Operator, west: &Operator) {
     let said = signpost(west, "chain-wide").await.unwrap();
     let namespace = &home.admin.namespace;
@@ -214,7 +214,7 @@ async fn the_other_cluster_alone(home: &Operator, west: &Operator) {
     shown.assert_contains(&format!("primary: {way}"));
     assert_eq!(west.run("get -o name").trim(), "chain/wide");
     let all = west.run("get -A --no-headers");
-    let of_wide = all.lines().filter(|it| it.contains(" wide ")).count();
+    let of_wide = all.lines().filter(|line| line.contains(" wide ")).count();
     assert_eq!(of_wide, 1, "{all}");
     let (code, shown, said) = west.output("status wide");
     shown.assert_contains("1/1 nodes ready");
@@ -242,13 +242,13 @@ async fn the_other_cluster_alone(home: &Operator, west: &Operator) {
         assert!(said.contains("of another cluster"), "{line}: {said}");
         assert!(said.contains(&way), "{line}: {said}");
     }
-    // What cannot be read hides nothing else of a list.
+    // A chain that cannot be read does not make the whole list fail.
     let (code, shown, said) = west.output("get -o yaml");
     assert!(code == Some(0) && shown.contains("List"), "{shown}");
     said.assert_contains("of another cluster");
 }
 
-/// What a signpost says, if there is one.
+/// Returns the content of a reference ConfigMap, if it exists.
 async fn signpost(of: &Operator, name: &str) -> Option<Value> {
     let maps = of.of_chain("", "ConfigMap").await;
     let text = maps.get(name)?["data"]["signpost.json"].as_str()?;
@@ -280,7 +280,7 @@ async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
     }
     assert_eq!(names(home, "", "ConfigMap").await, [""; 0]);
     west.kubectl(&["delete", "configmap"], "chain-taken");
-    // A chain of that name is at home there.
+    // The namespace is the primary namespace of another chain with the same name.
     west.run("create taken --stack quorum --nodes 1 --expose-type ClusterIP");
     let said = home.fails("create -f chain.yaml");
     said.assert_contains("holds the state of another chain");
@@ -288,7 +288,7 @@ async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
     west.run("delete taken -y --purge");
     home.run("create -f chain.yaml --wait");
 
-    // One that an older build made, or that somebody took away, is there again after the next apply.
+    // The next apply recreates a reference ConfigMap that was deleted, or that an older build never created.
     west.kubectl(&["delete", "configmap"], "chain-taken");
     let again = home.run("apply -f chain.yaml");
     assert!(
@@ -311,16 +311,16 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
     let (home, west) = (&two.home, &two.west);
     let nodes = [("a", None), ("b", Some("west"))];
 
-    // Inside alone, with a host for one of them: nobody can reach the other.
+    // With ClusterIP Services and a host for only one cluster, the node in the other cluster is unreachable.
     two.file(&nodes, &json!({"type": "ClusterIP"}));
     let said = home.fails("create -f chain.yaml");
     said.assert_contains("port p2p of node/a");
     said.assert_contains("--expose-type");
-    // What was begun is finished by a file that can be met.
+    // A corrected file completes the partial creation.
     two.file(&nodes, &NODE_PORT());
     home.run("create -f chain.yaml --wait");
 
-    // A context that leads elsewhere gets nothing, and hides nothing.
+    // If the context points to the wrong cluster, commands write nothing there and report the problem.
     let text = std::fs::read_to_string(&home.kubeconfig).unwrap();
     let mut config: Value = serde_json::from_str(&text).unwrap();
     config["contexts"][1]["context"]["cluster"] =
@@ -360,7 +360,7 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
         "{said}"
     );
 
-    // No such context; two names for one place.
+    // The context does not exist.
     config["contexts"].as_array_mut().unwrap().truncate(1);
     std::fs::write(&home.kubeconfig, config.to_string()).unwrap();
     let said = home.fails("apply -f chain.yaml");
@@ -371,7 +371,8 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_that_stopped_between_services_and_all_else_is_finished() {
     let second = second_plane();
-    // The head, the signpost, the Services of both clusters, the addresses, and what follows.
+    // These crash points cover the state ConfigMap, the reference ConfigMap, the Services of both clusters, the addresses and later
+    // writes.
     for at in sample(1..=18) {
         let two = Two::new(second, &format!("cut{at}")).await;
         two.file(&[("a", None), ("b", Some("west"))], &NODE_PORT());
@@ -416,7 +417,7 @@ async fn balancers_are_waited_for_and_file_exchange_crosses_clusters() {
     let spec = json!({"stack": "cita-cloud"});
     let nodes = [("a", None), ("b", Some("west"))];
     two.file_of(spec, &nodes, &json!({"type": "LoadBalancer"}));
-    // Nobody gives an address: nothing but Services was made, and the reason is told.
+    // No load balancer assigns an address, so the command creates only the Services and reports why.
     let said = two.home.fails("create -f chain.yaml --timeout 3s");
     said.assert_contains("port network of node/a");
     said.assert_contains("load balancer");
@@ -454,7 +455,7 @@ async fn balancers_are_waited_for_and_file_exchange_crosses_clusters() {
                 .contains(&"spread-node-port".to_owned())
         );
     }
-    // An address that moved is in everybody's list after the next apply.
+    // After the next apply, every peer list has the changed address.
     two.west
         .set_load_balancer("service/spread-b-peers", &json!({"ip": "203.0.113.9"}));
     two.home.run("apply -f chain.yaml");

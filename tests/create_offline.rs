@@ -1,4 +1,4 @@
-//! `create` without a cluster: on paper, into a folder, and what is told when the input is bad.
+//! Tests `create` without a cluster: dry runs, output folders, and the errors for invalid input.
 
 mod arguments;
 mod commands_page;
@@ -73,7 +73,7 @@ impl Place {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// The warnings and notes of a command that succeeds.
+    /// Returns the warnings and notes of a command that succeeds.
     fn messages(&self, line: &str) -> String {
         let output = self.command(line).output().unwrap();
         let messages = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -81,7 +81,7 @@ impl Place {
         messages
     }
 
-    /// The one message of a command that fails.
+    /// Runs a command that must fail with exactly one error, and returns its stderr.
     fn refused(&self, line: &str, code: i32) -> String {
         let output = self.command(line).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -227,7 +227,7 @@ fn a_folder_is_byte_identical_when_written_again_and_keeps_keys_when_it_grows() 
         "node_address",
         "network-config.toml",
         "config/cert.pem",
-        // Of the chain, and bound by the node: a copy, as its services see it.
+        // These files belong to the chain and are mounted by the node. The node's folder has a copy, as its services see it.
         "genesis.toml",
         "init_sys_config.toml",
         "config/config.xml",
@@ -284,7 +284,7 @@ fn the_database_of_the_kms_is_opened_by_sqlite_and_decrypts_to_the_address() {
     let place = Place::new();
     place.write("pw", "secret-of-mine\n");
     place.run("create demo --nodes 1 --kms-password-file pw --output-dir out");
-    // Given once more it changes nothing, and that is said.
+    // Passing a password again has no effect, and the command says so.
     place.write("other", "another-secret\n");
     let line = "apply demo --nodes 1 --kms-password-file other --output-dir out";
     let output = place.command(line).output().unwrap();
@@ -485,7 +485,7 @@ fn plugins_are_listed_and_shown() {
         .refused("plugin info kms_sn", 1)
         .assert_contains("kms_sm");
 
-    // Of a stack, also what its roles tell each other, within the width of a terminal.
+    // For a stack, `plugin info` also lists the facts of its roles, within 80 columns.
     for stack in ["cita_cloud", "quorum", "fabric"] {
         let info = place.run(&format!("plugin info {stack}"));
         let (_, facts) = info.split_once("\nfacts: ").expect(&info);
@@ -516,7 +516,8 @@ fn a_node_less_and_a_node_more_in_a_folder_is_the_same_node() {
     place.run("create x --nodes 3 --output-dir out");
     let again = files(&place.path().join("out"));
     for (path, bytes) in &before {
-        // Records count the revisions, and what Git applies restarts pods one by one from the second on.
+        // Two things may change: the records count revisions, and from the second revision on, the GitOps manifests restart pods one by
+        // one.
         let is_record = path.starts_with("state/") || path.starts_with("gitops/");
         let changes = is_record && !path.contains("vaults/");
         assert!(changes || again.get(path) == Some(bytes), "{path}");
@@ -531,7 +532,7 @@ fn a_folder_never_gets_a_second_identity() {
     let said = place.refused("create z --nodes 1 --output-dir g", 1);
     said.assert_contains("with --no-secrets");
     said.assert_contains("add --no-secrets");
-    // As a fresh clone of what Git holds: the keys are elsewhere.
+    // Simulate a fresh Git clone, which lacks the keys.
     std::fs::rename(place.path().join("g.secrets"), place.path().join("kept")).unwrap();
     let said = place.refused("create z --nodes 1 --output-dir g --no-secrets", 1);
     said.assert_contains("its keys are missing from");
@@ -676,7 +677,7 @@ fn without_a_cluster_it_is_told_that_nobody_knows_what_a_chain_is() {
     assert!(output.status.success(), "{said}");
     said.assert_contains("cannot check whether chain `shop` exists");
     said.assert_contains("kubectl chain get shop -o yaml");
-    // A file says all of it.
+    // A file describes the whole chain, so the command does not need to check the cluster.
     place.write("chain.yaml", "metadata: {name: shop}\nspec: {nodes: 1}\n");
     let line = "apply -f chain.yaml --dry-run=client -o name";
     let output = place.command(line).output().unwrap();

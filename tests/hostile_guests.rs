@@ -1,5 +1,5 @@
-//! Guests that mean harm: each fails its own command, within seconds, with one message that names it and says why; and
-//! the host goes on working.
+//! Tests malicious plugins. Each must fail only its own command, within seconds, with one message that names the plugin and the cause.
+//! The host must keep working.
 
 mod table;
 
@@ -16,7 +16,7 @@ use guests::{hostile, hostile_component, runtime_with_short_timeout, with_plugin
 use crate::support::generated;
 use crate::support::guests;
 
-/// What a guest may take of a user's time, on a machine with more to do.
+/// The maximum time that a plugin may take to fail, with a margin for a busy machine.
 const SECONDS: Duration = Duration::from_secs(8);
 
 fn topology() -> Topology {
@@ -49,7 +49,8 @@ fn render(plugin: &Arc<Plugin>, door: Arc<dyn GuestView>) -> Result<(), PluginEr
     session.render(&call()).map(|_| ())
 }
 
-/// The message with which the fixture fails; checked: it came in time, it is one line, and the host still works.
+/// Returns the error message of a failing fixture. Asserts that the error came in time, that it is one line, and that the host still
+/// works.
 fn fails(name: &str) -> String {
     let plugin = hostile(name);
     let begun = Instant::now();
@@ -168,7 +169,7 @@ fn answers_that_no_contract_knows_are_refused() {
     }
 }
 
-/// Counts what it is told.
+/// A host view that counts the plugin's log lines.
 #[derive(Default)]
 struct Counting {
     lines: Mutex<usize>,
@@ -211,7 +212,7 @@ fn what_is_no_plugin_of_the_contract_is_refused_by_name() {
     ));
 }
 
-/// Why a file is not even taken as a plugin.
+/// Returns the error for a file that cannot be loaded as a plugin.
 fn refused(bytes: Vec<u8>) -> String {
     let fault = Plugin::from_component("x.wasm", bytes).expect_err("it is no plugin");
     fault.to_string()

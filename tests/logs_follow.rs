@@ -41,7 +41,7 @@ fn open(client: &kube::Client, targets: Vec<LogTarget>, options: &LogOptions) ->
     stream_with_timing(client, targets, options, timing)
 }
 
-/// The next line or gap, as text; notes are passed over.
+/// Returns the next line or gap as text. Skips notes.
 async fn next(stream: &mut LogStream) -> String {
     loop {
         let next = tokio::time::timeout(Duration::from_secs(40), stream.next()).await;
@@ -68,12 +68,12 @@ async fn connection(namespace: &str) -> Connection {
     Connection::open(&flags).await.unwrap()
 }
 
-/// Where a chain lives that lives nowhere else.
+/// Returns an empty list of other namespaces, for a chain in a single namespace.
 fn home() -> OtherNamespaces {
     OtherNamespaces::new()
 }
 
-/// A node `node0` of chain `c` that runs; returns its pod's UID.
+/// Starts `node0` of chain `c`, and returns its pod's UID.
 async fn one_node(client: &kube::Client, place: &str) -> String {
     namespace(client, place).await;
     node(client, place, "c", "node0", "x:1").await;
@@ -289,7 +289,7 @@ async fn status_tells_how_nodes_are_and_why_to_a_viewer_too() {
     node(&admin, place, "c", "node0", "x:1").await;
     wait_until_running(plane().await, &admin, place, "c-node0-0", "").await;
     node(&admin, place, "c", "node1", "nosuch:1").await;
-    // The quota has room for this pod, and for no third.
+    // The quota allows this pod, but not a third one.
     let pods: Api<Pod> = Api::namespaced(admin.clone(), place);
     let there = async {
         while pods.get_opt("c-node1-0").await.unwrap().is_none() {
@@ -378,7 +378,7 @@ async fn status_tells_how_nodes_are_and_why_to_a_viewer_too() {
     assert_eq!(chains[0].ready, 1);
 }
 
-/// A command line as the user types it.
+/// Parses the arguments of `logs`.
 fn logs(line: &str) -> Logs {
     #[derive(clap::Parser)]
     struct Cli {

@@ -41,7 +41,7 @@ fn text_files() -> Vec<Page> {
                 let is_output = path == "dist"
                     || [".git", "target", "node_modules"]
                         .iter()
-                        .any(|it| full.ends_with(it));
+                        .any(|folder| full.ends_with(folder));
                 if !is_output {
                     folders.push(full);
                 }
@@ -57,14 +57,16 @@ fn text_files() -> Vec<Page> {
 }
 
 fn is_markdown(path: &str) -> bool {
-    Path::new(path).extension().is_some_and(|it| it == "md")
+    Path::new(path)
+        .extension()
+        .is_some_and(|extension| extension == "md")
 }
 
 /// Returns the Markdown files below `docs/` and at the top level.
 fn pages() -> Vec<Page> {
     let mut all = text_files();
-    all.retain(|it| {
-        is_markdown(&it.path) && (it.path.starts_with("docs/") || !it.path.contains('/'))
+    all.retain(|page| {
+        is_markdown(&page.path) && (page.path.starts_with("docs/") || !page.path.contains('/'))
     });
     all
 }
@@ -84,7 +86,7 @@ fn tool(folder: &Path, words: &[String]) -> Output {
 }
 
 fn owned(words: &[&str]) -> Vec<String> {
-    words.iter().map(|it| (*it).to_owned()).collect()
+    words.iter().map(|word| (*word).to_owned()).collect()
 }
 
 /// Fails with all problems at once.
@@ -134,7 +136,7 @@ impl Checker {
                 let is_generated = |name| page.text.contains(&format!("plugin new {name} "));
                 let mut pairs = args.windows(2);
                 if let Some(offline) = without_cluster(folder, &args)
-                    && !pairs.any(|it| it[0] == "--stack" && is_generated(&it[1]))
+                    && !pairs.any(|pair| pair[0] == "--stack" && is_generated(&pair[1]))
                     && done.insert(offline.clone())
                 {
                     problems.extend(failure(folder, &offline));
@@ -142,7 +144,7 @@ impl Checker {
                 }
                 let located = problems
                     .iter()
-                    .map(|it| format!("{}: {line}\n{it}", page.path));
+                    .map(|problem| format!("{}: {line}\n{problem}", page.path));
                 self.problems.lock().unwrap().extend(located);
             }
         }
@@ -157,7 +159,7 @@ fn failure(folder: &Path, args: &[String]) -> Option<String> {
 
 /// Adds `--help` as the last flag. The program reports invalid arguments before it prints help.
 fn with_help(args: &[String]) -> Vec<String> {
-    let before_command = args.iter().take_while(|it| *it != "--");
+    let before_command = args.iter().take_while(|arg| *arg != "--");
     before_command
         .cloned()
         .chain(["--help".to_owned()])
@@ -168,17 +170,22 @@ fn with_help(args: &[String]) -> Vec<String> {
 ///
 /// Returns `None` for other commands, and for commands that need a file that the page does not provide.
 fn without_cluster(folder: &Path, args: &[String]) -> Option<Vec<String>> {
-    let writes_folder = args.iter().any(|it| it == "--output-dir");
-    let is_provided = |file: &str| folder.join(file).metadata().is_ok_and(|it| it.len() > 0);
-    let lacks_file = args.windows(2).any(|it| {
-        let is_file = ["-f", "--client-genesis", "--msp-import"].contains(&it[0].as_str());
-        (is_file || it[1].contains(".wasm")) && !is_provided(&it[1])
+    let writes_folder = args.iter().any(|arg| arg == "--output-dir");
+    let is_provided = |file: &str| {
+        folder
+            .join(file)
+            .metadata()
+            .is_ok_and(|metadata| metadata.len() > 0)
+    };
+    let lacks_file = args.windows(2).any(|pair| {
+        let is_file = ["-f", "--client-genesis", "--msp-import"].contains(&pair[0].as_str());
+        (is_file || pair[1].contains(".wasm")) && !is_provided(&pair[1])
     });
     if lacks_file || !(args[0] == "create" || writes_folder) {
         return None;
     }
     let mut args = args.to_vec();
-    args.retain(|it| it != "--wait" && !it.starts_with("--dry-run"));
+    args.retain(|arg| arg != "--wait" && !arg.starts_with("--dry-run"));
     if !writes_folder {
         args.push("--dry-run=client".to_owned());
     }
@@ -241,12 +248,14 @@ fn the_architecture_page_names_existing_files_and_every_crate() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let page = std::fs::read_to_string(root.join("docs/contributing/architecture.md")).unwrap();
     let mut named = 0;
-    for row in page.lines().filter(|it| it.starts_with('|')) {
+    for row in page.lines().filter(|line| line.starts_with('|')) {
         // `merge.rs` after `manifest/assemble.rs` is in the same folder.
         let mut folder = PathBuf::new();
         for code in row.split('`').skip(1).step_by(2) {
-            let is_path =
-                code.contains('/') || Path::new(code).extension().is_some_and(|it| it == "rs");
+            let is_path = code.contains('/')
+                || Path::new(code)
+                    .extension()
+                    .is_some_and(|extension| extension == "rs");
             if !is_path || code.contains(['<', ' ']) {
                 continue;
             }

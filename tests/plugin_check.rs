@@ -54,17 +54,17 @@ async fn checked(plugin: &SharedPlugin, catalog: &Catalog, patient: bool) -> Vec
     check::check(&subject, &runtime).await
 }
 
-/// `CHECK GRADE PATH MESSAGE` of everything that was found.
+/// Formats each finding as `CHECK SEVERITY PATH MESSAGE`.
 fn found(checks: &[Check]) -> Vec<String> {
     let of = |check: &Check| {
         let name = check.name;
-        let all = check.findings.iter().map(move |it| {
-            let severity = if it.severity == FindingSeverity::Fault {
+        let all = check.findings.iter().map(move |finding| {
+            let severity = if finding.severity == FindingSeverity::Fault {
                 "F"
             } else {
                 "W"
             };
-            format!("{name} {severity} {} {}", it.path, it.message)
+            format!("{name} {severity} {} {}", finding.path, finding.message)
         });
         all.collect::<Vec<_>>()
     };
@@ -83,19 +83,21 @@ async fn every_built_in_plugin_passes_without_a_word() {
         }
         let skipped: Vec<&str> = checks
             .iter()
-            .filter(|it| it.skipped)
-            .map(|it| it.name)
+            .filter(|check| check.skipped)
+            .map(|check| check.name)
             .collect();
         assert!(skipped.is_empty(), "{}: {skipped:?}", plugin.name());
         count += 1;
     }
     // Only an orderer whose address has changed needs this permission.
-    said.retain(|it| !(it.starts_with("fabric: ") && it.contains("`externalIPs` was not used")));
+    said.retain(|line| {
+        !(line.starts_with("fabric: ") && line.contains("`externalIPs` was not used"))
+    });
     assert!(said.is_empty(), "{}", said.join("\n"));
     assert!(count >= 30, "{count}");
 }
 
-/// The stack of the sample plugins with a guest in the place of its chorus.
+/// Returns a catalog of the sample stack, with `component` as the plugin for the chorus role.
 fn among_pebbles(name: &str, component: Vec<u8>) -> (SharedPlugin, Catalog) {
     let mut catalog = Catalog::default();
     for name in ["pebble", "pebble_talker", "pebble_chorus"] {
@@ -112,7 +114,7 @@ async fn hostile(name: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_guest_that_does_as_it_should_passes_and_one_that_counts_does_not() {
-    // It has no license, which is a warning.
+    // The plugin has no license, which causes a warning.
     assert_eq!(
         hostile("good").await,
         ["identity W /license must not be empty"]
@@ -133,19 +135,19 @@ async fn guests_that_mean_harm_fail_their_check_and_nothing_else() {
     let said = hostile("render_loop").await;
     assert!(
         said.iter()
-            .any(|it| it.starts_with("rehearsal F") && it.contains("timed out after 1 s")),
+            .any(|line| line.starts_with("rehearsal F") && line.contains("timed out after 1 s")),
         "{said:?}"
     );
     let said = hostile("forbidden_import").await;
     let wasi = "contract F  the plugin imports wasi:cli/environment@0.2.0, which the host does not provide";
     assert!(said.contains(&wasi.to_owned()), "{said:?}");
-    // What does not keep the contract is never started: the first would not come back.
+    // A plugin that violates the contract is never started. `start_loop` would never return.
     for guest in ["start_loop", "missing_export"] {
         let said = hostile(guest).await;
         let fault = "contract F  the component does not export the interface `plugin`".to_owned();
         assert!(said.contains(&fault), "{guest}: {said:?}");
         assert!(
-            !said.iter().any(|it| it.starts_with("describe F")),
+            !said.iter().any(|line| line.starts_with("describe F")),
             "{said:?}"
         );
     }
@@ -158,7 +160,7 @@ async fn a_section_that_says_otherwise_than_the_plugin_is_found() {
     let places: Vec<usize> = (0..component.len() - text.len())
         .filter(|at| component[*at..].starts_with(text))
         .collect();
-    // Once in the guest's own memory, once in the section behind it.
+    // The text appears twice: in the plugin's data, and in the custom section after it.
     assert_eq!(places.len(), 2);
     component[places[1]..][..text.len()].copy_from_slice(b"means well");
     let (plugin, catalog) = among_pebbles("good", component);
@@ -184,7 +186,7 @@ fn command(words: &[&str], home: &Path) -> Command {
     command
 }
 
-/// Exit code, stdout, stderr.
+/// Runs the program, and returns its exit code, stdout and stderr.
 fn run(words: &[&str], home: &Path) -> (Option<i32>, String, String) {
     let output = command(words, home).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -207,7 +209,7 @@ fn an_author_sees_a_line_for_each_check() {
     assert!(
         lines
             .iter()
-            .all(|it| it.starts_with("plugin/pebble_talker ") && it.contains(" passed")),
+            .all(|line| line.starts_with("plugin/pebble_talker ") && line.contains(" passed")),
         "{out}"
     );
     assert_eq!(
@@ -241,13 +243,13 @@ fn an_author_sees_a_line_for_each_check() {
     assert_eq!(run(&["plugin", "check", "nobody"], home.path()).0, Some(1));
 }
 
-/// A component that is nothing but its descriptor.
+/// Builds a component that has a descriptor but no working code.
 fn described(descriptor: &Value) -> Vec<u8> {
     // The host reads the first section with a given name, so remove the existing sections.
     let bare = hostile_component("missing_export");
     let at = bare
         .windows(14)
-        .position(|it| it == b"chain:contract")
+        .position(|window| window == b"chain:contract")
         .unwrap()
         - 3;
     with_plugin_sections(
@@ -270,15 +272,15 @@ fn a_new_version_is_held_against_the_one_before() {
         std::fs::write(&path, bytes).unwrap();
         path.display().to_string()
     };
-    let old = stamp("old.wasm", &|it| {
-        it["kept"] = json!([{"name": "seal", "kinds": ["node"], "secret": true}]);
-        it["options"] = json!({"properties": {"pace": {"type": "integer"}}});
-        it["permissions"] = json!([]);
+    let old = stamp("old.wasm", &|descriptor| {
+        descriptor["kept"] = json!([{"name": "seal", "kinds": ["node"], "secret": true}]);
+        descriptor["options"] = json!({"properties": {"pace": {"type": "integer"}}});
+        descriptor["permissions"] = json!([]);
     });
-    let new = stamp("new.wasm", &|it| {
-        it["kept"] = json!([]);
-        it["options"] = json!({"properties": {"pace": {"type": "string"}}});
-        it["permissions"] = json!(["root"]);
+    let new = stamp("new.wasm", &|descriptor| {
+        descriptor["kept"] = json!([]);
+        descriptor["options"] = json!({"properties": {"pace": {"type": "string"}}});
+        descriptor["permissions"] = json!(["root"]);
     });
     let (code, out, said) = run(&["plugin", "check", &new, "--against", &old], home.path());
     assert_eq!(code, Some(1), "{out}\n{said}");

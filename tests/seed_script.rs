@@ -1,6 +1,7 @@
-//! The very script that every pod runs, on folders, under `sh` (and under `busybox sh` where there is one).
+//! Tests the exact seed script that pods run, on local folders, under `sh` and, if installed, `busybox sh`.
 //!
-//! An identity runs once, a volume belongs to one subject, and a file is whole or absent: whatever happens.
+//! The script guarantees that only one pod runs an identity, that a volume belongs to one subject, and that a file is either complete
+//! or absent.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -11,7 +12,7 @@ use chain_rehearsal::TextAssertions as _;
 use chain_render::manifest::seed::{CHECKING_SCRIPT, SCRIPT};
 use tempfile::TempDir;
 
-/// A pod with one volume and two sources: `key`, copied once, and `config`, copied at each start.
+/// A simulated pod with one volume and two sources: `key`, which is copied once, and `config`, which is copied at each start.
 struct Pod {
     home: TempDir,
     volume: PathBuf,
@@ -88,7 +89,7 @@ impl Pod {
         assert!(said.is_empty(), "{said}");
     }
 
-    /// Refuses, and says this.
+    /// Asserts that the script fails with a message that contains `because`.
     fn refuses(&self, because: &str) {
         let out = self.start();
         let said = String::from_utf8_lossy(&out.stderr).into_owned();
@@ -106,7 +107,7 @@ impl Pod {
     }
 }
 
-/// Everything on the volume but folders, relative.
+/// Lists the relative paths of all files under a folder.
 fn files(at: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(at).unwrap() {
@@ -167,7 +168,7 @@ fn a_restart_keeps_what_was_copied_once_and_renews_what_is_copied_at_start() {
     );
     assert_eq!(pod.read("conf/config"), "config 2\n");
     assert_eq!(pod.read("logs/log"), "line");
-    // An unchanged marker is not written again.
+    // An unchanged marker is not rewritten.
     assert_eq!(
         marker,
         (
@@ -314,7 +315,7 @@ fn needs_root_an_ordinary_user_can_seed_only_a_writable_volume() {
     let mut pod = Pod::new();
     pod.user = Some(1000);
     pod.source("key", "KEY-ONE");
-    // As the kubelet mounts a Secret: readable by the group alone.
+    // Make the file group-readable but not world-readable, as the kubelet does for a Secret.
     fs::set_permissions(
         pod.home.path().join("key"),
         fs::Permissions::from_mode(0o440),

@@ -20,7 +20,7 @@ use crate::commands::{Context, completion, options, status, without_plugins};
 use crate::logging;
 use crate::ui::{self, Level, Message, Printer};
 
-/// The value of `--timeout`, if the user typed one.
+/// Returns the value of `--timeout` if the user passed the flag.
 fn typed_timeout(matches: &ArgMatches) -> Option<Duration> {
     let commands = std::iter::successors(Some(matches), |parent| Some(parent.subcommand()?.1));
     let command = commands.last()?;
@@ -52,7 +52,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         let words = args.get(2..).unwrap_or_default();
         return complete(words, &catalog, &plain);
     }
-    // The host's flag would hide the same flag of a kept build.
+    // Load the kept builds for a shared flag name. Otherwise the host's flag would hide a kept build's flag with that name.
     let mut flags = args
         .iter()
         .filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
@@ -125,7 +125,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         Err(error) => return fail(&context.printer, &error.into(), failure),
     };
     let result = runtime.block_on(dispatch(cli.command, context, failure));
-    // Background tasks, such as a followed log or a watch, are not needed any more.
+    // Do not wait for background tasks, such as a followed log or a watch.
     runtime.shutdown_background();
     result
 }

@@ -75,9 +75,9 @@ fn with_hints(error: &anyhow::Error) -> Message {
     }
 }
 
-/// The exit code of a command line that fails. With `diff` 1 means that something differs, so a failure has 2.
+/// Returns the exit code for a failed command. `diff` fails with 2, because 1 means that it found differences.
 pub(super) fn failure_code(args: &[OsString]) -> ExitCode {
-    // A shortcut: finding the verb builds the whole parser.
+    // Return early, because finding the subcommand builds the whole parser.
     if !args.iter().any(|word| word == "diff") {
         return ExitCode::FAILURE;
     }

@@ -23,7 +23,7 @@ const TOP_LEVEL_TEMPLATE: &str = "{about}{after-help}\n\n{usage-heading} {usage}
 const OPTIONS_HINT: &str =
     "Run `kubectl chain options` for global flags, such as -n and --context.";
 
-/// Flags that the short help of `create`, `apply`, `diff` and `join` only names.
+/// The flags that the short help of `create`, `apply`, `diff` and `join` lists without a description.
 const ADVANCED_FLAGS: [&str; 19] = [
     "accept-plugin",
     "adopt",
@@ -83,7 +83,7 @@ pub(crate) fn render(args: &[OsString], catalog: &Catalog) -> StyledStr {
     of_stack(command, &words, &stack, catalog)
 }
 
-/// The help for a selected stack. It describes only the flags that [`short`] omits.
+/// Renders the help for a selected stack. It describes only the flags that [`short`] omits.
 fn of_stack(command: Command, args: &[&str], stack: &str, catalog: &Catalog) -> StyledStr {
     let footer = format!(
         "To see the flags of another plugin, select it with --ROLE PLUGIN.\n\
@@ -117,7 +117,7 @@ fn is_advanced(arg: &Arg) -> bool {
 
 /// Finds the subcommands and their arguments in a command line that asks for help.
 fn parse_leniently(root: Command, args: &[OsString]) -> ArgMatches {
-    let asks_for_help = |word: &OsString| ["help", "--help", "-h"].iter().any(|it| word == it);
+    let asks_for_help = |word: &OsString| ["help", "--help", "-h"].iter().any(|help| word == help);
     let words = args.iter().filter(|word| !asks_for_help(word));
     let lenient = root.ignore_errors(true).disable_help_flag(true);
     lenient.try_get_matches_from(words).unwrap_or_default()
@@ -140,7 +140,7 @@ fn top_level(root: Command) -> StyledStr {
     finish(root.help_template(TOP_LEVEL_TEMPLATE), &footer)
 }
 
-/// The help of a command that takes plugin flags, when no stack is selected.
+/// Renders the help of a command that takes plugin flags, when no stack is selected.
 fn short(command: Command, catalog: &Catalog) -> StyledStr {
     let advanced = command.get_arguments().filter(|arg| is_advanced(arg));
     let advanced = advanced.filter_map(|arg| Some(format!("--{}", arg.get_long()?)));

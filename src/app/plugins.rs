@@ -10,8 +10,8 @@ use clap::error::ErrorKind;
 use super::{Cli, Command};
 use crate::commands::{built_in, plugin, wait};
 
-/// The built-in and installed plugins, and every `.wasm` file and template folder that the command line names, so that their flags are known. Where
-/// the installed ones cannot be used, the error says why.
+/// Loads the built-in and installed plugins, plus every `.wasm` file and template folder on the command line, so that their flags can
+/// be parsed. If the installed plugins cannot be loaded, returns the reason along with the catalog.
 pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledError>), PluginError> {
     let (mut catalog, unread) = match InstalledPlugins::of_user() {
         Ok(installed) => Catalog::with_installed(&installed)?,
@@ -41,7 +41,7 @@ pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledErr
             && !value.starts_with('-')
             && (path.is_file() || template::is_folder(path))
         {
-            // The command that uses the file reports that it is no plugin.
+            // If the file is not a plugin, the command that uses the file reports the error.
             if let Err(error) = catalog.add_file(path)
                 && !matches!(error, PluginError::Foreign { .. })
             {
@@ -52,7 +52,8 @@ pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledErr
     Ok((catalog, unread))
 }
 
-/// Whether a command may need installed plugins that could not be read, and does not say so itself.
+/// Returns whether the command needs a warning about unreadable installed plugins: it may use them, and does not report the problem
+/// itself.
 pub(super) fn misses_installed(parsed: &Result<(Cli, ArgMatches), clap::Error>) -> bool {
     match parsed {
         Ok((cli, _)) => match &cli.command {
@@ -66,8 +67,7 @@ pub(super) fn misses_installed(parsed: &Result<(Cli, ArgMatches), clap::Error>) 
     }
 }
 
-/// Whether a command cannot do its work because the program was built without plugins, and the command line names no file with
-/// a stack either.
+/// Returns whether the command cannot run because the program was built without plugins and no stack was supplied in another way.
 pub(super) fn lacks_plugins(
     parsed: &Result<(Cli, ArgMatches), clap::Error>,
     args: &[OsString],
@@ -78,12 +78,12 @@ pub(super) fn lacks_plugins(
         return false;
     }
     match parsed {
-        // One installed service can be listed and shown.
+        // An installed service plugin can be listed and shown even without a stack.
         Ok((cli, _)) if matches!(cli.command, Command::Plugin(_)) => {
             catalog.all().next().is_none() && needs_plugins(&cli.command)
         }
         Ok((cli, _)) => needs_plugins(&cli.command),
-        // What is unknown may be the flag of a plugin.
+        // The unknown argument may be a plugin flag.
         Err(error) => error.kind() == ErrorKind::UnknownArgument && super::takes_plugin_flags(args),
     }
 }

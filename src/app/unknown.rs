@@ -1,5 +1,5 @@
-//! Suggestions for unknown commands and flags. Those of clap may be wrong, since it knows neither the flags of other stacks nor that
-//! a word was meant as the value of the flag before it.
+//! Suggestions for unknown commands and flags. clap's own suggestions can be wrong, because clap does not know the flags of other
+//! stacks, and cannot detect that a word was meant as the value of the preceding flag.
 
 mod helm;
 
@@ -14,7 +14,7 @@ use super::WITH_PLUGIN_FLAGS;
 use crate::cli::spec_flags;
 use chain_runtime::{Catalog, nearest};
 
-/// Puts a better suggestion into an error, where there is one.
+/// Replaces the suggestion in a clap error if a better one exists.
 pub(super) fn improve_suggestion(
     fault: &mut clap::Error,
     command: &Command,
@@ -22,7 +22,7 @@ pub(super) fn improve_suggestion(
     catalog: &Catalog,
 ) {
     let stack = super::stack_of(args, catalog);
-    let args: Vec<&str> = args.iter().filter_map(|it| it.to_str()).collect();
+    let args: Vec<&str> = args.iter().filter_map(|arg| arg.to_str()).collect();
     if fault.kind() == ErrorKind::InvalidSubcommand
         && let Some(ContextValue::String(word)) = fault.get(ContextKind::InvalidSubcommand)
         && let Some(tip) = helm::command_tip(parent_of(word, command, &args), word)
@@ -33,9 +33,9 @@ pub(super) fn improve_suggestion(
     let verb = args.iter().find_map(|word| command.find_subcommand(word));
     let Some(verb) = verb else { return };
     let without_value = fault.kind() == ErrorKind::InvalidValue
-        && matches!(fault.get(ContextKind::InvalidValue), Some(ContextValue::String(it)) if it.is_empty());
+        && matches!(fault.get(ContextKind::InvalidValue), Some(ContextValue::String(value)) if value.is_empty());
     if without_value {
-        // The value may have been taken for several short flags.
+        // clap may have parsed the value as a group of short flags.
         if let Some(suggestion) = value_with_dash("-", verb, &args) {
             suggest(fault, suggestion);
         }
@@ -69,7 +69,7 @@ pub(super) fn improve_suggestion(
     }
 }
 
-/// The name of the command that has `word` as its subcommand, or `None` at the top level.
+/// Returns the name of the command that has `word` as its subcommand, or `None` at the top level.
 fn parent_of<'a>(word: &str, root: &'a Command, args: &[&str]) -> Option<&'a str> {
     let mut parent: Option<&Command> = None;
     for name in args.iter().take_while(|name| **name != word) {
@@ -81,7 +81,8 @@ fn parent_of<'a>(word: &str, root: &'a Command, args: &[&str]) -> Option<&'a str
     parent.map(Command::get_name)
 }
 
-/// Whether `typed` is a typo of the flag `known`, or a shorter or longer form. clap also suggests flags that only share letters.
+/// Returns whether `typed` is a typo of the flag `known`, or a shorter or longer form. clap also suggests flags that only share
+/// letters.
 fn is_similar(typed: &str, known: &str) -> bool {
     let [typed, known] = [typed, known].map(|flag| flag.trim_start_matches('-'));
     known.starts_with(typed)
@@ -89,11 +90,11 @@ fn is_similar(typed: &str, known: &str) -> bool {
         || nearest(typed, std::iter::once(known)).is_some()
 }
 
-/// The suggestion for an option that was typed without its role, such as `--block-period`.
+/// Returns the suggestion for an option that was typed without its role, such as `--block-period`.
 fn flags_with_prefix(flag: &str, verb: &Command) -> Option<String> {
     let suffix = format!("-{flag}");
     let known = || verb.get_arguments().filter_map(clap::Arg::get_long);
-    // clap completes a flag that was cut short, such as `--file`.
+    // clap already suggests the full name of a truncated flag, such as `--file`.
     if known().any(|name| name.starts_with(flag)) {
         return None;
     }
@@ -103,7 +104,7 @@ fn flags_with_prefix(flag: &str, verb: &Command) -> Option<String> {
         .then(|| format!("did you mean '--{}'?", matching.join("' or '--")))
 }
 
-/// The suggestion for a setting that the selected plugins have under another name. Without `--stack`, it covers every stack,
+/// Returns the suggestion for a setting that the selected plugins have under another name. Without `--stack`, it covers every stack,
 /// because the stored chain is not known yet.
 fn same_setting(
     flag: &str,
@@ -143,7 +144,7 @@ fn suggest(fault: &mut clap::Error, suggestion: String) {
     fault.insert(ContextKind::Suggested, ContextValue::StyledStrs(suggestion));
 }
 
-/// The suggestion if `--stack` names a stack that is only in an index, so that its flags are unknown.
+/// Returns the suggestion if `--stack` names a stack that is only in an index, so that its flags are unknown.
 fn stack_to_install(args: &[&str], catalog: &Catalog) -> Option<String> {
     let attached = args.iter().find_map(|word| word.strip_prefix("--stack="));
     let separate = || {
@@ -158,7 +159,7 @@ fn stack_to_install(args: &[&str], catalog: &Catalog) -> Option<String> {
     Some(format!("stack '{name}' is not installed; {hint}"))
 }
 
-/// The suggestion for a flag that other stacks have.
+/// Suggests `--stack` for a flag that belongs to other stacks.
 fn flag_of_other_stack(flag: &str, catalog: &Catalog) -> Option<String> {
     let stacks = spec_flags::stacks_with(flag, catalog);
     let first = stacks.first()?;
@@ -168,7 +169,7 @@ fn flag_of_other_stack(flag: &str, catalog: &Catalog) -> Option<String> {
     ))
 }
 
-/// The suggestion for a value that begins with a dash: it has to be attached to its flag with `=`.
+/// Suggests `--flag=VALUE` for a value that starts with a dash.
 fn value_with_dash(word: &str, verb: &Command, args: &[&str]) -> Option<String> {
     let pairs = args
         .windows(2)
@@ -177,11 +178,11 @@ fn value_with_dash(word: &str, verb: &Command, args: &[&str]) -> Option<String> 
         let name = flag.strip_prefix("--");
         let known = verb
             .get_arguments()
-            .find(|it| it.get_long().is_some() && it.get_long() == name);
+            .find(|arg| arg.get_long().is_some() && arg.get_long() == name);
         let is_value = value.len() > 2 && !value.starts_with("--");
         is_value
             && value.starts_with(word)
-            && known.is_some_and(|it| it.get_action().takes_values())
+            && known.is_some_and(|arg| arg.get_action().takes_values())
     });
     let [flag, value] = values.next()?;
     Some(format!(

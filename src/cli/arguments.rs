@@ -1,4 +1,4 @@
-//! `NAME=VALUE` words as the arguments of an operation. A single required argument needs no name.
+//! Parses `NAME=VALUE` words into the arguments of an operation. If only one argument is required, its name may be omitted.
 
 use std::fmt::Write as _;
 
@@ -8,11 +8,9 @@ use serde_json::{Map, Value};
 use crate::ui::sanitize;
 use chain_render::options::{describe_violation, from_text, validator};
 
-/// Reads words as the operation's JSON schema says.
+/// Parses `words` according to the operation's JSON schema.
 ///
-/// # Errors
-/// A word that has no name where one is needed, or a value that the schema refuses. The message lists all arguments of
-/// the operation.
+/// Fails if a word lacks a required name or a value violates the schema. The error lists all arguments of the operation.
 pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
     let properties = schema.get("properties").and_then(Value::as_object);
     let mut values = Map::new();
@@ -58,7 +56,7 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
     Ok(value)
 }
 
-/// Name and value of `NAME=VALUE`, if the text before the first `=` is a valid name.
+/// Splits `NAME=VALUE`, if the text before the first `=` is a valid name.
 fn split_name(word: &str, is_known: impl Fn(&str) -> bool) -> Option<(&str, &str)> {
     let (name, text) = word.trim_start_matches("--").split_once('=')?;
     let is_valid = |c: char| c.is_ascii_alphanumeric() || "_-".contains(c);
@@ -66,7 +64,7 @@ fn split_name(word: &str, is_known: impl Fn(&str) -> bool) -> Option<(&str, &str
     (is_word || is_known(name)).then_some((name, text))
 }
 
-/// The argument of an operation that needs no name: the one that `x-chain-positional` names, or the only required one.
+/// Returns the argument whose name may be omitted: the argument in `x-chain-positional`, or else the only required argument.
 pub fn positional(schema: &Value) -> Option<&str> {
     if let Some(name) = schema.get("x-chain-positional") {
         return name.as_str();
@@ -77,7 +75,7 @@ pub fn positional(schema: &Value) -> Option<&str> {
     }
 }
 
-/// A hint with the arguments of an operation, one on each line.
+/// Returns a hint that lists the arguments of an operation, one per line.
 fn arguments_hint(schema: &Value) -> String {
     let properties = schema.get("properties").and_then(Value::as_object);
     let Some(properties) = properties.filter(|known| !known.is_empty()) else {

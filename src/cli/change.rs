@@ -1,4 +1,4 @@
-//! The flags of `create`, `apply` and `join`, and the settings that they become.
+//! The flags of `create`, `apply` and `join`, and their conversion to settings.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 use super::spec_flags::SpecFlags;
 use crate::ui::events::change::Style;
 
-/// `--dry-run`.
+/// The values of `--dry-run`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum DryRun {
     /// Apply the changes
@@ -22,7 +22,7 @@ pub enum DryRun {
     Server,
 }
 
-/// `-o`.
+/// The values of `-o`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
     /// All objects as YAML documents
@@ -89,15 +89,15 @@ pub struct Change {
     pub locked: bool,
 }
 
-/// What a command does with a chain, and how it shows the result.
+/// The settings that control how a command changes a chain and shows the result.
 pub struct Settings {
     /// The options of the engine's request.
     pub options: Options,
     /// Whether the change is only previewed.
     pub dry_run: DryRun,
-    /// The format of objects, which replace the status lines.
+    /// If set, the command prints the objects in this format instead of status lines.
     pub output: Option<Output>,
-    /// The folder that replaces the cluster.
+    /// If set, the command writes to this folder instead of a cluster.
     pub folder: Option<Folder>,
     /// Whether the file must pin all third-party plugins.
     pub locked: bool,
@@ -129,7 +129,7 @@ impl Settings {
 }
 
 impl Change {
-    /// Splits the flags into those that set fields of the spec, and the settings.
+    /// Splits the flags into spec fields and command settings.
     pub fn into_settings(self, verb: Verb) -> (SpecFlags, Settings) {
         let options = Options {
             verb,

@@ -1,4 +1,4 @@
-//! The flags with which a user answers a refusal: `--yes`, `--allow-data-loss` and `--grant`.
+//! The flags that confirm a refused action: `--yes`, `--allow-data-loss` and `--grant`.
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 

@@ -1,4 +1,4 @@
-//! `-f`: files, folders, patterns and standard input, as kubectl takes them. Together they describe one chain.
+//! Reads the inputs of `-f`: files, folders, glob patterns and standard input, as in kubectl. Together they describe one chain.
 
 mod paths;
 mod pattern;
@@ -22,8 +22,7 @@ use chain_runtime::Catalog;
 
 /// Reads the chain that the files describe. `stack` is the value of `--stack`.
 ///
-/// # Errors
-/// They describe no chain, several chains, or another party.
+/// Fails if the files describe no chain, several chains, or another party.
 pub fn chain(
     files: &[PathBuf],
     stack: Option<&str>,
@@ -33,7 +32,7 @@ pub fn chain(
     chain_for(Verb::Create, files, stack, engine, printer)
 }
 
-/// Like [`chain`]. `apply` refuses a file with only some settings, which would reset all others.
+/// Like [`chain`], but for a specific verb. `apply` refuses a partial file, because it would reset all other settings.
 pub(crate) fn chain_for(
     verb: Verb,
     files: &[PathBuf],
@@ -55,17 +54,14 @@ pub(crate) fn chain_for(
     }
 }
 
-/// Reads what another party exported.
-///
-/// # Errors
-/// The files are something else, such as a chain.
+/// Reads a bundle that another party exported. Fails if the files contain something else, such as a chain.
 pub fn bundle(files: &[PathBuf], engine: &Engine, printer: &Printer) -> anyhow::Result<Bundle> {
     into_bundle(read(files, None, None, engine, printer)?, files)
 }
 
-/// The files of `join`.
+/// The input files of `join`.
 pub(crate) struct PartyFiles {
-    /// What another party exported.
+    /// The bundle that another party exported.
     pub bundle: Bundle,
     /// The chain file that describes this party's nodes.
     pub own: Option<LoadedSpec>,
@@ -73,7 +69,7 @@ pub(crate) struct PartyFiles {
     pub companions: Vec<RawFile>,
 }
 
-/// Reads what another party exported, and this party's chain file, if the files include one.
+/// Reads another party's bundle, and this party's chain file if the files include one.
 pub(crate) fn party_files(
     files: &[PathBuf],
     stack: Option<&str>,
@@ -106,7 +102,7 @@ fn into_bundle(read: ConvertedFile, files: &[PathBuf]) -> anyhow::Result<Bundle>
     }
 }
 
-/// The files as they were typed, with `-f` between them.
+/// Joins the paths with ` -f `, as the user typed them.
 fn typed(files: &[PathBuf]) -> String {
     let names: Vec<String> = files
         .iter()
@@ -115,13 +111,13 @@ fn typed(files: &[PathBuf]) -> String {
     names.join(" -f ")
 }
 
-/// The `-f` flags that name these files.
+/// Returns the `-f` flags that name these files.
 fn file_flags(files: &[PathBuf]) -> impl Iterator<Item = String> {
     let flag = |file: &PathBuf| ["-f".to_owned(), file.display().to_string()];
     files.iter().flat_map(flag)
 }
 
-/// Documents by their kind.
+/// The input documents, grouped by kind.
 #[derive(Default)]
 struct SortedDocuments<'a> {
     chains: Vec<RawFile>,
@@ -130,16 +126,14 @@ struct SortedDocuments<'a> {
     others: Vec<(Reader<'a>, RawFile)>,
     /// Other tools' files that were found in a folder, and that the user did not name.
     found: Vec<(Reader<'a>, RawFile)>,
-    /// Files of no known kind, and whether the user named each.
+    /// Unrecognized files, each with whether the user named it explicitly.
     unknown: Vec<(RawFile, bool)>,
     needs_whole_chain: bool,
 }
 
-/// Reads the files as a chain or a bundle. With `format` they are read as that, whatever they look like. If several stacks
-/// read a format, `stack` selects one.
+/// Reads the files as a chain or a bundle. `format` overrides format detection. If several stacks read a format, `stack` selects one.
 ///
-/// # Errors
-/// One of them cannot be read, or they do not belong together.
+/// Fails if a file cannot be read or the files do not belong together.
 pub fn read(
     files: &[PathBuf],
     format: Option<&str>,
@@ -161,7 +155,8 @@ fn sort<'a>(
     let mut sorted = SortedDocuments::default();
     let stack = stack.map(|typed| super::spec_flags::stack_name(typed, catalog));
     let stack = stack.as_deref();
-    let preferred = |reader| stack.map_or(reader, |it| convert::prefer_stack(reader, it, catalog));
+    let preferred =
+        |reader| stack.map_or(reader, |name| convert::prefer_stack(reader, name, catalog));
     for Place { path, named } in places(files, catalog)? {
         let raw = RawFile::read(&path)?;
         // In `convert DIR > DIR/chain.yaml`, the shell creates the file first.
@@ -198,7 +193,7 @@ fn sort<'a>(
     Ok(sorted)
 }
 
-/// Whether a file has the header of a bundle, but can no longer be parsed as one.
+/// Returns whether a file has the header of a bundle, but can no longer be parsed as one.
 fn is_damaged_bundle(raw: &RawFile, catalog: &Catalog) -> bool {
     let has_line = |wanted: &str| {
         let mut lines = raw.text.lines();
@@ -219,7 +214,7 @@ fn is_damaged_bundle(raw: &RawFile, catalog: &Catalog) -> bool {
 }
 
 impl<'a> SortedDocuments<'a> {
-    /// If the files have a node list and no bundle, gives all files of other tools to the reader of that list. Returns those files.
+    /// If the files include a node list but no bundle, assigns all other tools' files to that list's reader. Returns those files.
     fn select_node_list(&mut self, catalog: &'a Catalog) -> Vec<RawFile> {
         let mut unknown = self.unknown.iter().enumerate();
         let list = unknown.find_map(|(index, (raw, _))| Some((index, list_reader(raw, catalog)?)));
@@ -237,15 +232,17 @@ impl<'a> SortedDocuments<'a> {
             .collect()
     }
 
-    /// Selects among the other tools' files in a folder. A chain file comes first, because users save it beside the files that
-    /// they converted. Next come the formats that a file name identifies, and then the first of the other formats.
+    /// Selects which of the other tools' files in a folder to use. A chain file takes precedence, because users save it next to the
+    /// files that they converted. Next come the formats that are detected by file name, and then the first of the remaining formats.
     fn select_found(&mut self, catalog: &Catalog, printer: &Printer) {
         let candidates = self.others.iter().chain(&self.found);
         let formats: Vec<_> = candidates.map(|((_, format), _)| *format).collect();
-        let by_name = formats.iter().any(|it| layout::is_detected_by_name(it));
+        let by_name = formats
+            .iter()
+            .any(|format| layout::is_detected_by_name(format));
         let first = convert::recognizers(catalog)
             .map(|(_, format)| &format.name)
-            .find(|name| formats.iter().any(|it| it.name == **name));
+            .find(|name| formats.iter().any(|format| format.name == **name));
         let has_own_file = !(self.chains.is_empty() && self.bundles.is_empty());
         for (reader, raw) in std::mem::take(&mut self.found) {
             let is_selected = if by_name {
@@ -269,7 +266,7 @@ impl<'a> SortedDocuments<'a> {
         engine: &Engine,
         printer: &Printer,
     ) -> anyhow::Result<ConvertedFile> {
-        // Unknown files in a folder are ignored. Those that the user named must belong to the others.
+        // Ignore unrecognized files found in a folder. Unrecognized files that the user named must belong with the other inputs.
         let known = !(self.chains.is_empty() && self.bundles.is_empty() && self.others.is_empty());
         if known {
             for (raw, _) in self.unknown.iter().filter(|(_, named)| !named) {
@@ -300,7 +297,7 @@ impl<'a> SortedDocuments<'a> {
         }
     }
 
-    /// The files of other tools, by the one plugin that reads them all.
+    /// Converts the files of other tools. A single plugin must be able to read all of them.
     fn converted(mut self, engine: &Engine, printer: &Printer) -> anyhow::Result<ConvertedFile> {
         let unrelated = self.too_many();
         let mut others = self.others.into_iter();
@@ -355,7 +352,7 @@ impl<'a> SortedDocuments<'a> {
         }
     }
 
-    /// The error for files that describe more than one command can create.
+    /// Returns the error for files that describe more than a single command can create.
     fn too_many(&self) -> anyhow::Error {
         let others = self.others.iter().map(|(_, raw)| raw);
         let documents: Vec<&RawFile> = self
@@ -393,9 +390,9 @@ impl<'a> SortedDocuments<'a> {
     }
 }
 
-/// The error for files of no known kind, with the kinds that are known.
+/// Returns the error for unrecognized files, which lists the supported kinds.
 fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
-    // For an object of Kubernetes the error names the line that shows that it is no chain.
+    // For a Kubernetes object, prefer the parse error, which points at the line that is invalid in a chain file.
     for (raw, _) in files.iter().filter(|(_, named)| *named) {
         if list_reader(raw, catalog).is_some() {
             let join = suggest!("join").with(file_flags(std::slice::from_ref(&raw.path)));
@@ -435,7 +432,7 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
     )
 }
 
-/// The error for a path that cannot be used.
+/// Returns the error for an unusable path.
 fn refused(path: &std::path::Path, cause: &str) -> SpecError {
     SpecError::Shape {
         path: path.display().to_string(),

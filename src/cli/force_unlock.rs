@@ -57,7 +57,7 @@ pub(crate) fn with_flag(command: Command) -> Command {
     command.arg(flag)
 }
 
-/// Returns what a parsed command line asks for.
+/// Returns how the parsed command line wants a locked chain to be handled.
 pub(crate) fn when_busy(matches: &ArgMatches) -> WhenBusy {
     match (matches.try_get_one(ID), matches.subcommand()) {
         (Ok(Some(true)), _) => WhenBusy::TakeOver,

@@ -20,17 +20,17 @@ pub enum Format {
     Json,
     /// The document as YAML.
     Yaml,
-    /// Fields of the document.
+    /// Selected fields of the document.
     JsonPath(Template),
 }
 
 impl Format {
-    /// Whether this format shows the command's document instead of a table or names.
+    /// Returns whether this format shows the command's document instead of a table or names.
     pub fn is_document(&self) -> bool {
         !matches!(self, Self::Wide | Self::Name)
     }
 
-    /// Prints a document. The formats for tables print it as JSON.
+    /// Prints a document. Table formats fall back to JSON.
     pub fn print(&self, document: &Value, printer: &Printer) -> anyhow::Result<()> {
         let text = match self {
             Self::Yaml => yaml::value(document)?,

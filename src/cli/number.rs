@@ -9,46 +9,31 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| format!("{text:?} is not a duration such as 5s, 2m or 1h30m"))
 }
 
-/// A count.
-///
-/// # Errors
-/// Not a non-negative integer.
+/// Parses a count, which must be a non-negative integer.
 pub fn count(text: &str) -> Result<u64, String> {
     text.parse()
         .map_err(|_| "expected an integer, such as 3".to_owned())
 }
 
-/// A positive count.
-///
-/// # Errors
-/// Not a positive integer.
+/// Parses a count that must be at least 1.
 pub fn at_least_one(text: &str) -> Result<usize, String> {
     let number = text.parse().ok().filter(|number| *number > 0);
     number.ok_or_else(|| "expected a positive integer, such as 10".to_owned())
 }
 
-/// A number of lines; a negative one means all.
-///
-/// # Errors
-/// Not a whole number.
+/// Parses a number of lines. A negative number means all lines.
 pub fn lines(text: &str) -> Result<i64, String> {
     text.parse()
         .map_err(|_| "expected an integer, such as 20, or -1 for all lines".to_owned())
 }
 
-/// The number of a revision.
-///
-/// # Errors
-/// Not a positive integer.
+/// Parses a revision number, which must be a positive integer.
 pub fn revision(text: &str) -> Result<u32, String> {
     let number = text.parse().ok().filter(|number| *number > 0);
     number.ok_or_else(|| "expected a revision number, such as 3".to_owned())
 }
 
-/// The number of a port.
-///
-/// # Errors
-/// Not a number from 1 to 65535.
+/// Parses a port number from 1 to 65535.
 pub fn port(text: &str) -> Result<u16, String> {
     let port = text.parse().ok().filter(|port| *port > 0);
     port.ok_or_else(|| "expected a port from 1 to 65535, such as 30004".to_owned())

@@ -13,8 +13,7 @@ const NO_TERMINAL: &str = "standard input is not a terminal";
 /// Reads a passphrase from the first line of `file`, or else from the terminal. With `confirm`, the user types it twice.
 /// `hint` says what to do without a terminal.
 ///
-/// # Errors
-/// The file cannot be read, there is no terminal, or the passphrase is empty or was not confirmed.
+/// Fails if the file cannot be read, there is no terminal, or the passphrase is empty or was not confirmed.
 pub fn read(file: Option<&Path>, confirm: bool, hint: &str) -> anyhow::Result<SecretString> {
     let passphrase: SecretString = if let Some(path) = file {
         let text = super::input_file::text(path)?;

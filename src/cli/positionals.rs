@@ -12,7 +12,7 @@ use clap::{Arg, ArgMatches, Command};
 /// ID of the `--chain` flag that is added to a command with a positional chain.
 pub const CHAIN_FLAG: &str = "chain_flag";
 
-/// Whether an argument of a top-level command is the name of a chain.
+/// Returns whether an argument of a top-level command is the name of a chain.
 fn is_chain(arg: &Arg) -> bool {
     arg.get_id() == "chain" || (arg.is_positional() && arg.get_id() == "name")
 }
@@ -142,14 +142,14 @@ fn resolve_chain_flag(
     })
 }
 
-/// The minimum number of values of a positional argument, if it is more than one.
+/// Returns the minimum number of values of a positional argument, if it is more than one.
 fn minimum_values(arg: &Arg) -> Option<usize> {
     let minimum = arg.get_num_args()?.min_values();
     (arg.is_positional() && minimum > 1).then_some(minimum)
 }
 
-/// Parses with the values of a positional argument counted across flags. clap requires the minimum between any two flags.
-/// Returns `None` if the total is too low as well.
+/// Parses `args` and counts the values of a positional argument across flags. By default, clap requires the minimum count in each run
+/// of values between two flags. Returns `None` if the total is also too low.
 fn across_flags(
     strict: &Command,
     copy: Command,

@@ -60,7 +60,7 @@ fn value(text: &str) -> Option<String> {
     text.chars().all(is_valid).then(|| text.to_owned())
 }
 
-/// Whether the labels of a chain match. `home` is a connection to the chain's primary namespace.
+/// Returns whether the labels of a chain match. `home` is a connection to the chain's primary namespace.
 pub async fn matches(selector: &Selector, home: &Connection, head: &Head) -> anyhow::Result<bool> {
     Ok(chain_engine::status::has_labels(selector, home, head).await?)
 }

@@ -12,7 +12,7 @@ pub fn listen(printer: &Printer, cleanup: &'static str, consequence: &'static st
     let interrupt = Interrupt::default();
     let (printer, token) = (printer.clone(), interrupt.clone());
     tokio::spawn(async move {
-        // A closing terminal may send SIGHUP twice, so only the first signal can be SIGHUP.
+        // Listen for SIGHUP only as the first signal, because a closing terminal may send it twice.
         tokio::select! {
             () = signal() => {}
             Some(()) = hangup() => {}

@@ -1,8 +1,8 @@
-//! Flags that set fields of the chain's spec: some are the host's own, most come from the descriptors of plugins.
+//! Flags that set fields of the chain's spec. The host defines a few, and plugin descriptors define the rest.
 //!
-//! `--<role> PLUGIN`, `--<role>-<option> VALUE`, `--<option> VALUE` for the stack's own, and one flag per kind that a
-//! stack counts. A secret option takes its value from `--<role>-<option>-file`, from the environment
-//! (`CHAIN_<ROLE>_<OPTION>`), or, with a warning, from the flag itself.
+//! Plugins add `--<role> PLUGIN`, `--<role>-<option> VALUE`, `--<option> VALUE` for stack options, and one flag for each kind that a
+//! stack counts. A secret option takes its value from `--<role>-<option>-file`, from the environment (`CHAIN_<ROLE>_<OPTION>`), or,
+//! with a warning, from the flag itself.
 
 mod addons;
 mod chosen;
@@ -86,7 +86,7 @@ pub struct SpecFlags {
     addons: addons::AddonFlags,
 }
 
-/// The flags of a command that plugins may not add.
+/// Returns the flag names that plugins may not add to `command`.
 fn reserved_flags(command: &Command) -> BTreeSet<String> {
     let own = command
         .get_arguments()
@@ -96,7 +96,7 @@ fn reserved_flags(command: &Command) -> BTreeSet<String> {
         .collect()
 }
 
-/// Adds the flags of all plugins in the catalog to a command, or only those of `stack`.
+/// Adds the flags of all plugins in the catalog to `command`. If `stack` is set, adds only that stack's flags.
 pub fn augment(mut command: Command, catalog: &Catalog, stack: Option<&str>) -> Command {
     let mut reserved = reserved_flags(&command);
     reserved.retain(|name| !SHARED.contains(&name.as_str()));
@@ -152,7 +152,7 @@ pub struct Overlay {
 }
 
 impl Overlay {
-    /// The value of `--stack`.
+    /// Returns the value of `--stack`.
     pub fn stack(&self) -> Option<&str> {
         self.own.stack.as_deref()
     }
@@ -225,11 +225,18 @@ impl SpecFlags {
     ) -> anyhow::Result<Vec<String>> {
         let stack = stack_of(&loaded.file.spec, catalog)?;
         if self.stack.is_some() {
-            // A file of an extended stack names a release of that stack.
-            let is_extended =
-                |release: &String| stack.extends.values().flatten().any(|it| it == release);
+            // If `--stack` extends the file's stack, the file names a release of the base stack. Drop that release unless the new stack
+            // has it.
+            let is_extended = |release: &String| {
+                stack
+                    .extends
+                    .values()
+                    .flatten()
+                    .any(|extended| extended == release)
+            };
             let release = &mut loaded.file.spec.release;
-            release.take_if(|it| !stack.releases.contains_key(it.as_str()) && is_extended(it));
+            release
+                .take_if(|name| !stack.releases.contains_key(name.as_str()) && is_extended(name));
         }
         let mut warnings = unused::check(self, loaded, &stack)?;
         let LoadedSpec { file, flags, .. } = loaded;
@@ -298,7 +305,7 @@ impl SpecFlags {
     }
 }
 
-/// The warning about entries that a flag removes, if there are any.
+/// Returns a warning if a flag removes entries.
 fn removal_warning(
     flag: &str,
     value: impl std::fmt::Display,
@@ -307,16 +314,18 @@ fn removal_warning(
     (!removed.is_empty()).then(|| format!("--{flag} {value} removes {}", removed.join(", ")))
 }
 
-/// The stacks that have a flag of this name, without those that only extend one of them.
+/// Returns the stacks that have the flag `name`. Omits a stack that extends another stack in the result.
 pub fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
     let has =
         |stack: &&str| plugin_flags(catalog, &BTreeSet::new(), Some(stack)).contains_key(name);
     let found: Vec<&Descriptor> = catalog
         .stacks()
-        .map(|it| &it.descriptor)
-        .filter(|it| has(&it.stack.as_str()))
+        .map(|plugin| &plugin.descriptor)
+        .filter(|descriptor| has(&descriptor.stack.as_str()))
         .collect();
-    let is_found = |name: &String| found.iter().any(|it| it.stack == *name);
-    let own = found.iter().filter(|it| !it.extends.keys().any(is_found));
-    own.map(|it| it.stack.as_str()).collect()
+    let is_found = |name: &String| found.iter().any(|descriptor| descriptor.stack == *name);
+    let own = found
+        .iter()
+        .filter(|descriptor| !descriptor.extends.keys().any(is_found));
+    own.map(|descriptor| descriptor.stack.as_str()).collect()
 }

@@ -1,4 +1,4 @@
-//! `kubectl chain apply`: creates or changes a chain; sends only the difference.
+//! `kubectl chain apply`: creates or changes a chain, and sends only the objects that differ.
 
 use std::path::PathBuf;
 
@@ -50,7 +50,7 @@ pub struct Apply {
 }
 
 impl Apply {
-    /// Applies it.
+    /// Creates or updates the chain, and rolls back a failed change if requested.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         exclusive(self.apply_or_roll_back(context)).await
     }

@@ -90,7 +90,7 @@ enum BackupCommand {
     Verify(verify::Verify),
 }
 
-/// `--volumes`.
+/// The values of `--volumes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Volumes {
     /// Use snapshots if the storage supports them, else a checkpoint, else stop the node
@@ -103,7 +103,7 @@ pub enum Volumes {
     None,
 }
 
-/// Lets a backup start its stopped node after Ctrl-C, SIGTERM or SIGHUP.
+/// Catches Ctrl-C, SIGTERM and SIGHUP, so that an interrupted backup can restart the node that it stopped.
 pub(super) fn listen_for_interrupt(printer: &Printer) -> Interrupt {
     signal::listen(
         printer,

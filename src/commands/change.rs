@@ -90,7 +90,7 @@ pub(super) async fn run_request(
     Ok(true)
 }
 
-/// Returns the request that the arguments describe, and whether a cluster stores the chain, if one was asked.
+/// Returns the request that the arguments describe. If a cluster was queried, also returns whether the chain exists there.
 pub async fn resolve(
     input: Input,
     settings: &Settings,
@@ -136,10 +136,10 @@ async fn resolve_file(
         target.namespace,
         &engine.connect,
     )?;
-    // `create` rarely finds a chain, so it locks with its first write.
+    // `create` rarely finds an existing chain, so it takes the lock with its first write instead.
     if !files.is_empty() && options.verb == Verb::Apply && settings.changes_cluster() {
         match engine.lock_for(&loaded.file, progress).await {
-            // An error in the file is reported before an error in the kubeconfig, which recurs when the request is planned.
+            // Ignore a kubeconfig error for now, so that errors in the file are reported first. It recurs when the request is planned.
             Err(Error::Cluster(_)) => {}
             result => result?,
         }
@@ -378,7 +378,9 @@ fn print_objects<'a>(
     printer: &Printer,
 ) -> anyhow::Result<()> {
     let objects: Vec<&Finished> = objects.into_iter().collect();
-    let has_secrets = objects.iter().any(|it| it.of_kind("Secret").is_some());
+    let has_secrets = objects
+        .iter()
+        .any(|object| object.of_kind("Secret").is_some());
     if printer.out_is_terminal() && format != Output::Name && has_secrets {
         printer.warning(
             "the output contains private keys; use -o name to omit them, or --output-dir to write them to files",

@@ -1,7 +1,7 @@
-//! `kubectl chain completion`: completion for shells, and for kubectl, which asks a script of ours.
+//! `kubectl chain completion`: completion for shells and for kubectl.
 //!
-//! kubectl's own completion covers plugins, too: for `kubectl chain …` it runs `kubectl_complete-chain` from PATH. `script`
-//! is that file, `install` puts it there, and `answer` is what it asks.
+//! kubectl's own completion also covers plugins: for `kubectl chain …` it runs `kubectl_complete-chain` from PATH. `script` generates
+//! that file, `install` installs it, and `answer` handles its requests.
 
 pub mod answer;
 pub mod install;

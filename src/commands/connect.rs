@@ -113,8 +113,7 @@ pub enum Addresses {
 impl Connect {
     /// Runs the form of the command that the flags select.
     ///
-    /// # Errors
-    /// Also if the user's command fails, as [`Exit`](super::Exit).
+    /// If the user's command fails, returns an [`Exit`](super::Exit) error.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
             context.engine.catalog.add_file(path)?;

@@ -1,4 +1,4 @@
-//! `kubectl chain convert`: another tool's file as chain.yaml.
+//! `kubectl chain convert`: converts another tool's files to `chain.yaml`.
 
 use std::path::{Path, PathBuf};
 
@@ -39,7 +39,7 @@ pub struct Convert {
 }
 
 impl Convert {
-    /// Converts them.
+    /// Converts the files and prints the result.
     pub fn run(mut self, context: &Context) -> anyhow::Result<bool> {
         self.files.append(&mut self.filename);
         let (tree, folder) = match files::read(
@@ -51,7 +51,8 @@ impl Convert {
         )? {
             ConvertedFile::Chain(mut loaded) => {
                 let stack = loaded.file.spec.stack.as_deref();
-                if let Some(stack) = stack.and_then(|it| context.engine.catalog.stack(it).ok()) {
+                if let Some(stack) = stack.and_then(|name| context.engine.catalog.stack(name).ok())
+                {
                     loaded.read_declared_scalars(&stack.descriptor.options);
                     let catalog = &context.engine.catalog;
                     for plugin in catalog.all() {
@@ -81,12 +82,12 @@ impl Convert {
     }
 }
 
-/// Whether a text of the chain is the path of a file or folder in `folder`.
+/// Returns whether any string in `tree` is the path of a file or folder in `folder`.
 fn names_a_file(tree: &Value, folder: &Path) -> bool {
     match tree {
         Value::String(path) => path.contains('/') && folder.join(path).exists(),
-        Value::Array(all) => all.iter().any(|it| names_a_file(it, folder)),
-        Value::Object(all) => all.values().any(|it| names_a_file(it, folder)),
+        Value::Array(all) => all.iter().any(|item| names_a_file(item, folder)),
+        Value::Object(all) => all.values().any(|value| names_a_file(value, folder)),
         _ => false,
     }
 }

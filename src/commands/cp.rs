@@ -1,4 +1,4 @@
-//! `kubectl chain cp`: copies files to a node and from it, as `kubectl cp` does with pods.
+//! `kubectl chain cp`: copies files to and from a node, like `kubectl cp`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -41,15 +41,15 @@ pub struct Cp {
     pub timeout: Duration,
 }
 
-/// One side of a copy.
+/// The source or the destination of a copy.
 #[derive(Debug, PartialEq, Eq)]
 enum Side<'a> {
     Local(&'a Path),
     Node { node: &'a str, path: &'a str },
 }
 
-/// Reads `NODE:PATH`, or a local path. What has a slash before the colon is local, and so is what begins with a dot.
-/// On Windows, a path such as `C:\data` is local too.
+/// Parses `NODE:PATH` or a local path. A path is local if it starts with a dot or has a slash before the colon. On Windows, a path such
+/// as `C:\data` is local too.
 fn side(text: &str) -> Side<'_> {
     match text.split_once(':') {
         _ if Path::new(text).is_absolute() => Side::Local(Path::new(text)),
@@ -61,7 +61,7 @@ fn side(text: &str) -> Side<'_> {
 }
 
 impl Cp {
-    /// Copies them.
+    /// Copies the files.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let (from, to) = (side(&self.source), side(&self.destination));
         let (node, path) = match (&from, &to) {
@@ -106,7 +106,7 @@ impl Cp {
     }
 }
 
-/// The path of the copy: below one that is a folder already, under the name that it has here.
+/// Returns the destination path on the node. If `path` is an existing folder, appends the local file name.
 async fn destination(
     client: &kube::Client,
     request: &ExecRequest,
@@ -122,13 +122,15 @@ async fn destination(
         command,
         ..request.clone()
     };
-    // Without the program `test` the path is taken as it is.
-    let is_folder = exec(client, &asked).await.is_ok_and(|it| it.code == 0);
-    // `.` has a name, too.
+    // If the container has no `test` program, use the path unchanged.
+    let is_folder = exec(client, &asked)
+        .await
+        .is_ok_and(|output| output.code == 0);
+    // Canonicalize, so that `.` also yields a file name.
     let whole = local.canonicalize()?;
     let name = whole
         .file_name()
-        .map(|it| it.to_string_lossy().into_owned());
+        .map(|name| name.to_string_lossy().into_owned());
     Ok(match name {
         Some(name) if is_folder => format!("{}/{name}", path.trim_end_matches('/')),
         _ => path.to_owned(),

@@ -1,4 +1,4 @@
-//! `kubectl chain create`: brings up a chain.
+//! `kubectl chain create`: creates a chain.
 
 use std::path::PathBuf;
 
@@ -42,7 +42,7 @@ pub struct Create {
 }
 
 impl Create {
-    /// Creates it.
+    /// Creates the chain.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let (flags, settings) = self.change.into_settings(Verb::Create);
         let input = Input {

@@ -1,4 +1,4 @@
-//! `kubectl chain dashboard`: a page on loopback that shows chains live. It only reads.
+//! `kubectl chain dashboard`: serves a live, read-only view of chains on the loopback interface.
 
 mod board;
 mod endpoints;
@@ -85,7 +85,7 @@ impl Dashboard {
     }
 }
 
-/// 32 characters that nobody guesses.
+/// Generates a random access token of 32 hex digits.
 fn token() -> anyhow::Result<String> {
     let mut bytes = [0_u8; 16];
     getrandom::fill(&mut bytes)

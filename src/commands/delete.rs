@@ -1,4 +1,4 @@
-//! `kubectl chain delete`: takes a chain down; keys and volumes stay unless they are purged.
+//! `kubectl chain delete`: deletes a chain, but keeps its keys and volumes unless `--purge` is given.
 
 use std::time::Duration;
 
@@ -149,7 +149,7 @@ impl Delete {
         Ok(true)
     }
 
-    /// Adds the same command for the primary namespace to the error about another namespace.
+    /// If the error says that the chain's primary namespace is elsewhere, adds a hint with the command for that namespace.
     fn with_hint(&self, error: Error) -> anyhow::Error {
         let Error::Delete(DeleteError::NotPrimary { home, .. }) = &error else {
             return error.into();
@@ -191,7 +191,7 @@ impl Delete {
         Ok(printer.line(&format!("{} ({mode})", self.summary(plan)))?)
     }
 
-    /// The last line of the output. It names the objects that a purge leaves behind.
+    /// Returns the last line of the output, which names the objects that a purge leaves behind.
     fn summary(&self, plan: &Plan) -> String {
         let name = &self.name;
         let kept = plan
@@ -211,7 +211,7 @@ impl Delete {
     }
 }
 
-/// Says how to recreate or purge a deleted chain.
+/// Returns instructions for recreating or purging a deleted chain.
 fn next_steps(plan: &Plan) -> String {
     let (head, home) = (&plan.head, &plan.home.namespace);
     if let Some(hint) = head.replaced_hint(home) {

@@ -1,4 +1,4 @@
-//! `kubectl chain diff`: what `apply` would change.
+//! `kubectl chain diff`: shows what `apply` would change.
 
 use std::path::PathBuf;
 
@@ -76,7 +76,7 @@ pub struct Diff {
 }
 
 impl Diff {
-    /// Prints the differences. True when there are none.
+    /// Prints the differences. Returns `true` if there are none.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let options = Options {
             adopt: self.adopt,

@@ -1,4 +1,4 @@
-//! `kubectl chain doctor`: what is wrong with a chain, or will be, each with its remedy.
+//! `kubectl chain doctor`: reports a chain's current and upcoming problems, each with a fix.
 
 use std::fmt::Write as _;
 
@@ -55,7 +55,7 @@ pub struct Doctor {
     pub plugins: Vec<std::path::PathBuf>,
 }
 
-/// `-o` of `doctor` and `test`.
+/// The values of `-o` for `doctor` and `test`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum DoctorOutput {
     /// A single JSON document
@@ -65,7 +65,7 @@ pub enum DoctorOutput {
 }
 
 impl Doctor {
-    /// Prints what is found. True when nothing is wrong.
+    /// Prints the findings. Returns `true` if there are no errors.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         context.engine.catalog.add_files(&self.plugins)?;
         let request = Request {
@@ -148,7 +148,9 @@ fn text(diagnosis: &Diagnosis) -> String {
         ..
     } = diagnosis;
     let mut out = format!("chain/{chain} in {namespace}: ");
-    let errors = findings.iter().filter(|it| it.severity == Severity::Error);
+    let errors = findings
+        .iter()
+        .filter(|finding| finding.severity == Severity::Error);
     let errors = errors.count();
     let _ = match (errors, findings.len() - errors) {
         (0, 0) => writeln!(out, "no problems found"),
@@ -176,7 +178,7 @@ fn document(diagnosis: &Diagnosis, commits: &Commits) -> Value {
     let findings = diagnosis
         .findings
         .iter()
-        .map(|it| json!({"severity": word(it.severity), "code": it.code, "message": it.message, "remedy": it.hint, "action": it.remedy}));
+        .map(|finding| json!({"severity": word(finding.severity), "code": finding.code, "message": finding.message, "remedy": finding.hint, "action": finding.remedy}));
     json!({
         "kind": "ChainDiagnosis",
         "chain": diagnosis.chain,

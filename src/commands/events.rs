@@ -1,4 +1,4 @@
-//! `kubectl chain events`: what Kubernetes reports of a chain's objects.
+//! `kubectl chain events`: lists the Kubernetes events of a chain's objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,7 +22,7 @@ use chain_engine::stored::home_connection;
 use chain_model::state::{Head, Inventory, Store as _};
 use chain_process::suggestion::suggest;
 
-/// How often events are asked for while they are watched.
+/// The polling interval of `--watch`.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// List the events of a chain
@@ -58,7 +58,7 @@ pub struct Events {
     pub no_headers: bool,
 }
 
-/// `--types`.
+/// The values of `--types`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum EventType {
     /// Informational events
@@ -69,18 +69,18 @@ pub enum EventType {
     Warning,
 }
 
-/// Where the events of a chain are, and whose they are.
+/// The clusters and objects whose events are listed.
 struct Watched {
     clusters: Clusters,
     inventory: Inventory,
-    /// Names of nodes by cluster, namespace and workload.
+    /// Node names, keyed by cluster, namespace and workload.
     nodes: BTreeMap<(String, String, String), String>,
-    /// The nodes that are asked for; empty for all.
+    /// The requested nodes. Empty means all nodes.
     wanted: BTreeSet<String>,
 }
 
 impl Events {
-    /// Prints them.
+    /// Prints the events.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let watched = self.find(context).await?;
         let printer = &context.printer;
@@ -90,7 +90,9 @@ impl Events {
             let mut events = watched.read().await?;
             events.retain(|(node, event)| {
                 let is_wanted = watched.wanted.is_empty()
-                    || node.as_ref().is_some_and(|it| watched.wanted.contains(it));
+                    || node
+                        .as_ref()
+                        .is_some_and(|name| watched.wanted.contains(name));
                 is_wanted && self.has_type(event) && seen.insert(event.version.clone())
             });
             if let Some(format) = &self.output {
@@ -151,7 +153,7 @@ pub(super) async fn recent(
 }
 
 impl Watched {
-    /// Finds the objects of a chain. `words` name the wanted nodes, or what they belong to.
+    /// Finds the objects of a chain. `words` name the requested nodes or groups of nodes.
     async fn new(
         context: &Context,
         home: &Connection,
@@ -179,19 +181,19 @@ impl Watched {
         let away = list_other_namespaces(&context.engine.connect, home, &heads, Some(&chain)).await;
         let (client, namespace) = (&home.client, &home.namespace);
         let all = find_nodes(client, namespace, &away, Some(&chain), &[]).await;
-        // A chain without pods has events all the same, above all those that say why.
+        // A chain without pods still has events, which often explain why the pods are missing.
         let all = match all {
             Err(fault) if !names.is_empty() => return Err(fault.into()),
             all => all.unwrap_or_default(),
         };
-        let nodes = all.into_iter().map(|it| {
-            let place = (it.cluster, it.namespace, it.workload);
-            (place, it.node)
+        let nodes = all.into_iter().map(|pod| {
+            let place = (pod.cluster, pod.namespace, pod.workload);
+            (place, pod.node)
         });
         let nodes: BTreeMap<_, _> = nodes.collect();
         if let Some(unknown) = names
             .iter()
-            .find(|it| !nodes.values().any(|node| node == *it))
+            .find(|name| !nodes.values().any(|node| node == *name))
         {
             anyhow::bail!(
                 "chain `{chain}` has no node `{unknown}`\nhint: to list the nodes, run: {}",
@@ -206,7 +208,7 @@ impl Watched {
         })
     }
 
-    /// The events of all places, the oldest first, each with its node.
+    /// Reads the events from all of the chain's namespaces, oldest first, each with its node.
     async fn read(&self) -> Result<Vec<(Option<String>, ChainEvent)>, ClusterError> {
         let places: BTreeSet<(&str, &str)> = self
             .inventory

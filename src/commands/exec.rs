@@ -1,4 +1,4 @@
-//! `kubectl chain exec`: runs a command in a container of a node, as `kubectl exec` does in that of a pod.
+//! `kubectl chain exec`: runs a command in a node's container, like `kubectl exec`.
 
 use clap::Args;
 
@@ -42,10 +42,7 @@ pub struct Exec {
 }
 
 impl Exec {
-    /// Runs it.
-    ///
-    /// # Errors
-    /// Also an exit code that is not 0, as [`Exit`].
+    /// Runs the command. Fails with [`Exit`] if its exit code is not 0.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let found = node_pod::find(context, self.chain.as_deref(), &self.nodes).await?;
         let container = found.container(self.container.as_deref())?;
@@ -55,7 +52,7 @@ impl Exec {
             let all = found.pod.containers.join(", ");
             printer.note(&format!("Defaulted container {container:?} out of: {all}"));
         }
-        // As kubectl: a terminal is of no use to a command that cannot be typed to.
+        // Like kubectl, allocate a TTY only if stdin is attached.
         let wants_tty = self.tty && self.stdin;
         let tty = wants_tty && printer.in_and_out_are_terminals();
         if wants_tty && !tty {

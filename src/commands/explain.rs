@@ -101,7 +101,9 @@ fn find<'a>(roots: &'a [Field], path: &str) -> anyhow::Result<Vec<&'a Field>> {
     let mut walked: Vec<&str> = Vec::new();
     for name in path.split('.') {
         let all = candidates.iter().copied();
-        found = all.filter(|it| kebab(&it.name) == kebab(name)).collect();
+        found = all
+            .filter(|field| kebab(&field.name) == kebab(name))
+            .collect();
         if found.is_empty() {
             let nested = candidates.iter().flat_map(|field| &field.fields);
             let all = candidates.iter().copied().chain(nested);
@@ -110,7 +112,11 @@ fn find<'a>(roots: &'a [Field], path: &str) -> anyhow::Result<Vec<&'a Field>> {
         if found.is_empty() {
             bail!(unknown_field(name, &walked.join("."), &candidates));
         }
-        candidates = found.iter().copied().flat_map(|it| &it.fields).collect();
+        candidates = found
+            .iter()
+            .copied()
+            .flat_map(|field| &field.fields)
+            .collect();
         walked.push(name);
     }
     Ok(found)
@@ -118,7 +124,9 @@ fn find<'a>(roots: &'a [Field], path: &str) -> anyhow::Result<Vec<&'a Field>> {
 
 fn unknown_field(name: &str, parent: &str, known: &[&Field]) -> String {
     let similar = nearest(name, known.iter().map(|field| field.name.as_str()));
-    let similar = similar.map_or_else(String::new, |it| format!("; did you mean `{it}`?"));
+    let similar = similar.map_or_else(String::new, |similar| {
+        format!("; did you mean `{similar}`?")
+    });
     if parent.is_empty() {
         let list = suggest!("explain");
         let plugins = suggest!("plugin", "list");

@@ -1,4 +1,4 @@
-//! `kubectl chain export`: what another party needs to join the chain, as one file.
+//! `kubectl chain export`: writes the file that another party needs to join the chain.
 
 use anyhow::bail;
 use clap::Args;
@@ -58,7 +58,7 @@ pub struct Export {
 }
 
 impl Export {
-    /// Prints it.
+    /// Prints the export file.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = context
@@ -148,7 +148,7 @@ impl Export {
     }
 }
 
-/// Says how the peer ports get an external address. `of_option` is the hint of a stack that needs an option for that.
+/// Explains how to give the peer ports an external address. `of_option` is the hint from a stack that needs an option for this.
 fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> String {
     let stack = &chain.resolved.stack.plugin;
     if stack.is_template() {
@@ -165,16 +165,16 @@ fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> String {
     format!("{expose}\nhint: for node ports, pass --host or set `host` for each node in chain.yaml")
 }
 
-/// Refuses an address that nobody can dial. Warns about a loopback address, and about a host that replaces the `last` one.
+/// Rejects an address that peers cannot connect to. Warns about a loopback address, and about a host that differs from `last`.
 fn check_host(host: &str, last: Option<&str>, context: &Context) -> anyhow::Result<()> {
     let host = host.trim_matches(['[', ']']);
     let address = host.parse::<std::net::IpAddr>().ok();
-    if address.is_some_and(|it| it.is_unspecified() || it.is_multicast()) {
+    if address.is_some_and(|ip| ip.is_unspecified() || ip.is_multicast()) {
         bail!(
             "--host `{host}`: other parties cannot connect to this address\nhint: pass the external address of a Kubernetes node"
         );
     }
-    if address.is_some_and(|it| it.is_loopback()) || host == "localhost" {
+    if address.is_some_and(|ip| ip.is_loopback()) || host == "localhost" {
         context.printer.warning(&format!(
             "--host `{host}` leads each node of another party to its own pod"
         ));
@@ -197,7 +197,7 @@ pub(super) fn print_digest(bundle: &Bundle, context: &Context) {
     }
 }
 
-/// Prints the chain in another tool's format, which the stack writes.
+/// Prints the chain in another tool's format. The stack plugin does the conversion.
 fn print_foreign_format(
     context: &Context,
     chain: &ChainContext,
@@ -208,13 +208,16 @@ fn print_foreign_format(
     subjects
         .retain(|subject| !subject.foreign && chain_runtime::addon::addon_of(subject).is_none());
     for subject in &mut subjects {
-        let known = party.subjects.iter().find(|it| it.id == subject.id);
+        let known = party
+            .subjects
+            .iter()
+            .find(|exported| exported.id == subject.id);
         for endpoint in &mut subject.endpoints {
             let address = known
                 .into_iter()
-                .flat_map(|it| &it.endpoints)
-                .find(|it| it.port == endpoint.port);
-            endpoint.outside = address.map(|it| it.address.clone());
+                .flat_map(|exported| &exported.endpoints)
+                .find(|exported| exported.port == endpoint.port);
+            endpoint.outside = address.map(|exported| exported.address.clone());
         }
     }
     let runtime = context.engine.runtime()?;

@@ -13,7 +13,7 @@ pub use super::node_pod;
 pub use crate::cli::{arguments, files, number, passphrase, spec_flags};
 pub use crate::ui::{external_diff, plugin_notes as notes, question};
 
-/// The flags of a change, and the engine's interface for changes.
+/// The flags and the engine interface for changes.
 pub mod change {
     pub use chain_engine::change::*;
 

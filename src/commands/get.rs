@@ -1,4 +1,4 @@
-//! `kubectl chain get`: which chains there are.
+//! `kubectl chain get`: lists chains.
 
 mod watch;
 
@@ -59,7 +59,7 @@ pub struct Get {
 }
 
 impl Get {
-    /// Prints them.
+    /// Prints the chains.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let printer = &context.printer;
         let connection = Connection::open(&context.engine.connect).await?;
@@ -177,23 +177,27 @@ impl Get {
     }
 }
 
-/// A line of the table: a chain, and the namespace in which it was found.
+/// A table row: a chain, and the namespace in which it was found.
 struct Row {
     namespace: String,
     source: Source,
 }
 
-/// What a namespace has of a chain.
+/// The record of a chain that a namespace holds.
 enum Source {
-    /// Its head: the namespace is its home.
+    /// The chain's state, which is in its primary namespace.
     Home(Box<Head>),
-    /// Only a reference to its home.
+    /// Only a reference to the chain's primary namespace.
     Reference(HomeReference),
 }
 
-/// One row for each chain: that of its home namespace, or of the first one that refers to its home.
+/// Returns one row per chain. Uses the primary namespace if it was listed, or else the first namespace that refers to it.
 fn rows(found: Records) -> Vec<Row> {
-    let mut seen: BTreeSet<String> = found.heads.iter().map(|(_, it)| it.uid.clone()).collect();
+    let mut seen: BTreeSet<String> = found
+        .heads
+        .iter()
+        .map(|(_, head)| head.uid.clone())
+        .collect();
     let heads = found.heads.into_iter().map(|(namespace, head)| Row {
         namespace,
         source: Source::Home(Box::new(head)),
@@ -217,7 +221,7 @@ impl Row {
         }
     }
 
-    /// A note with the command that completes an interrupted change or undoes a failed one, if there is one.
+    /// Returns a note with the command that completes an interrupted change or undoes a failed change, if the chain has either.
     fn interruption_note(&self, now_ms: u64) -> Option<String> {
         let Source::Home(head) = &self.source else {
             return None;
@@ -272,7 +276,7 @@ impl Row {
         let nodes = head
             .subjects
             .values()
-            .filter(|it| it.pod && !it.retired && !it.is_addon())
+            .filter(|subject| subject.pod && !subject.retired && !subject.is_addon())
             .count();
         let old = Duration::from_millis(now_ms.saturating_sub(head.born_ms));
         vec![
@@ -294,7 +298,7 @@ fn is_home_unavailable(fault: &anyhow::Error) -> bool {
     fault.is_some_and(ClusterError::is_home_unavailable)
 }
 
-/// The phase of the chain, and the change that is running or was interrupted.
+/// Returns the phase of the chain, and any change that is running or was interrupted.
 pub(super) fn state(head: &Head, now_ms: u64) -> String {
     let phase = json!(head.phase).as_str().unwrap_or_default().to_owned();
     match head.activity(now_ms) {
@@ -308,7 +312,7 @@ pub(super) fn state(head: &Head, now_ms: u64) -> String {
     }
 }
 
-/// The chain's file, from its current revision in its home namespace.
+/// Builds the chain file from the current revision in the chain's primary namespace.
 async fn document(connection: &Connection, row: &Row, context: &Context) -> anyhow::Result<Value> {
     let found;
     let (namespace, head) = match &row.source {
@@ -334,7 +338,7 @@ async fn document(connection: &Connection, row: &Row, context: &Context) -> anyh
             metadata.extend(more);
         }
         spec = revision.spec;
-        // Nodes are stopped with `stop` and `start`: applying an old file must not do that by accident.
+        // Only `stop` and `start` should change this field. Applying an old file must not stop nodes by accident.
         if let Value::Object(spec) = &mut spec {
             spec.remove("stopped");
         }
@@ -442,7 +446,10 @@ mod tests {
             ],
         };
         let text = shown(found, true);
-        let firsts: Vec<&str> = text.lines().filter_map(|it| it.split(' ').next()).collect();
+        let firsts: Vec<&str> = text
+            .lines()
+            .filter_map(|line| line.split(' ').next())
+            .collect();
         assert_eq!(firsts, ["consortium", "org3"], "{text}");
     }
 }

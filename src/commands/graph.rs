@@ -1,4 +1,4 @@
-//! `kubectl chain graph`: the picture of a chain as text for other tools, or as a drawing.
+//! `kubectl chain graph`: prints a chain's network graph as Mermaid, DOT or SVG.
 
 mod dot;
 mod mermaid;
@@ -45,7 +45,7 @@ pub struct Graph {
     pub plugins: Vec<std::path::PathBuf>,
 }
 
-/// `-o` of `graph`.
+/// The values of `-o` for `graph`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
     /// Mermaid flowchart, for Markdown files
@@ -57,7 +57,7 @@ pub enum Format {
 }
 
 impl Graph {
-    /// Prints the picture.
+    /// Prints the graph.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
@@ -67,7 +67,7 @@ impl Graph {
             .status(&connection, &selection, &context.progress);
         let seen = Box::pin(reading).await?;
         let [chain] = seen.chains.as_slice() else {
-            let names = seen.chains.iter().map(|it| it.name.as_str());
+            let names = seen.chains.iter().map(|chain| chain.name.as_str());
             bail!(
                 "namespace {:?} has several chains: {}\nhint: pass the name of one chain as an argument",
                 connection.namespace,
@@ -92,7 +92,7 @@ impl Graph {
     }
 }
 
-/// The picture with what the nodes say. Without an answer it still has the nodes.
+/// Builds the graph with live data from the nodes. If the query fails, the graph still contains the nodes.
 async fn asked(
     context: &mut Context,
     home: &Connection,
@@ -119,23 +119,23 @@ async fn asked(
     }
 }
 
-/// What is written at a node below its name: how it is when it is not well, and its heights.
+/// Returns the lines below a node's name: its status if it is not ready, and its block heights.
 fn remarks(node: &Node) -> Vec<String> {
     let state = match node.health {
         Health::Ready => None,
         Health::Silent => Some("not responding".to_owned()),
         _ => Some(node.status.clone()),
     };
-    let ledgers = node.ledgers.iter().map(|it| {
-        let leads = if it.leads { ", leader" } else { "" };
-        format!("{} {}{leads}", it.name, it.height)
+    let ledgers = node.ledgers.iter().map(|ledger| {
+        let leads = if ledger.leads { ", leader" } else { "" };
+        format!("{} {}{leads}", ledger.name, ledger.height)
             .trim()
             .to_owned()
     });
     state.into_iter().chain(ledgers).collect()
 }
 
-/// The colour of a node, on light and on dark ground, and that of text on it.
+/// Returns a node's fill and text colors, which work on both light and dark backgrounds.
 fn colors(health: Health) -> (&'static str, &'static str) {
     match health {
         Health::Ready => ("#0f7a55", "#ffffff"),
@@ -145,7 +145,7 @@ fn colors(health: Health) -> (&'static str, &'static str) {
     }
 }
 
-/// A small chain with texts that are not for markup.
+/// Returns a small chain whose texts need escaping.
 #[cfg(test)]
 fn sample() -> NetworkGraph {
     use chain_engine::network_graph::{Group, NodeLedger, Place};

@@ -1,4 +1,4 @@
-//! `kubectl chain history`: who changed a chain, when, from where and how.
+//! `kubectl chain history`: shows who changed a chain, when, from where and how.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ pub struct History {
     pub no_headers: bool,
 }
 
-/// `-o` of `history`.
+/// The values of `-o` for `history`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum HistoryOutput {
     /// All changes in each revision, and the tool version that created it
@@ -57,7 +57,7 @@ pub enum HistoryOutput {
 }
 
 impl History {
-    /// Prints them.
+    /// Prints the list of revisions, or the chain file of one revision.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let chain = self.chain.as_deref();
         let Some(number) = self.revision else {
@@ -94,8 +94,10 @@ pub(super) async fn print_revisions(
     let printer = &context.printer;
     let (home, head, store) = find(context, chain).await?;
     let numbers = store.list_revisions().await?;
-    // A run that was interrupted may have left one that the chain never had.
-    let numbers = numbers.into_iter().filter(|it| *it <= head.revision);
+    // An interrupted run may have left a revision that never became current.
+    let numbers = numbers
+        .into_iter()
+        .filter(|number| *number <= head.revision);
     let reading = numbers.map(|number| store.read_revision(number));
     let revisions = try_join_all(reading).await?;
     if revisions.is_empty() {
@@ -129,7 +131,7 @@ pub(super) async fn print_revisions(
     Ok(true)
 }
 
-/// A revision, and what changed with it.
+/// A revision and its changes from the previous revision.
 struct Entry<'a> {
     revision: &'a Revision,
     changes: Vec<String>,
@@ -137,7 +139,7 @@ struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// The Kubernetes user. Revisions from a folder or from earlier releases have none.
+    /// Returns the Kubernetes user. Revisions from a folder or from earlier releases have none.
     fn user(&self) -> Option<&str> {
         self.revision.command.as_ref()?.user.as_deref()
     }
@@ -153,7 +155,7 @@ fn entries(revisions: &[Revision], has_failed: impl Fn(u32) -> bool) -> Vec<Entr
             changes: match before {
                 Some(before) => between(before, revision),
                 None if revision.number == 1 => vec!["created".to_owned()],
-                // What was before it is not kept.
+                // The previous revision is no longer stored.
                 None => Vec::new(),
             },
         })
@@ -170,7 +172,7 @@ fn documents(entries: &[Entry<'_>]) -> Vec<Value> {
             command,
             ..
         } = entry.revision;
-        let command = command.as_ref().map(|it| &it.name);
+        let command = command.as_ref().map(|command| &command.name);
         json!({
             "revision": number, "createdMs": created_ms, "by": by, "version": tool, "command": command,
             "changes": entry.changes, "user": entry.user(), "failed": entry.failed,
@@ -190,7 +192,10 @@ fn table(entries: &[Entry<'_>], wide: bool, now_ms: u64) -> Table {
             failed,
         } = entry;
         let old = Duration::from_millis(now_ms.saturating_sub(revision.created_ms));
-        let command = revision.command.as_ref().map(|it| it.name.as_str());
+        let command = revision
+            .command
+            .as_ref()
+            .map(|command| command.name.as_str());
         let command = command.unwrap_or_default();
         let most = if wide { usize::MAX } else { 1 };
         table.row([
@@ -230,7 +235,7 @@ mod tests {
              1          61s   ann@host   <none>    created\n\
              2          60s   ann@host   apply     expose.port: 3 -> 4, and 1 more\n"
         );
-        // The first one that is kept need not be the first that there was.
+        // The oldest stored revision is not necessarily revision 1.
         assert!(entries(&all[1..], |_| false)[0].changes.is_empty());
     }
 }

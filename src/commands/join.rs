@@ -1,4 +1,4 @@
-//! `kubectl chain join`: another party's nodes become part of the chain, or a new chain becomes part of theirs.
+//! `kubectl chain join`: adds another party's nodes to a chain, or creates a chain that joins the other party's network.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -76,7 +76,7 @@ pub struct Join {
 }
 
 impl Join {
-    /// Joins.
+    /// Adds or removes the other party.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         exclusive(self.join(context)).await
     }
@@ -154,7 +154,7 @@ impl Join {
         {
             *typed = stack_name(typed, &context.engine.catalog);
         } else {
-            // The other party's file says how its stack is installed.
+            // The other party's file says how to install its stack.
             outside::stack(
                 &bundle.spec.stack,
                 &bundle.spec.plugins,
@@ -202,7 +202,7 @@ fn take_file_options(bundle: &mut Bundle, files: &[RawFile]) -> Vec<FileOption> 
     for (role, names) in roles {
         options.extend(names.into_iter().filter_map(|(name, file)| {
             let file = files.iter().find(|raw| raw.path.ends_with(&file))?;
-            // Only a text with a line break is the content of a file.
+            // Add the trailing line break that marks a value as file content.
             let end = if file.text.contains('\n') { "" } else { "\n" };
             Some(FileOption {
                 role: role.clone(),
@@ -355,7 +355,7 @@ fn adopt_stack(
     party.stack == ours.stack
 }
 
-/// Reads a file of `kubectl chain export`, or another tool's file that describes nodes elsewhere.
+/// Reads a file from `kubectl chain export`, or another tool's file that describes external nodes.
 fn read(
     filename: &[PathBuf],
     stack: Option<&str>,

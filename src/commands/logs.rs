@@ -1,4 +1,4 @@
-//! `kubectl chain logs`: logs of nodes, followed along restarts and replaced pods.
+//! `kubectl chain logs`: prints node logs, and follows them across restarts and pod replacements.
 
 use std::time::Duration;
 
@@ -86,7 +86,7 @@ pub struct Logs {
     pub prefix: bool,
 }
 
-/// The nodes whose logs are printed, and how they are reached.
+/// The nodes whose logs are printed, and the connections to their namespaces.
 struct FoundNodes {
     connection: Connection,
     nodes: Vec<NodePod>,
@@ -94,7 +94,7 @@ struct FoundNodes {
 }
 
 impl Logs {
-    /// Prints the logs. True when all of them could be read.
+    /// Prints the logs. Returns `true` if all of them could be read.
     pub async fn run(
         self,
         flags: &ConnectFlags,
@@ -102,12 +102,15 @@ impl Logs {
         printer: &Printer,
     ) -> anyhow::Result<bool> {
         let targets = self.targets(flags, connection, printer).await?;
-        let labels: Vec<String> = targets.iter().map(|(_, it)| it.label.clone()).collect();
+        let labels: Vec<String> = targets
+            .iter()
+            .map(|(_, target)| target.label.clone())
+            .collect();
         let lines = LogLines::new(printer, &labels, self.prefix);
         let mut events = stream(targets, &self.options());
         let mut all_read = true;
         loop {
-            // Flushed only when no event is waiting: many lines are written in large pieces, single ones at once.
+            // Flush only when no event is pending, so that bursts are batched and single lines appear immediately.
             let next = if let Some(next) = events.try_next() {
                 Some(next)
             } else {
@@ -154,7 +157,7 @@ impl Logs {
             nodes,
             away,
         } = self.find(flags, connection, printer).await?;
-        for error in away.iter().filter_map(|it| it.reach.as_ref().err()) {
+        for error in away.iter().filter_map(|other| other.reach.as_ref().err()) {
             printer.warning(&one_line(error));
         }
         let which = match &self.container {
@@ -164,15 +167,15 @@ impl Logs {
         };
         let mut targets = Vec::new();
         for node in nodes {
-            let there = away.iter().find(|it| {
-                it.cluster == node.cluster
-                    && it.namespace == node.namespace
-                    && it.chains.contains(&node.chain)
+            let there = away.iter().find(|other| {
+                other.cluster == node.cluster
+                    && other.namespace == node.namespace
+                    && other.chains.contains(&node.chain)
             });
-            let there = there.and_then(|it| it.reach.as_ref().ok());
+            let there = there.and_then(|other| other.reach.as_ref().ok());
             let client = &there.unwrap_or(&connection).client;
             let own = node.targets(&which)?.into_iter();
-            targets.extend(own.map(|it| (client.clone(), it)));
+            targets.extend(own.map(|target| (client.clone(), target)));
         }
         if targets.len() > self.max_log_requests {
             let (wanted, allowed) = (targets.len(), self.max_log_requests);
@@ -181,15 +184,15 @@ impl Logs {
         Ok(targets)
     }
 
-    /// Finds the nodes. In a namespace with only a part of a chain, nodes of that part are found there, all others from
-    /// the chain's home.
+    /// Finds the nodes. If the namespace holds only part of a chain, finds the local nodes directly, and the others through the chain's
+    /// primary namespace.
     async fn find(
         &self,
         flags: &ConnectFlags,
         connection: &Connection,
         printer: &Printer,
     ) -> anyhow::Result<FoundNodes> {
-        // Without the right to read the chains, the pods of this namespace can still be found.
+        // Without permission to read the chains, the pods of this namespace can still be found.
         let found = records(connection, Some(&connection.namespace))
             .await
             .unwrap_or_default();
@@ -198,7 +201,7 @@ impl Logs {
         command.find_in(found, flags, connection, printer).await
     }
 
-    /// The same command with `--chain`, when the first word names a chain: `logs CHAIN NODE...`.
+    /// Handles `logs CHAIN NODE...`: if the first word names a chain, returns a copy of the command with that word moved to `--chain`.
     fn with_leading_chain(&self, found: &Records) -> Option<Self> {
         let name = node_arguments::leading_chain(&self.nodes, found)?;
         let fits = self.chain.as_ref().is_none_or(|chain| chain == name);
@@ -231,7 +234,7 @@ impl Logs {
                 let name = Some(home_reference.chain.as_str());
                 let found = self.find_from(flags, &home, heads, name).await;
                 match found {
-                    // The user may not read all namespaces of the chain.
+                    // The user may lack access to some of the chain's namespaces.
                     Err(fault) if here.is_ok() => one_line(fault.as_ref()),
                     found => {
                         note_home(home_reference, &events::to(printer));
@@ -266,8 +269,7 @@ impl Logs {
         })
     }
 
-    /// The names of the nodes. A name that is no node, such as that of an organisation, stands for all nodes that
-    /// belong to it.
+    /// Returns the names of the requested nodes. The name of a group, such as an organization, expands to all of its nodes.
     fn names(&self, heads: &[(String, Head)]) -> Vec<String> {
         let chain = |head: &&Head| self.chain.as_ref().is_none_or(|name| head.chain == *name);
         let mut names = Vec::new();

@@ -1,6 +1,6 @@
-//! `kubectl chain manual`: manual pages, made from what `--help` says. It is for those who package the program, and hidden.
+//! `kubectl chain manual`: a hidden command for packagers that generates man pages from the `--help` texts.
 //!
-//! The same program with the same plugins writes the same bytes: the pages have no date.
+//! The pages have no date, so the output is reproducible for the same program and plugins.
 
 use std::io;
 use std::path::PathBuf;
@@ -13,10 +13,10 @@ use clap_mangen::roff::{Roff, roman};
 use super::Context;
 use crate::ui::{Printer, program};
 
-/// The section of manuals that commands are in.
+/// The man page section for user commands.
 const SECTION: &str = "1";
 
-/// An empty argument in roff. A string without any characters would be left out, and the next argument be taken for the date.
+/// An empty roff argument. An empty string would be omitted, and roff would read the next argument as the date.
 const NO_DATE: &str = "\"\"";
 
 /// Write the man pages to a directory
@@ -43,7 +43,7 @@ impl Manual {
         Ok(true)
     }
 
-    /// Writes the pages of a command and of those below it.
+    /// Writes the pages of a command and its subcommands.
     fn write(&self, command: &Command, printer: &Printer) -> anyhow::Result<()> {
         let (name, page) = page(command)?;
         let path = self.dir.join(name);
@@ -54,12 +54,14 @@ impl Manual {
 }
 
 fn visible(command: &Command) -> impl Iterator<Item = &Command> {
-    command.get_subcommands().filter(|it| !it.is_hide_set())
+    command
+        .get_subcommands()
+        .filter(|subcommand| !subcommand.is_hide_set())
 }
 
-/// The page of a command that was built, and the name of its file.
+/// Renders the page of a built clap command. Returns the file name and the content.
 fn page(command: &Command) -> io::Result<(String, Vec<u8>)> {
-    // The synopsis is the line of `--help`: with every flag in it, that of `create` would fill several screens.
+    // Use the usage line of `--help` as the synopsis. With every flag listed, the synopsis of `create` would fill several screens.
     let usage = command.clone().render_usage().to_string();
     let usage = usage.trim_start_matches("Usage: ").to_owned();
     let source = format!("{} {}", program::binary(), env!("CARGO_PKG_VERSION"));
@@ -83,7 +85,7 @@ fn page(command: &Command) -> io::Result<(String, Vec<u8>)> {
     Ok((man.get_filename(), page))
 }
 
-/// What stands below `Examples:` in the help, line by line.
+/// Converts the `Examples:` part of the help text to an EXAMPLES section, keeping the line breaks.
 fn examples(text: &str) -> Roff {
     let mut section = Roff::new();
     section.control("SH", ["EXAMPLES"]).control("nf", []);

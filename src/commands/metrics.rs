@@ -1,5 +1,5 @@
-//! `kubectl chain metrics`: what Prometheus and Grafana need to watch a chain, as manifests. They belong to the user, not to the chain,
-//! so that no pod restarts for them and nobody needs the operator's kinds to run a chain.
+//! `kubectl chain metrics`: prints Prometheus and Grafana manifests for a chain. The user applies them separately from the chain, so
+//! they restart no pods, and a chain runs without the Prometheus Operator's CRDs.
 
 mod alerts;
 mod matchers;
@@ -22,7 +22,7 @@ use chain_render::metrics::metrics;
 use chain_render::operate::OperationScope;
 use chain_render::secrets::Consents;
 
-/// The group and version of Prometheus' operator.
+/// The API group and version of the Prometheus Operator.
 const OPERATOR: &str = "monitoring.coreos.com/v1";
 
 /// Print Prometheus and Grafana manifests for a chain
@@ -53,7 +53,7 @@ pub struct Metrics {
     pub plugins: Vec<std::path::PathBuf>,
 }
 
-/// How Prometheus finds pods.
+/// How Prometheus discovers pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Scrape {
     /// Use the `PodMonitor` and `PrometheusRule` resources of the Prometheus Operator
@@ -62,20 +62,20 @@ pub enum Scrape {
     Annotations,
 }
 
-/// The chain that is watched, as objects and queries name it.
+/// The identifiers of the monitored chain that manifests and queries use.
 struct Watched<'a> {
     name: &'a str,
     uid: &'a str,
-    /// The namespaces of its pods, in its own cluster.
+    /// The namespaces of the chain's pods in its primary cluster.
     namespaces: BTreeSet<&'a str>,
     /// The objects of the chain.
     inventory: Inventory,
-    /// The labels of all objects.
+    /// The labels to set on every generated object.
     labels: BTreeMap<String, String>,
 }
 
 impl Watched<'_> {
-    /// An object of the chain.
+    /// Returns the skeleton of a manifest, with the common labels.
     fn object(&self, api_version: &str, kind: &str, namespace: &str, name: &str) -> Value {
         json!({
             "apiVersion": api_version,
@@ -84,13 +84,13 @@ impl Watched<'_> {
         })
     }
 
-    /// Its namespaces as a regular expression: their names have no character that means anything there.
+    /// Returns a regular expression that matches the chain's namespaces. Namespace names need no escaping.
     fn namespaces(&self) -> String {
         let all: Vec<&str> = self.namespaces.iter().copied().collect();
         all.join("|")
     }
 
-    /// A plugin's query, with the labels of this chain.
+    /// Replaces `$chain` in a plugin's query with this chain's label matchers.
     fn query(&self, query: &str) -> String {
         let own = format!(
             "chain_dev_chain=\"{}\",namespace=~\"{}\"",
@@ -126,11 +126,12 @@ impl Metrics {
             plugin_notes::show(plugin, note, &context.printer);
         }
         let pods = stored.head.subjects.values();
-        let pods = pods.filter(|it| it.pod && !it.retired && it.cluster.is_empty());
+        let pods =
+            pods.filter(|subject| subject.pod && !subject.retired && subject.cluster.is_empty());
         let watched = Watched {
             name: &stored.head.chain,
             uid: &stored.head.uid,
-            namespaces: pods.map(|it| it.namespace.as_str()).collect(),
+            namespaces: pods.map(|subject| subject.namespace.as_str()).collect(),
             inventory: stored.revision.inventory.clone(),
             labels: self.labels(&stored.head.chain)?,
         };
@@ -180,7 +181,7 @@ impl Metrics {
     }
 }
 
-/// How Prometheus finds pods in a cluster: by its operator, if that is installed.
+/// Selects the Prometheus Operator if the cluster has its CRDs, or else annotations.
 async fn scrape_of(connection: &Connection) -> Result<Scrape, ClusterError> {
     match connection.kind_of(OPERATOR, "PodMonitor").await {
         Ok(_) => Ok(Scrape::Operator),
@@ -189,7 +190,7 @@ async fn scrape_of(connection: &Connection) -> Result<Scrape, ClusterError> {
     }
 }
 
-/// A chain of two organisations.
+/// Returns a sample chain with two organizations.
 #[cfg(test)]
 fn sample() -> Watched<'static> {
     let objects = [

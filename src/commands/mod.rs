@@ -1,4 +1,4 @@
-//! One verb, one file: a clap `Args` struct that is data only, and its `run`.
+//! The subcommands. Each has its own file with a plain-data clap `Args` struct and its `run` method.
 
 pub mod apply;
 pub mod backup;
@@ -65,9 +65,9 @@ use crate::ui::{Level, Message, Printer};
 pub use crate::app::main;
 pub use exit::Exit;
 
-/// What every command gets.
+/// The shared state that every command receives.
 pub struct Context {
-    /// Prints.
+    /// Writes to stdout and stderr.
     pub printer: Printer,
     /// Prints the events of the engine.
     pub progress: Progress,
@@ -78,7 +78,8 @@ pub struct Context {
 }
 
 impl Context {
-    /// Returns the engine's intent with a command's own `--yes`. It asks at the terminal, unless the caller has set another prompt.
+    /// Returns the engine's intent, combined with a command's own `--yes`. Confirmations use the terminal, unless the caller has set
+    /// another prompt.
     fn intent(&self, yes: bool) -> chain_engine::Intent {
         let mut intent = self.engine.intent.clone();
         intent.yes |= yes;
@@ -118,12 +119,12 @@ impl Context {
     }
 }
 
-/// The plugins that this program was built with.
+/// Returns the plugins that are built into this program.
 pub(crate) fn built_in(catalog: &Catalog) -> impl Iterator<Item = &SharedPlugin> {
     catalog.all().filter(|plugin| plugin.is_built_in())
 }
 
-/// What a program that was built without plugins says.
+/// Returns the message for a program that was built without plugins.
 pub(crate) fn without_plugins(level: Level) -> Message {
     let hint = if cfg!(debug_assertions) {
         "to build the plugins, run: make plugins"

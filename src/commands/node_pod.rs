@@ -11,19 +11,18 @@ use chain_engine::stored::home_connection::{note_home, sole_reference};
 use chain_model::state::Head;
 use chain_process::suggestion::suggest;
 
-/// The pod of a node, and how it is reached.
+/// A node's pod, with a connection to it.
 pub struct ReachedPod {
-    /// A connection to its cluster, in its namespace.
+    /// A connection to the pod's cluster and namespace.
     pub connection: Connection,
-    /// The pod.
+    /// The pod's name, location and containers.
     pub pod: NodePod,
 }
 
-/// Finds the node that `words` name: `NODE`, or `CHAIN NODE`. In a namespace with only a part of a chain, its other nodes are
-/// found from the chain's primary namespace.
+/// Finds the node that `words` name, as `NODE` or `CHAIN NODE`. If the namespace holds only part of a chain, finds the other nodes
+/// through the chain's primary namespace.
 ///
-/// # Errors
-/// There is no such node, several have the name, or pods may not be listed.
+/// Fails if no node or several nodes have the name, or if the user may not list pods.
 pub async fn find(
     context: &Context,
     chain: Option<&str>,
@@ -56,7 +55,7 @@ pub async fn find(
     find_from(context, &home, heads, Some(&reference.chain), &node).await
 }
 
-/// The chain, if one is named, and the node.
+/// Parses the arguments into an optional chain name and a node name.
 fn read(
     chain: Option<&str>,
     words: &[String],
@@ -93,7 +92,7 @@ async fn find_from(
     node: &str,
 ) -> anyhow::Result<ReachedPod> {
     let away = list_other_namespaces(&context.engine.connect, connection, &heads, chain).await;
-    // `node/node0` is how commands print it.
+    // Also accept `node/node0`, which is how commands print a node.
     let name = node.rsplit('/').next().unwrap_or(node).to_owned();
     let (client, namespace) = (&connection.client, &connection.namespace);
     let nodes = find_nodes(client, namespace, &away, chain, &[name]).await?;
@@ -133,10 +132,7 @@ async fn find_from(
 }
 
 impl ReachedPod {
-    /// Returns the named container, or the default container of `logs` and kubectl.
-    ///
-    /// # Errors
-    /// The pod has no such container.
+    /// Returns the named container, or the default container of `logs` and kubectl. Fails if the pod has no such container.
     pub fn container(&self, named: Option<&str>) -> anyhow::Result<String> {
         let NodePod {
             node,

@@ -1,4 +1,4 @@
-//! `kubectl chain plugin`: which plugins there are, how they come here, and how one is built.
+//! `kubectl chain plugin`: lists, installs and builds plugins.
 
 mod build;
 mod check;
@@ -60,7 +60,7 @@ pub enum PluginCommand {
     Grant(grant::Grant),
 }
 
-/// `-o` of `plugin list` and `info`.
+/// The values of `-o` for `plugin list` and `plugin info`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
     /// JSON
@@ -72,7 +72,7 @@ pub enum Format {
 }
 
 impl PluginCommand {
-    /// Runs it.
+    /// Runs the subcommand.
     pub async fn run(self, context: &mut Context, parse: test::Parser) -> anyhow::Result<bool> {
         match self {
             Self::List(command) => command.run(context),
@@ -95,7 +95,7 @@ impl PluginCommand {
         }
     }
 
-    /// Whether the command says itself what is wrong with the list of installed plugins.
+    /// Returns whether the command itself reports problems with the list of installed plugins.
     pub fn reads_installed(&self) -> bool {
         match self {
             Self::List(command) => command.rebuild,

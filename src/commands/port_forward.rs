@@ -1,4 +1,4 @@
-//! `kubectl chain port-forward`: leads local ports to those of a node, as `kubectl port-forward` does to those of a pod.
+//! `kubectl chain port-forward`: forwards local ports to a node, like `kubectl port-forward`.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -48,16 +48,16 @@ pub struct PortForward {
     pub chain: Option<String>,
 }
 
-/// A local port, and where it leads.
+/// A local port and the pod port that it forwards to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Forwarded {
-    /// 0 for any that is free.
+    /// 0 selects any free port.
     local: u16,
     remote: u16,
 }
 
 impl PortForward {
-    /// Forwards until it is interrupted.
+    /// Forwards the ports until the command is interrupted.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let (found, ports) = self.find(context).await?;
         let known = KnownPorts::read(&found).await?;
@@ -69,7 +69,7 @@ impl PortForward {
         for port in forwarded {
             for address in &self.address {
                 let bound = listen(address, port.local).await?;
-                listeners.extend(bound.into_iter().map(|it| (it, port.remote)));
+                listeners.extend(bound.into_iter().map(|listener| (listener, port.remote)));
             }
         }
         let printer = &context.printer;
@@ -90,7 +90,7 @@ impl PortForward {
         Ok(true)
     }
 
-    /// The node, and the words that are ports. How many words stand before them shows when the node is looked for.
+    /// Finds the node, and returns it with the port arguments. Tries `NODE PORT...` first, and then `CHAIN NODE PORT...`.
     async fn find<'w>(&'w self, context: &Context) -> anyhow::Result<(ReachedPod, &'w [String])> {
         let chain = self.chain.as_deref();
         let (first, rest) = self.words.split_at_checked(1).unwrap_or_default();
@@ -101,13 +101,13 @@ impl PortForward {
         }
         match node_pod::find(context, chain, both).await {
             Ok(found) => Ok((found, ports)),
-            // That the first word is no node is what was wrong.
+            // Report the first error, which says that the first word is not a node.
             Err(_) => Ok((alone?, rest)),
         }
     }
 }
 
-/// The ports of a node by their names.
+/// The pod and Services that define a node's named ports.
 struct KnownPorts {
     pod: Value,
     services: Vec<Value>,
@@ -134,7 +134,7 @@ impl KnownPorts {
             labels: &labels,
             ..ListQuery::default()
         };
-        // Names of containers' ports are known without Services.
+        // If Services cannot be listed, container port names still work.
         let listed = connection.list(&services, &pod.namespace, query).await;
         Ok(Self {
             pod: object,
@@ -142,7 +142,7 @@ impl KnownPorts {
         })
     }
 
-    /// Reads `[LOCAL:]PORT`.
+    /// Parses `[LOCAL:]PORT`.
     fn resolve(&self, text: &str) -> anyhow::Result<Forwarded> {
         let (local, remote) = text
             .split_once(':')
@@ -164,7 +164,7 @@ impl KnownPorts {
         Ok(Forwarded { local, remote })
     }
 
-    /// The number of a port, by its name at a container or at a Service that leads to the pod.
+    /// Looks up a port by name, first in the containers and then in the Services that select the pod.
     fn by_name(&self, name: &str) -> Option<u16> {
         let of_container = |name: &str| {
             let mut ports = self.container_ports();
@@ -182,7 +182,7 @@ impl KnownPorts {
         })
     }
 
-    /// The names of all ports, each once.
+    /// Returns the distinct port names.
     fn names(&self) -> Vec<&str> {
         let all = self.container_ports().chain(self.service_ports());
         let all = all.filter_map(|port| port.get("name")?.as_str());
@@ -192,23 +192,23 @@ impl KnownPorts {
 
     fn container_ports(&self) -> impl Iterator<Item = &Value> {
         let containers = list(&self.pod, "/spec/containers");
-        containers.flat_map(|it| list(it, "/ports"))
+        containers.flat_map(|container| list(container, "/ports"))
     }
 
-    /// The ports of the Services that select the pod.
+    /// Returns the ports of the Services that select the pod.
     fn service_ports(&self) -> impl Iterator<Item = &Value> {
         let labels = self.pod.pointer("/metadata/labels");
         let selects = move |service: &&Value| {
             let selector = service.pointer("/spec/selector").and_then(Value::as_object);
             selector.is_some_and(|selector| {
                 let fits = |(key, value): (&String, &Value)| {
-                    labels.and_then(|it| it.get(key)) == Some(value)
+                    labels.and_then(|labels| labels.get(key)) == Some(value)
                 };
                 !selector.is_empty() && selector.iter().all(fits)
             })
         };
         let leading = self.services.iter().filter(selects);
-        leading.flat_map(|it| list(it, "/spec/ports"))
+        leading.flat_map(|service| list(service, "/spec/ports"))
     }
 }
 
@@ -221,7 +221,7 @@ fn number(value: &Value) -> Option<u16> {
     value.as_u64().and_then(|port| u16::try_from(port).ok())
 }
 
-/// Listens on a local address. `localhost` is that of both versions of IP; one of them is enough.
+/// Listens on a local address. `localhost` binds both IPv4 and IPv6, and succeeds if either works.
 async fn listen(address: &str, port: u16) -> anyhow::Result<Vec<TcpListener>> {
     let failed = || format!("cannot listen on port {port} of {address}");
     if address != "localhost" {
@@ -232,7 +232,7 @@ async fn listen(address: &str, port: u16) -> anyhow::Result<Vec<TcpListener>> {
         return Ok(vec![bound.with_context(failed)?]);
     }
     let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
-    // Where any port will do, both have the same.
+    // If the system chose the port, use the same port for IPv6.
     let port = match &first {
         Ok(bound) => bound.local_addr()?.port(),
         Err(_) => port,
@@ -244,13 +244,15 @@ async fn listen(address: &str, port: u16) -> anyhow::Result<Vec<TcpListener>> {
     }
 }
 
-/// Leads each connection to the pod.
+/// Accepts connections and forwards each to the pod.
 async fn accept(listener: TcpListener, client: kube::Client, to: PodPort, printer: Printer) {
-    let local = listener.local_addr().map_or(to.port, |it| it.port());
+    let local = listener
+        .local_addr()
+        .map_or(to.port, |address| address.port());
     loop {
         let accepted: io::Result<(TcpStream, SocketAddr)> = listener.accept().await;
         let Ok((stream, _)) = accepted else {
-            // Too many open files, for one: others close.
+            // For example, too many files are open. Wait for other connections to close.
             tokio::time::sleep(std::time::Duration::from_millis(100)).await;
             continue;
         };
@@ -286,7 +288,12 @@ mod tests {
                 json!({"spec": {"selector": {"a": "x"}, "ports": [{"name": "far", "port": 81}]}}),
             ],
         };
-        let read = |text: &str| known.resolve(text).map(|it| (it.local, it.remote)).ok();
+        let read = |text: &str| {
+            known
+                .resolve(text)
+                .map(|port| (port.local, port.remote))
+                .ok()
+        };
         assert_eq!(read("rpc"), Some((8545, 8545)));
         assert_eq!(read("8000:http"), Some((8000, 8545)));
         assert_eq!(read(":9"), Some((0, 9)));
@@ -303,7 +310,7 @@ mod tests {
         let bound = listen("localhost", 0).await.unwrap();
         let ports: Vec<u16> = bound
             .iter()
-            .map(|it| it.local_addr().unwrap().port())
+            .map(|listener| listener.local_addr().unwrap().port())
             .collect();
         assert!(ports.iter().all(|port| *port == ports[0] && *port > 0));
         assert!(listen("example.org", 0).await.is_err());

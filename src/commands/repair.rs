@@ -117,7 +117,7 @@ impl Operator for User<'_> {
                 self.printer.line(&format!("{node}: {label}: {entry}"))?;
             }
         }
-        // The guard asks about the losses.
+        // The engine's guard asks the user to confirm any data loss.
         Ok(true)
     }
 
@@ -130,7 +130,7 @@ impl Operator for User<'_> {
     }
 
     fn receive(&self, report: &Report) -> Result<(), OperatorError> {
-        // Unlike `into`, this keeps the type of the error, by which a broken pipe is recognized.
+        // Unlike `into`, this preserves the error's type, which is needed to detect a broken pipe.
         super::run::show(report, self.printer)
             .map_err(anyhow::Error::reallocate_into_boxed_dyn_error_without_backtrace)?;
         Ok(())

@@ -1,4 +1,4 @@
-//! `kubectl chain restart`: replaces the pods of nodes, as many at a time as the chain can spare.
+//! `kubectl chain restart`: replaces the pods of nodes, as many at a time as the chain tolerates.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -59,7 +59,7 @@ pub struct Restart {
 }
 
 impl Restart {
-    /// Restarts them.
+    /// Restarts the selected nodes.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         exclusive(self.restart(context)).await
     }
@@ -125,7 +125,7 @@ impl Restart {
                 Stopped::Some(ids)
             }
         };
-        // What is below a subject stops with it, and so it restarts with it.
+        // Restart the descendants of each subject too, in the same way that `stop` stops them.
         let subjects = stopped(&wanted, subjects)?;
         let request = Request::new(stored.file().await?, options);
         context

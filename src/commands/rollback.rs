@@ -1,4 +1,4 @@
-//! `kubectl chain rollback`: brings back what a chain's file said in an earlier revision.
+//! `kubectl chain rollback`: restores a chain's configuration from an earlier revision.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ pub struct Rollback {
 }
 
 impl Rollback {
-    /// Brings it back.
+    /// Applies the configuration of the selected revision.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         context.engine.catalog.add_files(&self.plugins)?;
         let options = Options {

@@ -1,4 +1,4 @@
-//! `kubectl chain run`: an operation of a plugin.
+//! `kubectl chain run`: runs a plugin operation.
 
 mod files;
 pub(crate) mod help;
@@ -75,7 +75,7 @@ pub struct Run {
 }
 
 impl Run {
-    /// Runs it.
+    /// Runs the operation, or lists the operations if none is given.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         context.engine.catalog.add_files(&self.plugins)?;
         let output = Output::new(self.output.clone(), context);
@@ -91,7 +91,7 @@ impl Run {
         context.warn_of_unavailable(&chain, "its operations are omitted");
         let (printer, chain_name) = (&context.printer, &chain.head.chain);
         let known: Vec<ServiceOperation<'_>> = operations(&chain.services).collect();
-        // An operation may have the name of the chain, or begin with it: then the word is the operation.
+        // The chain's name may also be an operation's name or its first word. In that case, the word means the operation.
         let is_operation = |word: &String| {
             let begins = |name: &str, with: char| {
                 let rest = name.strip_prefix(word.as_str());
@@ -148,8 +148,8 @@ impl Run {
     }
 }
 
-/// Finds the operation called `name`, and returns it with its arguments. A name of two words may be typed as such: `channel join`
-/// is `channel-join`.
+/// Finds the operation called `name`, and returns it with its arguments. A hyphenated name may be typed as two words: `channel join`
+/// means `channel-join`.
 fn find<'a, 'w>(
     known: &[ServiceOperation<'a>],
     name: &str,
@@ -167,7 +167,7 @@ fn find<'a, 'w>(
     })
 }
 
-/// The hint for an unknown operation: a similar name, or else the command that lists the operations.
+/// Returns the hint for an unknown operation: a similar name, or else the command that lists the operations.
 fn unknown_hint(known: &[ServiceOperation<'_>], name: &str, list: &Suggestion) -> String {
     // Stacks have different nouns for the same task, but the same verb.
     let same_task = || {
@@ -234,20 +234,20 @@ fn input_files(paths: &[PathBuf]) -> anyhow::Result<Vec<Blob>> {
         let bytes = crate::cli::input_file::text_or_binary(path)?;
         let name = path
             .file_name()
-            .map(|it| it.to_string_lossy().into_owned())
+            .map(|name| name.to_string_lossy().into_owned())
             .unwrap_or_default();
         Ok(Blob { name, bytes })
     };
     paths.iter().map(read).collect()
 }
 
-/// Whether another command does the work of an operation. Such an operation can be run by name, but is not listed.
+/// Returns whether another command wraps this operation. Such an operation can be run by name, but is not listed.
 pub(crate) fn is_internal(operation: &Operation) -> bool {
     !["", QUORUM].contains(&operation.hook.as_str())
         || operation.args.get("x-chain-hidden") == Some(&true.into())
 }
 
-/// Prints a report: its text, else its table as JSON; its files into this folder.
+/// Prints a report's text, or else its table as JSON, and writes its files to the current folder.
 pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
     show_and_list_files(report, printer).map(|_| true)
 }

@@ -69,7 +69,7 @@ impl RunSchedule {
             for report in &reports {
                 super::run::show(report, printer)?;
             }
-            // Nobody reads the log of a successful run.
+            // Fail on warnings, because nobody reads the log of a successful run.
             let mut notes = reports.iter().flat_map(|report| &report.notes);
             if notes.any(|note| matches!(note.severity, Severity::Warning | Severity::Error)) {
                 bail!(

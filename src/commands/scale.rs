@@ -89,7 +89,7 @@ pub fn with_count_flags(mut command: Command, catalog: &Catalog) -> Command {
 impl Scale {
     /// Applies the new counts.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        // A required group would make the usage line list the flags of all stacks.
+        // Check this here, because a required clap group would list the flags of all stacks in the usage line.
         let typed = context.matches.subcommand();
         if !typed.is_some_and(|(_, flags)| flags.contains_id(COUNTS)) {
             bail!(

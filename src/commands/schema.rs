@@ -1,4 +1,4 @@
-//! `kubectl chain schema`: what an editor needs to complete and check chain.yaml.
+//! `kubectl chain schema`: prints the JSON schema that editors use to complete and validate `chain.yaml`.
 
 use std::path::PathBuf;
 
@@ -26,7 +26,7 @@ pub struct Schema {
 }
 
 impl Schema {
-    /// Prints it.
+    /// Prints the schema.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         context.engine.catalog.add_files(&self.plugins)?;
         let mut text = serde_json::to_string_pretty(&chain_schema(&context.engine.catalog))?;

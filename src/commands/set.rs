@@ -69,7 +69,7 @@ pub struct SetImage {
 }
 
 impl Set {
-    /// Changes it.
+    /// Runs the subcommand.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         match self {
             Self::Image(command) => exclusive(command.run(context)).await,
@@ -131,7 +131,8 @@ impl SetImage {
                 .take_while(|other| other.instance != service.instance)
                 .count();
             let mut addons = file.spec.addons.iter_mut().filter(|_| service.is_addon());
-            if let Some(addon) = addons.find(|it| it.name.as_ref() == Some(&service.instance)) {
+            if let Some(addon) = addons.find(|addon| addon.name.as_ref() == Some(&service.instance))
+            {
                 addon.image = Some(image.to_owned());
                 roles.push(service.instance.clone());
                 entries.push(format!("addons/{index}"));
@@ -173,13 +174,13 @@ impl SetImage {
     }
 }
 
-/// A service that has an image of its own, by its role, its instance or its container.
+/// Finds a service that has its own image, by instance name, role or container name.
 fn find<'s>(name: &str, services: &'s [ResolvedService]) -> Option<&'s ResolvedService> {
-    let with_image = || services.iter().filter(|it| has_image(it));
-    let by_instance = with_image().find(|it| it.instance == name);
+    let with_image = || services.iter().filter(|service| has_image(service));
+    let by_instance = with_image().find(|service| service.instance == name);
     by_instance
-        .or_else(|| with_image().find(|it| it.role == name))
-        .or_else(|| with_image().find(|it| it.plugin.descriptor.container == name))
+        .or_else(|| with_image().find(|service| service.role == name))
+        .or_else(|| with_image().find(|service| service.plugin.descriptor.container == name))
 }
 
 fn has_image(service: &ResolvedService) -> bool {
@@ -187,20 +188,20 @@ fn has_image(service: &ResolvedService) -> bool {
 }
 
 fn known(services: &[ResolvedService]) -> String {
-    let roles = services.iter().filter(|it| has_image(it));
+    let roles = services.iter().filter(|service| has_image(service));
     let roles: Vec<&str> = roles
-        .map(|it| {
-            if it.is_addon() {
-                &*it.instance
+        .map(|service| {
+            if service.is_addon() {
+                &*service.instance
             } else {
-                &*it.role
+                &*service.role
             }
         })
         .collect();
     format!("available roles: {}", roles.join(", "))
 }
 
-/// What a spec says of a role, with another image: of its only service, or of one instance in a list.
+/// Sets the image in a role's spec entry, which is either a single service or a list of instances.
 fn with_image(said: Value, role: &str, instance: &str, image: &str) -> Value {
     match said {
         Value::Array(mut all) => {
@@ -216,7 +217,7 @@ fn with_image(said: Value, role: &str, instance: &str, image: &str) -> Value {
             one.insert("image".to_owned(), image.into());
             Value::Object(one)
         }
-        // `kms: kms_sm` names the plugin alone.
+        // The short form, such as `kms: kms_sm`, contains only the plugin name.
         Value::String(plugin) => json!({"plugin": plugin, "image": image}),
         _ => json!({"image": image}),
     }

@@ -1,4 +1,4 @@
-//! `kubectl chain status`: how chains and their nodes are, and why a node is not ready.
+//! `kubectl chain status`: shows the status of chains and their nodes, and why a node is not ready.
 
 mod watch;
 
@@ -71,7 +71,7 @@ pub struct Status {
     pub plugins: Vec<std::path::PathBuf>,
 }
 
-/// Runs `status`, with the columns of the plugins' status hooks when it is to probe.
+/// Runs `status`. With `--probe`, adds the columns from the plugins' status hooks.
 pub async fn run(command: Status, context: &mut Context) -> anyhow::Result<bool> {
     context.engine.catalog.add_files(&command.plugins)?;
     let connection = Connection::open(&context.engine.connect).await?;
@@ -96,17 +96,20 @@ pub(super) async fn print_chain(
     run(command, context).await
 }
 
-/// Shows what the plugins of these chains have to say to whoever looks at one.
+/// Prints the notices of the plugins that these chains use.
 pub(super) fn show_notices(chains: &[ChainStatus], context: &Context) {
-    let plugins: BTreeSet<&String> = chains.iter().flat_map(|it| &it.plugins).collect();
+    let plugins: BTreeSet<&String> = chains.iter().flat_map(|chain| &chain.plugins).collect();
     let known = plugins
         .iter()
         .filter_map(|name| context.engine.catalog.known(name).ok());
     let known: Vec<SharedPlugin> = known.collect();
-    notices(known.iter().map(|it| &it.descriptor), &context.printer);
+    notices(
+        known.iter().map(|plugin| &plugin.descriptor),
+        &context.printer,
+    );
 }
 
-/// Reads the status of the chains, with the columns of plugins when they are asked for.
+/// Reads the status of the chains. With `--probe`, also reads the plugins' columns.
 async fn look(
     command: &Status,
     context: &mut Context,
@@ -141,7 +144,7 @@ async fn look(
         }
     }
     for (home, head) in heads {
-        let chain = chains.iter_mut().find(|it| it.name == head.chain);
+        let chain = chains.iter_mut().find(|chain| chain.name == head.chain);
         let Some(chain) = chain.filter(|_| can_be_probed(&head)) else {
             continue;
         };
@@ -158,11 +161,11 @@ async fn look(
         chain.fault_tolerance.clone_from(&survey.tolerance);
         command.show_program(chain, survey.program.clone());
         surveys.insert((chain.namespace.clone(), chain.name.clone()), survey);
-        // The status itself lists the waits.
+        // Drop these warnings, because the status already lists what the chain is waiting for.
         probe
             .warnings
             .retain(|warning| warning.code != Code::WaitingForParty);
-        // These hints are printed after all chains are probed, or as JSON, so they get their flags now.
+        // Add the connection flags to these hints now, because they are printed only after all chains are probed, or as JSON.
         for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
             fault.hint = fault.hint.map(|hint| complete(&hint).into_owned());
             chain.faults.push(fault);
@@ -179,7 +182,7 @@ async fn look(
 }
 
 impl Status {
-    /// Replaces the stack and release with the program. Documents keep both.
+    /// Shows the name of the node software instead of the stack and release. JSON and YAML output keep the stack and release.
     fn show_program(&self, chain: &mut ChainStatus, program: Option<String>) {
         if program.is_some() && !self.output.as_ref().is_some_and(Format::is_document) {
             (chain.stack, chain.release) = (program, None);
@@ -194,7 +197,7 @@ impl Status {
         }
     }
 
-    /// Prints the status, without asking any node. True when everything is as it should be.
+    /// Prints the status without querying any node. Returns `true` if all chains are healthy.
     pub async fn run(
         self,
         flags: &ConnectFlags,
@@ -209,7 +212,7 @@ impl Status {
         self.print(printer, &seen.chains, &ChainColumns::new())
     }
 
-    /// Prints what was read, with columns that plugins added. True when everything is as it should be.
+    /// Prints `chains` with the plugins' `extra` columns. Returns `true` if all chains are healthy.
     pub fn print(
         &self,
         printer: &Printer,
@@ -252,8 +255,8 @@ impl Status {
         Ok(chains.iter().all(ChainStatus::is_ready))
     }
 
-    /// One chain by its name is an object, as in kubectl; without a name there is a list. Plugins' columns stand in
-    /// each node under `columns`.
+    /// Builds the JSON document: a single object for a named chain, or else a list, as in kubectl. Each node has the plugins' columns
+    /// under `columns`.
     fn document(
         &self,
         chains: &[ChainStatus],

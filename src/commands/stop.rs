@@ -1,4 +1,4 @@
-//! `kubectl chain stop` and `start`: takes pods down and brings them back; everything else of the chain stays.
+//! `kubectl chain stop` and `start`: stop and start pods, and leave the rest of the chain unchanged.
 
 use std::time::Duration;
 
@@ -87,7 +87,7 @@ pub struct Selection {
 }
 
 impl Stop {
-    /// Stops them.
+    /// Stops the selected nodes.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let stored = self.who.read_chain(context).await?;
         let request = Request {
@@ -116,7 +116,7 @@ impl Stop {
 }
 
 impl Start {
-    /// Starts them.
+    /// Starts the selected nodes.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let stored = self.who.read_chain(context).await?;
         let request = Request {

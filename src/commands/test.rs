@@ -96,7 +96,7 @@ fn print(chain: &str, outcome: &Outcome, printer: &Printer) -> std::io::Result<(
     Ok(())
 }
 
-/// The findings have the same keys as the findings of `doctor`.
+/// Builds the JSON document. Its findings have the same keys as the findings of `doctor`.
 fn document(chain: &str, namespace: &str, outcome: &Outcome) -> Value {
     let errors = outcome
         .errors

@@ -1,4 +1,4 @@
-//! `kubectl chain version`: of the host and the plugins in it, of the contract, of the cluster.
+//! `kubectl chain version`: prints the versions of this program, its built-in plugins, the plugin contract and the cluster.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use chain_cluster::error::ClientError;
 use chain_render::manifest::yaml;
 use chain_runtime::SharedPlugin;
 
-/// The commit that this program was built from: 40 hex digits, and `-dirty` after them if files had been changed. The build
-/// script sets it where it is known.
+/// The commit that this program was built from: 40 hex digits, plus `-dirty` if there were uncommitted changes. The build script sets
+/// it if the commit is known.
 const COMMIT: Option<&str> = option_env!("CHAIN_COMMIT");
 
 /// Print the client, plugin contract and Kubernetes versions
@@ -32,7 +32,7 @@ pub struct Version {
     pub output: Option<VersionOutput>,
 }
 
-/// `-o` of `version`.
+/// The values of `-o` for `version`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum VersionOutput {
     /// JSON
@@ -42,7 +42,7 @@ pub enum VersionOutput {
 }
 
 impl Version {
-    /// Prints them.
+    /// Prints the versions.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         print(context, self.client, self.output).await
     }
@@ -85,14 +85,16 @@ pub(super) async fn print(
             context.printer.data(yaml::value(&document())?.as_bytes())?;
         }
         None => {
-            // Scripts read these lines: what is new goes to the end.
+            // Scripts parse these lines, so add new lines only at the end.
             let mut lines = vec![
                 format!("Client Version: v{host}"),
                 format!("Contract Version: v{contract}"),
             ];
             lines.extend(server.map(|server| format!("Server Version: {server}")));
             lines.extend(commit.map(|commit| format!("Commit: {}", short(commit))));
-            let stacks = plugins.iter().map(|it| it.descriptor.stack.as_str());
+            let stacks = plugins
+                .iter()
+                .map(|plugin| plugin.descriptor.stack.as_str());
             lines.push(format!("Plugins: {}", summary(stacks)));
             context.printer.line(&lines.join("\n"))?;
         }
@@ -100,7 +102,7 @@ pub(super) async fn print(
     Ok(true)
 }
 
-/// The server's version. If the cluster does not answer, the error is printed, and the command still succeeds.
+/// Returns the server's version. If the cluster does not respond, prints the error but does not fail the command.
 async fn server(context: &Context) -> Option<String> {
     let connection = match Connection::open(&context.engine.connect).await {
         Ok(connection) => connection,
@@ -124,23 +126,23 @@ async fn server(context: &Context) -> Option<String> {
 }
 
 fn about(plugin: &SharedPlugin) -> Value {
-    let it = &plugin.descriptor;
+    let descriptor = &plugin.descriptor;
     json!({
-        "name": it.name,
-        "version": it.version,
-        "stack": it.stack,
-        "role": it.role,
+        "name": descriptor.name,
+        "version": descriptor.version,
+        "stack": descriptor.stack,
+        "role": descriptor.role,
         "digest": plugin.digest,
     })
 }
 
-/// A commit with 12 digits, and what follows its digits.
+/// Shortens a commit hash to 12 digits, and keeps any suffix such as `-dirty`.
 fn short(commit: &str) -> String {
     let (digits, suffix) = commit.split_at(commit.find('-').unwrap_or(commit.len()));
     format!("{}{suffix}", digits.get(..12).unwrap_or(digits))
 }
 
-/// `3 built in (cita-cloud 1, quorum 2)`, from the stack of each plugin.
+/// Counts the plugins per stack, such as `3 built in (cita-cloud 1, quorum 2)`.
 fn summary<'p>(stacks: impl Iterator<Item = &'p str>) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for stack in stacks {

@@ -1,8 +1,9 @@
-//! Ages as kubectl writes them: `5s`, `3m12s`, `4h`, `2d3h`; two units at most, the smaller only while it matters.
+//! Formats ages like kubectl: `5s`, `3m12s`, `4h`, `2d3h`. At most two units are shown, and the smaller unit only while it is
+//! significant.
 
 use std::time::Duration;
 
-/// The age `duration`, rounded down, in the spelling of `kubectl get` (`duration.HumanDuration` of apimachinery).
+/// Formats `duration`, rounded down, like `kubectl get` (`duration.HumanDuration` in apimachinery).
 pub fn age(duration: Duration) -> String {
     let seconds = duration.as_secs();
     let minutes = seconds / 60;

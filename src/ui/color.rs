@@ -1,8 +1,8 @@
-//! Whether to colour, and which colour a name has. Colour never carries meaning alone.
+//! Decides whether to use color, and assigns colors to names. Output never relies on color alone.
 
 use clap::ValueEnum;
 
-/// `--color auto|always|never`.
+/// The values of `--color`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub enum ColorChoice {
     /// Use color on a terminal, unless `NO_COLOR` is set or `TERM` is dumb
@@ -15,8 +15,8 @@ pub enum ColorChoice {
 }
 
 impl ColorChoice {
-    /// The decision for one stream. `no_color` is true when the variable `NO_COLOR` has a value that is not empty
-    /// (<https://no-color.org>) or `TERM` is `dumb`.
+    /// Returns whether to use color on a stream. `no_color` is true if `NO_COLOR` is non-empty (<https://no-color.org>) or `TERM` is
+    /// `dumb`.
     pub fn decide(self, terminal: bool, no_color: bool) -> bool {
         match self {
             Self::Always => true,
@@ -25,29 +25,29 @@ impl ColorChoice {
         }
     }
 
-    /// Reads `NO_COLOR` and `TERM` of this process.
+    /// Returns whether `NO_COLOR` or `TERM` disables color for this process.
     pub fn no_color_in_environment() -> bool {
         std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty())
             || std::env::var_os("TERM").is_some_and(|value| value == "dumb")
     }
 }
 
-/// Colours that are readable on dark and on light ground: no red (errors), no white, no black.
+/// Colors that are readable on dark and light backgrounds. Excludes white, black, and red, which is reserved for errors.
 const PALETTE: [u8; 10] = [32, 33, 34, 35, 36, 92, 93, 94, 95, 96];
 
-/// The SGR parameter of a name: the same name has the same colour in every run and on every machine.
+/// Returns the SGR color code for a name. A name has the same color in every run and on every computer.
 pub fn of_name(name: &str) -> u8 {
-    // FNV-1a: stable for ever, unlike the hasher of the standard library.
+    // Use FNV-1a, because the standard library's hasher may change between Rust releases.
     let hash = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
     let colors = PALETTE.len() as u64;
-    // Fold the high half in: the low bits alone of FNV spread short names poorly.
+    // Mix in the high half, because the low bits of FNV distribute short names poorly.
     let place = usize::try_from((hash ^ (hash >> 32)) % colors).unwrap_or_default();
     PALETTE.get(place).copied().unwrap_or(36)
 }
 
-/// `text` in the colour with SGR parameter `color`, or as it is when colour is off.
+/// Wraps `text` in the SGR color code `color`, or returns it unchanged if `on` is false.
 pub fn paint(text: &str, color: u8, on: bool) -> String {
     if on {
         format!("\u{1b}[{color}m{text}\u{1b}[0m")
@@ -56,13 +56,13 @@ pub fn paint(text: &str, color: u8, on: bool) -> String {
     }
 }
 
-/// SGR parameter of errors.
+/// The SGR color code for errors.
 pub const RED: u8 = 31;
-/// SGR parameter of warnings.
+/// The SGR color code for warnings.
 pub const YELLOW: u8 = 33;
-/// SGR parameter of what is well.
+/// The SGR color code for success.
 pub const GREEN: u8 = 32;
-/// SGR parameter of hints.
+/// The SGR color code for hints.
 pub const CYAN: u8 = 36;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Errors, warnings and notes as users read them:
+//! Formats errors, warnings and notes for the user:
 //!
 //! ```text
 //! error: chain.yaml:7:12: `blockPeriod` must be at least 1
@@ -10,27 +10,27 @@ use std::fmt;
 
 use super::{color, sanitize};
 
-/// Longer lines and messages lose their middle, so that no message repeats a large input.
+/// Longer lines and messages are shortened in the middle, so that no message repeats a large input.
 const MAX_LINE_CHARS: usize = 2000;
 const MAX_MESSAGE_CHARS: usize = 8000;
 
-/// How grave a message is.
+/// The severity of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// The command fails, or has failed for one thing.
+    /// The command failed, entirely or for one item.
     Error,
-    /// The command goes on, and the user should know.
+    /// The command continues, but something needs the user's attention.
     Warning,
-    /// Worth a line.
+    /// An informational message.
     Info,
 }
 
-/// Where in a file something is; lines and columns count from 1.
+/// A location in a file. Lines and columns start at 1.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
-    /// The file as the user named it.
+    /// The file's path, as the user typed it.
     pub file: String,
-    /// Line, with its column where that is known.
+    /// The line, and the column if it is known.
     pub line: Option<(u64, Option<u64>)>,
 }
 
@@ -45,7 +45,7 @@ impl fmt::Display for Place {
     }
 }
 
-/// One message for the user.
+/// A message for the user, with an optional location and hint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
     level: Level,
@@ -55,7 +55,7 @@ pub struct Message {
 }
 
 impl Message {
-    /// A message without place and hint.
+    /// Creates a message without a location or a hint.
     pub fn new(level: Level, text: impl Into<String>) -> Self {
         Self {
             level,
@@ -65,8 +65,8 @@ impl Message {
         }
     }
 
-    /// An error with all its causes on one line: `outer: inner: innermost`. A cause that the text before it already
-    /// quotes is not said twice. A last line `hint: …` of the error's own text becomes the hint.
+    /// Creates a message with an error and its causes on one line: `outer: inner: innermost`. Skips a cause that the preceding text
+    /// already contains. A trailing `hint: …` line in the error's text becomes the hint.
     pub fn from_error(error: &(dyn Error + 'static)) -> Self {
         let mut text = error.to_string();
         let mut hint = split_hint(&mut text);
@@ -88,21 +88,21 @@ impl Message {
         }
     }
 
-    /// The same as a warning: the command goes on without what failed.
+    /// Turns the message into a warning, for a failure that does not stop the command.
     #[must_use]
     pub fn as_warning(mut self) -> Self {
         self.level = Level::Warning;
         self
     }
 
-    /// With the place in a file.
+    /// Sets the location in a file.
     #[must_use]
     pub fn at(mut self, place: Option<Place>) -> Self {
         self.place = place;
         self
     }
 
-    /// With what to do about it.
+    /// Sets the hint, which tells the user how to proceed. `None` keeps the current hint.
     #[must_use]
     pub fn hint(mut self, hint: Option<impl Into<String>>) -> Self {
         self.hint = hint.map(Into::into).or(self.hint);
@@ -119,7 +119,7 @@ impl Message {
         self
     }
 
-    /// The text without a newline at its end. Control characters are dropped: parts of it come from plugins and
+    /// Formats the message without a trailing newline. Removes control characters, because parts of the text come from plugins and
     /// clusters.
     pub fn render(&self, colored: bool) -> String {
         let (word, code) = match self.level {
@@ -166,7 +166,7 @@ fn shorten(text: &str, limit: usize) -> String {
     format!("{start}[{} characters omitted]{end}", length - 2 * kept)
 }
 
-/// Takes a last line `hint: …` off the text.
+/// Removes a trailing `hint: …` line from `text`, and returns the hint.
 fn split_hint(text: &mut String) -> Option<String> {
     let at = text.rfind("\nhint: ")?;
     let hint = text.get(at + "\nhint: ".len()..)?.to_owned();

@@ -1,4 +1,4 @@
-//! Notes about waiting, which a polling loop reports again and again.
+//! Deduplicates the notes that a polling loop reports repeatedly.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -27,7 +27,7 @@ impl DistinctNotes {
     }
 }
 
-/// What follows the name of an object in a line of output: ` in west` in the cluster `west`, nothing in the primary cluster.
+/// Returns the suffix for an object's name in the output: ` in west` for the cluster `west`, or nothing for the primary cluster.
 pub fn cluster_suffix(cluster: &str) -> String {
     if cluster.is_empty() {
         String::new()

@@ -1,6 +1,7 @@
-//! The program in `KUBECTL_EXTERNAL_DIFF`, which shows differences in place of this one, as it does for `kubectl diff`.
+//! Runs the external diff program in `KUBECTL_EXTERNAL_DIFF`, like `kubectl diff`.
 //!
-//! It gets two folders with a file for each object. They are the user's alone, and go when it has ended.
+//! The program receives two folders with one file per object. Only the user can read the folders, and they are deleted when the program
+//! exits.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,13 +14,12 @@ use chain_engine::run_inputs::draw;
 use crate::ui::Printer;
 use crate::ui::object_changes::ChangedFile;
 
-/// The variable that names the program; words behind it are its first arguments.
+/// The environment variable that holds the program and its leading arguments.
 const VARIABLE: &str = "KUBECTL_EXTERNAL_DIFF";
 
-/// Lets the user's program show the differences. None without one; else whether it found no difference.
+/// Runs the user's diff program. Returns whether it found no differences, or `None` if no program is configured.
 ///
-/// # Errors
-/// It cannot be started, or ends with another code than 0 and 1.
+/// Fails if the program cannot start or exits with a code other than 0 or 1.
 pub fn show(files: &[ChangedFile], printer: &Printer) -> anyhow::Result<Option<bool>> {
     let command = std::env::var(VARIABLE).unwrap_or_default();
     let mut words = command.split_whitespace();
@@ -51,7 +51,7 @@ pub fn show(files: &[ChangedFile], printer: &Printer) -> anyhow::Result<Option<b
     }
 }
 
-/// A temporary folder that only the user can read. Dropping it removes it.
+/// A temporary folder that only the user can read. It is deleted on drop.
 struct Folder(PathBuf);
 
 impl Folder {
@@ -68,7 +68,7 @@ impl Drop for Folder {
     }
 }
 
-/// Makes a folder that was not there.
+/// Creates a folder that only the user can access. Fails if the folder already exists.
 #[cfg(unix)]
 fn create_private(path: &Path) -> io::Result<()> {
     use std::os::unix::fs::DirBuilderExt as _;

@@ -1,11 +1,11 @@
-//! Log lines of one or several containers on stdout; gaps and notes on stderr.
+//! Prints container log lines to stdout, and gap markers and notes to stderr.
 
 use std::io;
 
 use super::printer::Printer;
 use super::{color, sanitize};
 
-/// Prints lines, each with the coloured label of its container when there are several.
+/// Prints log lines. With several containers, prefixes each line with its container's colored label.
 pub struct LogLines {
     printer: Printer,
     prefixes: Vec<Vec<u8>>,
@@ -13,8 +13,8 @@ pub struct LogLines {
 }
 
 impl LogLines {
-    /// For containers with these labels (`node0 consensus`). One label alone prints no prefix, so that a single log
-    /// can be piped into a file as it was written; `force_prefix` prints it all the same.
+    /// Creates a printer for containers with these labels, such as `node0 consensus`. A single log has no prefix unless `force_prefix`
+    /// is set, so that it can be redirected to a file unchanged.
     pub fn new(printer: &Printer, labels: &[String], force_prefix: bool) -> Self {
         let several = labels.len() > 1 || force_prefix;
         let prefix = |label: &String| {
@@ -32,10 +32,10 @@ impl LogLines {
         }
     }
 
-    /// Prints one line; `newline` is false for a last line that the container did not end.
+    /// Prints one line. `newline` is false for a final line that the container did not terminate.
     pub fn line(&self, target: usize, line: &[u8], newline: bool) -> io::Result<()> {
         let prefix = self.prefixes.get(target).map_or(&[][..], Vec::as_slice);
-        // With several logs on one stream even an unended line must end, or the next prefix lands in its middle.
+        // With prefixes, always end the line. Otherwise the next prefix would appear in the middle of it.
         let end: &[u8] = if newline || !prefix.is_empty() {
             b"\n"
         } else {
@@ -49,7 +49,7 @@ impl LogLines {
         }
     }
 
-    /// Prints a mark between lines, on stderr: `--- node0/consensus: gap: … ---`.
+    /// Prints a marker to stderr, such as `--- node0/consensus: gap: … ---`.
     pub fn mark(&self, target: usize, text: &str) {
         let name = self.names.get(target).map_or("", String::as_str);
         let text = format!("--- {name}: {} ---", sanitize::one_line(text));
@@ -60,7 +60,7 @@ impl LogLines {
         ));
     }
 
-    /// Writes out what is buffered; called whenever no further line is at hand.
+    /// Flushes buffered lines. Call this whenever no further line is pending.
     pub fn flush(&self) -> io::Result<()> {
         self.printer.flush()
     }

@@ -1,7 +1,7 @@
-//! The only code that prints. Data goes to stdout, everything else to stderr; both read well without colour.
+//! All terminal output. Data goes to stdout and everything else to stderr. Both are readable without color.
 //!
-//! Text that others wrote (logs, events, plugin messages, index entries) passes [`sanitize`] before a terminal sees
-//! it. On a pipe data stays raw, byte for byte.
+//! Untrusted text (logs, events, plugin messages, index entries) passes through [`sanitize`] before it reaches a terminal. Data written
+//! to a pipe is left unchanged.
 
 #![allow(
     clippy::disallowed_methods,

@@ -1,24 +1,24 @@
-//! What changes in objects of Kubernetes, as `diff -u` shows it for two folders with a file for each object.
+//! Formats changes to Kubernetes objects like `diff -u` of two folders with one file per object.
 
 use similar::TextDiff;
 
 use super::{color, sanitize};
 
-/// Lines around a change, as many as `diff -u` has.
+/// The number of context lines around a change, as in `diff -u`.
 const CONTEXT: usize = 3;
 
-/// An object before and after, as YAML; "" where there is none.
+/// An object's YAML before and after a change. A side is empty if the object does not exist there.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ChangedFile {
-    /// Name of the file.
+    /// The file name shown in the diff header.
     pub name: String,
-    /// Before.
+    /// The object before the change.
     pub live: String,
-    /// After.
+    /// The object after the change.
     pub merged: String,
 }
 
-/// The differences. `is_terminal` drops control characters, which a file in a `ConfigMap` may have.
+/// Renders a unified diff. If `is_terminal` is set, removes control characters, which a file in a `ConfigMap` may contain.
 pub fn render(files: &[ChangedFile], is_terminal: bool, colored: bool) -> String {
     let mut out = String::new();
     for ChangedFile { name, live, merged } in files {

@@ -15,7 +15,7 @@ fn has_unknown_voter(parties: &OtherParties) -> bool {
         .any(|member| member.votes && member.state == Liveness::Unknown)
 }
 
-/// Renders a table of the members, and then the waits.
+/// Renders a table of the members, followed by what the chain is waiting for.
 pub(super) fn render(parties: &OtherParties) -> String {
     let mut table = Table::new(["party", "node", "voter", "state", "height"]);
     for member in &parties.members {

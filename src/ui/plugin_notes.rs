@@ -22,11 +22,11 @@ pub fn show(plugin: &str, note: &Diagnostic, printer: &Printer) {
     }
 }
 
-/// Prints the notices of these plugins, each once: what a user should know of the programs behind them.
+/// Prints each plugin's notice once. A notice tells users what they should know about the software that the plugin runs.
 pub fn notices<'a>(descriptors: impl Iterator<Item = &'a Descriptor>, printer: &Printer) {
     let all: BTreeSet<(&str, &str)> = descriptors
-        .filter(|it| !it.notice.is_empty())
-        .map(|it| (it.name.as_str(), it.notice.as_str()))
+        .filter(|descriptor| !descriptor.notice.is_empty())
+        .map(|descriptor| (descriptor.name.as_str(), descriptor.notice.as_str()))
         .collect();
     for (plugin, notice) in all {
         printer.note(&format!("{plugin}: {}", sanitize::one_line(notice)));

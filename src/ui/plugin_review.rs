@@ -19,7 +19,7 @@ pub fn show_line(label: &str, value: &str, printer: &Printer) {
 /// One thing that a plugin can do, as a line of the review.
 struct Access {
     label: &'static str,
-    /// What must stay the same in a later build for the line not to count as new.
+    /// The key for comparing builds. A line counts as new if the earlier build has no line with this key.
     identity: String,
     text: String,
 }
@@ -39,7 +39,11 @@ fn accesses(plugin: &Plugin) -> Vec<Access> {
     for image in descriptor.images.iter().map(|image| &image.default) {
         let name = image.split('@').next().unwrap_or(image);
         let repository = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
-        add("image:", repository.map_or(name, |it| it.0), image.clone());
+        add(
+            "image:",
+            repository.map_or(name, |parts| parts.0),
+            image.clone(),
+        );
     }
     for item in descriptor.kept.iter().filter(|item| item.secret) {
         let is_own = item.kinds.iter().all(|kind| is_addon_kind(kind));

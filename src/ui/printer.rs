@@ -1,7 +1,7 @@
-//! The two streams: data on stdout, everything else on stderr.
+//! The output streams: data goes to stdout, and everything else to stderr.
 //!
-//! Data goes through one locked buffer, so lines of several tasks never mix. A reader that goes away (`| head`) is
-//! success: writing then fails with `BrokenPipe`, commands pass it up, and `main` asks [`is_broken_pipe`].
+//! Data goes through one locked buffer, so lines from different tasks never interleave. A reader that closes the pipe (`| head`) is not
+//! a failure: writes return `BrokenPipe`, commands propagate the error, and `main` detects it with [`is_broken_pipe`].
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -14,7 +14,7 @@ use super::color::ColorChoice;
 use super::diagnostic::{Level, Message};
 use super::program;
 
-/// Where a command prints. Cheap to clone; clones share the streams.
+/// A handle to a command's output streams. Clones are cheap and share the streams.
 #[derive(Clone)]
 pub struct Printer {
     shared: Arc<Shared>,
@@ -27,7 +27,7 @@ struct Shared {
     err_terminal: bool,
     out_color: bool,
     err_color: bool,
-    /// Live lines on stderr, which are cleared while something else is printed.
+    /// The live progress lines on stderr, which are hidden while other output is printed.
     live: Arc<Mutex<Option<MultiProgress>>>,
     /// See [`Printer::is_first`].
     shown: Mutex<BTreeSet<String>>,
@@ -46,13 +46,13 @@ impl Write for ErrorStream {
     }
 }
 
-/// Locks a mutex, even if another holder panicked: it only protects bytes.
+/// Locks a mutex and ignores poisoning, which is safe because the mutex only protects output.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Printer {
-    /// The process's own stdout and stderr.
+    /// Creates a printer for the process's stdout and stderr.
     pub fn new(color: ColorChoice) -> Self {
         let (out, err) = (io::stdout(), io::stderr());
         let (out_terminal, err_terminal) = (out.is_terminal(), err.is_terminal());
@@ -65,13 +65,13 @@ impl Printer {
         )
     }
 
-    /// A printer that prints nothing: for work that goes on behind something else.
+    /// Creates a printer that discards all output, for background work.
     pub fn silent() -> Self {
         let none = || Box::new(io::sink());
         Self::with_streams(none(), none(), (false, false), (false, false))
     }
 
-    /// A printer into memory, for tests. `terminal` says what both streams pretend to be; colour follows it.
+    /// Creates an in-memory printer for tests. If `terminal` is set, both streams act as terminals and use color.
     pub fn capture(terminal: bool) -> (Self, Capture) {
         let capture = Capture::default();
         let (out, err) = (Box::new(capture.out.clone()), Box::new(capture.err.clone()));
@@ -81,7 +81,7 @@ impl Printer {
         )
     }
 
-    /// A printer that writes data to this printer's stderr too, which keeps stdout free for a document.
+    /// Returns a printer that also writes data to this printer's stderr, which keeps stdout free for a document.
     #[must_use]
     pub fn redirected_to_stderr(&self) -> Self {
         let stream = || Box::new(ErrorStream(self.clone()));
@@ -119,17 +119,17 @@ impl Printer {
         }
     }
 
-    /// Writes data to stdout, as it is. It may stay in the buffer until [`Printer::flush`] or the end.
+    /// Writes raw data to stdout. The data may stay buffered until [`Printer::flush`] is called or the printer is dropped.
     pub fn data(&self, bytes: &[u8]) -> io::Result<()> {
         lock(&self.shared.out).write_all(bytes)
     }
 
-    /// Lets a function write data piece by piece, with nothing of another task in between.
+    /// Calls `write` with stdout locked, so that no other task's output can interleave.
     pub fn pieces<E>(&self, write: impl FnOnce(&mut dyn Write) -> Result<(), E>) -> Result<(), E> {
         write(&mut *lock(&self.shared.out))
     }
 
-    /// Writes data made of several parts, with nothing of another task between them.
+    /// Writes several parts to stdout under one lock, so that no other task's output can interleave.
     pub fn data_parts(&self, parts: &[&[u8]]) -> io::Result<()> {
         let mut out = lock(&self.shared.out);
         parts.iter().try_for_each(|part| out.write_all(part))
@@ -145,13 +145,12 @@ impl Printer {
         })
     }
 
-    /// Writes out what the buffer holds.
+    /// Flushes stdout.
     pub fn flush(&self) -> io::Result<()> {
         self.without_live_lines(|| lock(&self.shared.out).flush())
     }
 
-    /// Writes one line to stderr, after all data printed so far. Errors of stderr are ignored. The program is called by the
-    /// name that it has here.
+    /// Flushes stdout, and then writes one line to stderr. Substitutes the program's invoked name into the text. Ignores write errors.
     pub fn note(&self, text: &str) {
         let text = program::localized(text);
         self.without_live_lines(|| {
@@ -169,7 +168,7 @@ impl Printer {
         });
     }
 
-    /// Prints `error: …`, `warning: …` or `info: …` with its place and hint to stderr.
+    /// Prints `error: …`, `warning: …` or `info: …` to stderr, with the message's location and hint.
     pub fn message(&self, message: &Message) {
         self.note(&message.render(self.shared.err_color));
     }
@@ -179,32 +178,32 @@ impl Printer {
         self.message(&Message::new(Level::Warning, text));
     }
 
-    /// Prints an error with its causes, as the last thing that a failing command does.
+    /// Prints an error with its causes. This is the final output of a failing command.
     pub fn error(&self, error: &(dyn Error + 'static)) {
         self.message(&Message::from_error(error));
     }
 
-    /// True when stdout is a terminal: then data from others must be sanitised.
+    /// Returns whether stdout is a terminal, in which case untrusted data must be sanitized.
     pub fn out_is_terminal(&self) -> bool {
         self.shared.out_terminal
     }
 
-    /// True when a command can be given the user's terminal.
+    /// Returns whether both stdin and stdout are terminals, so that a remote command can be attached to them.
     pub fn in_and_out_are_terminals(&self) -> bool {
         self.shared.out_terminal && io::stdin().is_terminal()
     }
 
-    /// True when stderr is a terminal: then progress may be drawn live.
+    /// Returns whether stderr is a terminal, which can show live progress.
     pub fn err_is_terminal(&self) -> bool {
         self.shared.err_terminal
     }
 
-    /// True when data may be coloured.
+    /// Returns whether stdout may use color.
     pub fn out_color(&self) -> bool {
         self.shared.out_color
     }
 
-    /// True when messages may be coloured.
+    /// Returns whether stderr may use color.
     pub fn err_color(&self) -> bool {
         self.shared.err_color
     }
@@ -213,7 +212,7 @@ impl Printer {
         *lock(&self.shared.live) = live;
     }
 
-    /// Runs `print` while the live lines are cleared from the screen.
+    /// Runs `print` with the live progress lines hidden.
     fn without_live_lines<R>(&self, print: impl FnOnce() -> R) -> R {
         let live = lock(&self.shared.live).clone();
         match live {
@@ -223,7 +222,7 @@ impl Printer {
     }
 }
 
-/// What a printer into memory has printed.
+/// The output of an in-memory printer.
 #[derive(Debug, Clone, Default)]
 pub struct Capture {
     out: Memory,
@@ -231,12 +230,12 @@ pub struct Capture {
 }
 
 impl Capture {
-    /// Data so far; flush the printer before.
+    /// Returns the stdout output so far. Flush the printer first.
     pub fn out(&self) -> String {
         self.out.text()
     }
 
-    /// Everything else so far.
+    /// Returns the stderr output so far.
     pub fn err(&self) -> String {
         self.err.text()
     }
@@ -262,7 +261,7 @@ impl Write for Memory {
     }
 }
 
-/// True when the error, or a cause of it, is a reader that went away: then the exit code is 0.
+/// Returns whether the error or one of its causes is a broken pipe. The program then exits with code 0.
 pub fn is_broken_pipe(error: &(dyn Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {

@@ -1,21 +1,20 @@
-//! What this program is called. It may be installed under another name, such as `kubectl-blockchain`; then whatever people
-//! read says `kubectl blockchain`.
+//! The program's invoked name. If the program is installed as `kubectl-blockchain`, its messages say `kubectl blockchain`.
 //!
-//! Every text is written with the usual name, those of plugins too. The other one is put in where texts leave the program:
-//! by the printer, in tables and in help. Data stays as it is.
+//! All texts, including those of plugins, are written with the default name. The printer, tables and help substitute the invoked name
+//! on output. Data is never changed.
 
 use std::borrow::Cow;
 use std::ffi::OsStr;
 use std::path::Path;
 use std::sync::OnceLock;
 
-/// The usual name of the file.
+/// The default name of the executable.
 const BINARY: &str = "kubectl-chain";
 
-/// What is typed to run that file.
+/// The command that runs the default executable.
 const TYPED: &str = "kubectl chain";
 
-/// The name that this process was started by, unless it is the usual one.
+/// The name that this process was started with, if it differs from the default.
 static OTHER: OnceLock<Name> = OnceLock::new();
 
 struct Name {
@@ -24,19 +23,23 @@ struct Name {
 }
 
 impl Name {
-    /// None for the usual name, and for one by which kubectl finds no plugin.
+    /// Derives the name from `argv0`. Returns `None` for the default name, and for a name that kubectl would not recognize as a plugin.
     fn of(argv0: &OsStr) -> Option<Self> {
         let binary = Path::new(argv0).file_name()?.to_str()?;
         let binary = binary.trim_end_matches(std::env::consts::EXE_SUFFIX);
         let words = binary.strip_prefix("kubectl-")?;
-        let is_letter = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
+        let is_letter =
+            |character: char| character.is_ascii_lowercase() || character.is_ascii_digit();
         let can_be_typed = |word: &str| {
-            word.starts_with(is_letter) && word.chars().all(|it| is_letter(it) || it == '_')
+            word.starts_with(is_letter)
+                && word
+                    .chars()
+                    .all(|character| is_letter(character) || character == '_')
         };
         if binary == BINARY || !words.split('-').all(can_be_typed) {
             return None;
         }
-        // kubectl joins the words that are typed with `-`, and looks for `_` where one of them has a dash.
+        // To find a plugin, kubectl replaces dashes in each typed word with `_` and joins the words with `-`. Reverse that mapping.
         let words = words.replace('-', " ").replace('_', "-");
         Some(Self {
             binary: binary.to_owned(),
@@ -45,30 +48,30 @@ impl Name {
     }
 }
 
-/// Learns the name from the first argument of the process: for a plugin that is the path at which kubectl found it. Call it
-/// once, before anything is printed.
+/// Records the program's name from `argv0`, which is the path at which kubectl found the plugin. Call this once, before printing
+/// anything.
 pub fn init(argv0: &OsStr) {
     if let Some(name) = Name::of(argv0) {
         let _ = OTHER.set(name);
     }
 }
 
-/// The name of the file: `kubectl-chain`.
+/// Returns the name of the executable, such as `kubectl-chain`.
 pub fn binary() -> &'static str {
     OTHER.get().map_or(BINARY, |name| name.binary.as_str())
 }
 
-/// What is typed to run it: `kubectl chain`.
+/// Returns the command that runs the program, such as `kubectl chain`.
 pub fn typed() -> &'static str {
     OTHER.get().map_or(TYPED, |name| name.typed.as_str())
 }
 
-/// Whether the program has another name than the usual one.
+/// Returns whether the program runs under a non-default name.
 pub fn is_renamed() -> bool {
     OTHER.get().is_some()
 }
 
-/// A text for people, with what they type here where it says `kubectl chain`. A text that passes twice is changed once.
+/// Replaces `kubectl chain` in a message with the invoked name. This function is idempotent.
 pub fn renamed(text: &str) -> Cow<'_, str> {
     match OTHER.get() {
         Some(name) => replaced(text, &name.typed),
@@ -82,8 +85,8 @@ pub fn localized(text: &str) -> String {
 }
 
 fn replaced<'t>(text: &'t str, typed: &str) -> Cow<'t, str> {
-    let is_word = |it: char| it.is_alphanumeric() || it == '_';
-    // `kubectl chain-test` and `kubectl chain test` begin with the usual name.
+    let is_word = |character: char| character.is_alphanumeric() || character == '_';
+    // An invoked name such as `kubectl chain-test` or `kubectl chain test` starts with the default name. Do not replace it twice.
     let longer_by = typed.strip_prefix(TYPED);
     let mut out = String::new();
     let mut rest = text;

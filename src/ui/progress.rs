@@ -1,8 +1,8 @@
-//! Progress of several named things on stderr: live lines on a terminal, plain lines otherwise.
+//! Shows the progress of several named items on stderr: live lines on a terminal, and plain lines otherwise.
 //!
-//! Things with the same state share a line. On a terminal only those that are not ready are drawn, in a limited number
-//! of lines above one with the total, so that a thousand nodes do not scroll the screen. On a pipe changes are printed
-//! at most every two seconds, and none is repeated.
+//! Items with the same state share a line. A terminal shows only the items that are not ready, in a limited number of lines above a
+//! total, so that a thousand nodes do not scroll the screen. On a pipe, changes are printed at most every two seconds, and never
+//! repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -14,13 +14,13 @@ use super::printer::Printer;
 use super::{program, sanitize};
 use chain_model::reasons::{Reason, group_by_reason, list};
 
-/// Most lines on a terminal, without the one with the total.
+/// The maximum number of lines on a terminal, excluding the total.
 const MAX_LINES: usize = 12;
 
-/// Shortest time between two prints on a pipe.
+/// The minimum interval between two updates on a pipe.
 const PRINT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Progress of several named things. All methods take `&self`, so tasks can share it.
+/// The progress of several named items. Updates take `&self`, so tasks can share it.
 pub struct Progress {
     printer: Printer,
     state: Mutex<State>,
@@ -35,11 +35,11 @@ struct Live {
 struct State {
     names: BTreeMap<String, Step>,
     order: Vec<String>,
-    /// On a pipe: names whose step has changed since the last print.
+    /// On a pipe: the names whose step has changed since the last update.
     changed: BTreeSet<String>,
     /// On a pipe: the steps that were printed, by name.
     printed: BTreeMap<String, BTreeSet<String>>,
-    /// On a pipe: the time of the next print.
+    /// On a pipe: the earliest time of the next update.
     next: Instant,
 }
 
@@ -52,7 +52,7 @@ enum Step {
 }
 
 impl Progress {
-    /// Progress of `names`, in this order. Nothing is printed yet on a pipe.
+    /// Starts tracking `names`, in this order. On a pipe, prints nothing yet.
     pub fn new<N: Into<String>>(printer: &Printer, names: impl IntoIterator<Item = N>) -> Self {
         let order: Vec<String> = names.into_iter().map(Into::into).collect();
         let live = printer.err_is_terminal().then(|| {
@@ -94,12 +94,12 @@ impl Progress {
         self.change(name, Step::Doing(reason.into()));
     }
 
-    /// Sets that `name` is ready.
+    /// Marks `name` as ready.
     pub fn done(&self, name: &str) {
         self.change(name, Step::Done);
     }
 
-    /// Shows the current state. Call it after a group of changes, and now and then while nothing changes.
+    /// Shows the current state. Call this after a batch of changes, and periodically while nothing changes.
     pub fn show(&self) {
         let mut state = self.state();
         match &self.live {
@@ -114,7 +114,7 @@ impl Progress {
         }
     }
 
-    /// Removes the live lines from the screen; on a pipe prints the rest. Dropping does the same.
+    /// Clears the live lines on a terminal, or prints the remaining changes on a pipe. Dropping the value has the same effect.
     pub fn finish(self) {
         drop(self);
     }
@@ -143,7 +143,7 @@ impl Progress {
 }
 
 impl State {
-    /// What is not ready: first those with a reason, then those that are waiting to begin.
+    /// Returns the items that are not ready: first the items in progress, then the items that have not started.
     fn pending(&self) -> Vec<(&str, Reason)> {
         let steps = || {
             let named = self.order.iter().map(String::as_str);
@@ -158,7 +158,7 @@ impl State {
         moving.chain(waiting).collect()
     }
 
-    /// Lines about changes that were not printed before.
+    /// Returns lines for the changes that have not been printed yet.
     fn new_lines(&mut self) -> Vec<String> {
         let (mut ready, mut others) = (Vec::new(), Vec::new());
         let changed = std::mem::take(&mut self.changed);
@@ -215,7 +215,7 @@ impl Drop for Progress {
 mod tests {
     use super::*;
 
-    /// Lets the pause between two prints be over.
+    /// Prints an update without waiting for the interval.
     fn tell(progress: &Progress) {
         progress.state().next = Instant::now();
         progress.show();
@@ -239,7 +239,7 @@ mod tests {
         progress.show();
         assert_eq!(seen.err(), "", "it is not time yet");
         tell(&progress);
-        // The kubelet says the one and the other in turn.
+        // The kubelet alternates between these two reasons.
         for why in ["ImagePullBackOff", "ErrImagePull", "ImagePullBackOff"] {
             pulls("node0", why);
             pulls("node1", why);

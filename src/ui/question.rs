@@ -8,15 +8,14 @@ use chain_engine::intent::{Answer, Confirm};
 
 use crate::ui::{Printer, sanitize};
 
-/// Whether a person can see a question and answer it.
+/// Returns whether a person can see a question and answer it.
 pub fn is_interactive(printer: &Printer) -> bool {
     std::io::stdin().is_terminal() && printer.err_is_terminal()
 }
 
 /// Prints a question, and returns the trimmed answer.
 ///
-/// # Errors
-/// Standard input is not a terminal. The message is then `without_terminal`.
+/// Fails with the message `without_terminal` if standard input is not a terminal.
 pub fn ask(printer: &Printer, question: &str, without_terminal: &str) -> anyhow::Result<String> {
     printer.note(question);
     if !std::io::stdin().is_terminal() {
@@ -30,7 +29,7 @@ pub fn ask(printer: &Printer, question: &str, without_terminal: &str) -> anyhow:
     Ok(answer.trim().to_owned())
 }
 
-/// Returns the prompt for the steps of the guard.
+/// Returns the prompt that asks the user to confirm the guard's steps.
 pub(crate) fn confirm_steps(printer: &Printer) -> Confirm {
     let printer = printer.clone();
     Arc::new(move |step| {

@@ -1,15 +1,15 @@
-//! Removes control sequences from text of others before a terminal shows it.
+//! Removes control sequences from untrusted text before it reaches a terminal.
 //!
-//! A log line can hold sequences that retitle the window, move the cursor over what was printed before, or answer
-//! on behalf of the user (`kubectl logs` passes them raw). Here only colour (SGR) passes from logs, and no control
-//! character at all from events, plugins and indexes. Nothing here is applied to data that goes into a pipe.
+//! A log line can contain sequences that retitle the window, overwrite earlier output, or inject input (`kubectl logs` passes them
+//! through). Logs keep only color (SGR) sequences. Text from events, plugins and indexes keeps no control sequences. Data that goes to
+//! a pipe is not sanitized.
 
 use std::borrow::Cow;
 
 const ESC: char = '\u{1b}';
 
-/// A log line for a terminal: printable text, tabs and SGR sequences; invalid UTF-8 becomes U+FFFD. A colour that the
-/// line leaves on is reset at its end, so that it cannot run into the next line's prefix.
+/// Sanitizes a log line. Keeps printable text, tabs and SGR sequences, and replaces invalid UTF-8 with U+FFFD. Resets any active color
+/// at the end, so that it cannot affect the next line's prefix.
 pub fn log_line(line: &[u8]) -> Cow<'_, [u8]> {
     if line
         .iter()
@@ -25,13 +25,13 @@ pub fn log_line(line: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(clean.into_bytes())
 }
 
-/// Text of a plugin, an event or an index, for one or more lines: newlines and tabs stay, every other control
-/// character and every escape sequence goes.
+/// Sanitizes multi-line text from a plugin, an event or an index. Keeps newlines and tabs, and removes all other control characters and
+/// escape sequences.
 pub fn text(text: &str) -> Cow<'_, str> {
     filter(text, |character| character == '\n' || character == '\t')
 }
 
-/// Text for one cell or one line: newlines and tabs become a space, every other control character goes.
+/// Sanitizes text for a table cell or a single line. Replaces newlines and tabs with a space, and removes all other control characters.
 pub fn one_line(text: &str) -> Cow<'_, str> {
     if text.contains(['\n', '\t', '\r']) {
         let joined = text
@@ -44,7 +44,7 @@ pub fn one_line(text: &str) -> Cow<'_, str> {
     filter(text, |_| false)
 }
 
-/// Text for one diagnostic log line: control characters become escapes such as `\n` and `\u{1b}`.
+/// Sanitizes text for a diagnostic log line. Control characters become escapes such as `\n` and `\u{1b}`.
 pub fn escaped(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     for character in text.chars() {
@@ -67,14 +67,13 @@ fn filter(text: &str, keep: impl Fn(char) -> bool + Copy) -> Cow<'_, str> {
     Cow::Owned(scan(text, false, keep).0)
 }
 
-/// C0, C1 and DEL, and the marks that change the direction of writing: with those a name can be made to read as
-/// another one.
+/// Returns `true` for C0, C1 and DEL, and for bidirectional formatting marks, which can make one name look like another.
 fn is_control(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Copies what may pass; true when a colour is still on at the end.
+/// Copies the allowed characters. Also returns whether a color is still active at the end.
 fn scan(text: &str, colors: bool, keep: impl Fn(char) -> bool) -> (String, bool) {
     let mut out = String::with_capacity(text.len());
     let mut colored = false;
@@ -82,7 +81,7 @@ fn scan(text: &str, colors: bool, keep: impl Fn(char) -> bool) -> (String, bool)
     while let Some(character) = rest.next() {
         let sequence = match character {
             ESC => rest.next(),
-            // The same introducers as single C1 characters.
+            // The single-character C1 forms of the same introducers.
             '\u{9b}' => Some('['),
             '\u{9d}' => Some(']'),
             '\u{90}' => Some('P'),
@@ -118,7 +117,7 @@ fn scan(text: &str, colors: bool, keep: impl Fn(char) -> bool) -> (String, bool)
                     colored = !parameters.chars().all(|c| c == '0' || c == ';');
                 }
             }
-            // Strings: up to BEL or ST (ESC \ or U+009C); one that never ends takes the rest of the line with it.
+            // A control string ends at BEL or ST (ESC \ or U+009C). An unterminated string consumes the rest of the text.
             Some(']' | 'P' | 'X' | '^' | '_') => {
                 let mut escape = false;
                 for next in rest.by_ref() {

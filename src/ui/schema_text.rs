@@ -2,13 +2,13 @@
 
 use serde_json::Value;
 
-/// The description, or an empty string.
+/// Returns the description, or an empty string.
 pub fn description(schema: &Value) -> &str {
     let text = schema.get("description").and_then(Value::as_str);
     text.unwrap_or_default()
 }
 
-/// The first sentence of a description, without its period.
+/// Returns the first sentence of a description, without its period.
 pub fn first_sentence(text: &str) -> &str {
     let mut ends = text.match_indices(". ");
     let first = ends.find_map(|(end, _)| {
@@ -18,13 +18,13 @@ pub fn first_sentence(text: &str) -> &str {
     first.unwrap_or(text).trim_end_matches('.')
 }
 
-/// The schemas under `anyOf` or `oneOf`.
+/// Returns the schemas under `anyOf` or `oneOf`.
 pub fn alternatives(schema: &Value) -> impl Iterator<Item = &Value> {
     let list = schema.get("anyOf").or_else(|| schema.get("oneOf"));
     list.and_then(Value::as_array).into_iter().flatten()
 }
 
-/// The type, such as `string` or `integer or array`.
+/// Returns the type, such as `string` or `integer or array`.
 pub fn type_name(schema: &Value) -> String {
     let mut names: Vec<String> = match schema.get("type") {
         Some(Value::Array(names)) => names.iter().map(plain).collect(),
@@ -40,24 +40,24 @@ pub fn type_name(schema: &Value) -> String {
     if is_string { "string" } else { "any" }.to_owned()
 }
 
-/// The allowed values, if the schema lists them.
+/// Returns the allowed values, if the schema lists them.
 pub fn values(schema: &Value) -> Vec<String> {
     let list = schema.get("enum").and_then(Value::as_array);
     list.into_iter().flatten().map(plain).collect()
 }
 
-/// The default, unless it is missing, null or an empty string.
+/// Returns the default, unless it is missing, null or an empty string.
 pub fn default(schema: &Value) -> Option<String> {
     let value = schema.get("default").filter(|value| !value.is_null());
     value.map(plain).filter(|text| !text.is_empty())
 }
 
-/// The first example.
+/// Returns the first example.
 pub fn example(schema: &Value) -> Option<String> {
     schema.pointer("/examples/0").map(plain)
 }
 
-/// A string without quotes, or any other value as JSON.
+/// Formats a string without quotes, and any other value as JSON.
 fn plain(value: &Value) -> String {
     value
         .as_str()

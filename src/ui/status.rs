@@ -1,4 +1,4 @@
-//! The status of chains as text: for each chain a line about it and a table of its nodes.
+//! Formats the status of chains as text: a summary line and a table of nodes for each chain.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use chain_engine::status::{
 };
 use chain_model::reasons::{Reason, group_by_reason};
 
-/// Renders chains, a blank line between two. `extra` columns (a plugin's probe) stand behind those of the table;
-/// `wide` adds workload, pod address, host and all endpoints. `now` is for the ages.
+/// Renders chains, separated by blank lines. The `extra` columns from plugin probes follow the standard columns. `wide` adds the
+/// workload, pod IP, host and all endpoints. Ages are relative to `now`.
 pub fn render(
     chains: &[ChainStatus],
     extra: &ChainColumns,
@@ -87,7 +87,7 @@ fn schedules(chain: &ChainStatus, now: Timestamp) -> Table {
     table
 }
 
-/// The lines below the table: what is wrong, each thing once with the nodes that have it; then the hints.
+/// Returns the lines below the table: each problem once with the affected nodes, followed by the hints.
 fn fault_lines(chain: &ChainStatus) -> Vec<String> {
     let reasons: Vec<(&str, Reason)> = chain
         .nodes
@@ -100,10 +100,10 @@ fn fault_lines(chain: &ChainStatus) -> Vec<String> {
             Some((node.name.as_str(), Reason::new(node.why.as_deref()?, &own)))
         })
         .collect();
-    let mut lines = group_by_reason(reasons.iter().map(|(name, it)| (*name, it)));
+    let mut lines = group_by_reason(reasons.iter().map(|(name, reason)| (*name, reason)));
     lines.extend(chain.unreached.iter().cloned());
-    lines.extend(chain.faults.iter().map(|it| it.message.clone()));
-    let of_faults = chain.faults.iter().map(|it| &it.hint);
+    lines.extend(chain.faults.iter().map(|fault| fault.message.clone()));
+    let of_faults = chain.faults.iter().map(|fault| &fault.hint);
     let of_nodes = chain.nodes.iter().map(|node| &node.hint);
     let mut hints: Vec<&str> = Vec::new();
     let all = of_faults.chain(of_nodes).flatten();
@@ -116,7 +116,7 @@ fn fault_lines(chain: &ChainStatus) -> Vec<String> {
     lines
 }
 
-/// `chain/test-chain in default: cita-cloud v4.0.0, formed, 2/3 nodes ready`.
+/// Formats a chain's summary line, such as `chain/test-chain in default: cita-cloud v4.0.0, formed, 2/3 nodes ready`.
 fn chain_line(chain: &ChainStatus) -> String {
     let mut line = format!("chain/{} in {}: ", chain.name, chain.namespace);
     if let Some(stack) = &chain.stack {
@@ -131,8 +131,11 @@ fn chain_line(chain: &ChainStatus) -> String {
         line.push_str(phase);
         line.push_str(", ");
     }
-    let addons = || chain.nodes.iter().filter(|it| it.is_addon);
-    let (count, ready) = (addons().count(), addons().filter(|it| it.is_ready).count());
+    let addons = || chain.nodes.iter().filter(|node| node.is_addon);
+    let (count, ready) = (
+        addons().count(),
+        addons().filter(|addon| addon.is_ready).count(),
+    );
     let nodes = chain.nodes.len() - count;
     let _ = write!(
         line,
@@ -179,20 +182,26 @@ fn nodes(nodes: &[NodeStatus], extra: &ExtraColumns, now: Timestamp) -> Table {
         for (_, values) in extra {
             cells.push(values.get(&node.name).cloned().unwrap_or_default());
         }
-        let outside = node.endpoints.iter().filter(|it| it.outside.is_some());
+        let outside = node
+            .endpoints
+            .iter()
+            .filter(|endpoint| endpoint.outside.is_some());
         cells.extend([
             node.workload.clone(),
             node.ip.clone().unwrap_or_default(),
             node.host.clone().unwrap_or_default(),
-            ports(node.endpoints.iter(), |it| &it.inside),
-            ports(outside, |it| it.outside.as_deref().unwrap_or_default()),
+            ports(node.endpoints.iter(), |endpoint| &endpoint.inside),
+            ports(outside, |endpoint| {
+                endpoint.outside.as_deref().unwrap_or_default()
+            }),
         ]);
         table.row(cells);
     }
     table
 }
 
-/// `rpc=10.96.0.7:8545`, with commas; a port to which several Services lead once, by the first of them.
+/// Formats endpoints as a comma-separated list of entries such as `rpc=10.96.0.7:8545`. If several Services expose a port, uses the
+/// first.
 fn ports<'a>(
     endpoints: impl Iterator<Item = &'a EndpointStatus>,
     address: impl Fn(&'a EndpointStatus) -> &'a str,
@@ -209,7 +218,7 @@ fn ports<'a>(
     shown.collect::<Vec<_>>().join(",")
 }
 
-/// `<unknown>` as kubectl says, when the cluster gave no time.
+/// Formats a node's age. Like kubectl, returns `<unknown>` if the creation time is missing.
 fn node_age(node: &NodeStatus, now: Timestamp) -> String {
     let created = node
         .created
@@ -218,7 +227,7 @@ fn node_age(node: &NodeStatus, now: Timestamp) -> String {
     created.map_or_else(
         || "<unknown>".to_owned(),
         |created| {
-            // A clock that is a little behind the cluster's shows no age below zero.
+            // Clamp the age to zero if the local clock is behind the cluster's.
             age(Duration::try_from(now.duration_since(created)).unwrap_or_default())
         },
     )
@@ -293,7 +302,7 @@ mod tests {
         let now = "2026-01-01T00:03:12Z".parse().unwrap();
         let heights = BTreeMap::from([("node0".to_owned(), "12".to_owned())]);
         let extra = ChainColumns::from([("c".to_owned(), vec![("height".to_owned(), heights)])]);
-        // Its node of the same name is another.
+        // A node with the same name in another chain must not get the height.
         let mut other = chain();
         other.name = "d".to_owned();
         other.nodes.truncate(1);

@@ -1,11 +1,11 @@
-//! Tables as `kubectl get` prints them: upper-case headers, three spaces between columns, no borders.
+//! Tables in the style of `kubectl get`: uppercase headers, three spaces between columns, and no borders.
 
 use super::{program, sanitize};
 
-/// Spaces between two columns.
+/// The number of spaces between columns.
 const PADDING: usize = 3;
 
-/// A table under construction. Wide columns are there only with `-o wide`.
+/// A table builder. Wide columns appear only with `-o wide`.
 #[derive(Debug, Clone, Default)]
 pub struct Table {
     columns: Vec<Column>,
@@ -19,7 +19,7 @@ struct Column {
 }
 
 impl Table {
-    /// A table with these columns, all of them shown always.
+    /// Creates a table with columns that are always shown.
     pub fn new<H: AsRef<str>>(headers: impl IntoIterator<Item = H>) -> Self {
         let mut table = Self::default();
         for header in headers {
@@ -28,7 +28,7 @@ impl Table {
         table
     }
 
-    /// One more column; the header is written in upper case.
+    /// Adds a column. The header is converted to uppercase.
     pub fn column(&mut self, header: &str) -> &mut Self {
         self.columns.push(Column {
             header: sanitize::one_line(header).to_uppercase(),
@@ -37,7 +37,7 @@ impl Table {
         self
     }
 
-    /// One more column that only `-o wide` shows.
+    /// Adds a column that only `-o wide` shows.
     pub fn wide_column(&mut self, header: &str) -> &mut Self {
         self.columns.push(Column {
             header: sanitize::one_line(header).to_uppercase(),
@@ -46,8 +46,8 @@ impl Table {
         self
     }
 
-    /// One more row: a cell per column, wide ones included. An empty cell is printed as `<none>`; control characters
-    /// are dropped, since cells come from clusters and plugins.
+    /// Adds a row with one cell per column, including wide columns. An empty cell is printed as `<none>`. Control characters are
+    /// removed, because cells come from clusters and plugins.
     pub fn row<C: AsRef<str>>(&mut self, cells: impl IntoIterator<Item = C>) -> &mut Self {
         let clean = |cell: C| match sanitize::one_line(cell.as_ref()).trim() {
             "" => "<none>".to_owned(),
@@ -57,12 +57,12 @@ impl Table {
         self
     }
 
-    /// True when no row was added.
+    /// Returns `true` if the table has no rows.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// The text, a newline after every line; no spaces at the ends of lines.
+    /// Renders the table. Every line ends with a newline and has no trailing spaces.
     pub fn render(&self, wide: bool, headers: bool) -> String {
         let shown: Vec<(usize, &Column)> = self
             .columns
@@ -111,7 +111,7 @@ fn cell(line: &[String], place: usize) -> &str {
     line.get(place).map_or("", String::as_str)
 }
 
-/// Columns of the terminal that a text takes, counted as one per character: names of chains are ASCII.
+/// Returns the display width of a text. Counts one column per character, because chain names are ASCII.
 fn width(text: &str) -> usize {
     text.chars().count()
 }

@@ -1,6 +1,6 @@
 //! Connects the standard streams of this process to a command in a container.
 //!
-//! Without a terminal, as in a pipe, standard input is fed to the command, and its output is passed on as it comes.
+//! Without a terminal, such as in a pipe, standard input is forwarded to the command, and its output is streamed back.
 
 use std::io::IsTerminal as _;
 
@@ -13,9 +13,9 @@ use chain_engine::operate::{Streams, Terminal};
 
 /// The standard streams of this process.
 pub struct Stdio<'a> {
-    /// Its buffered data is written before the output of the command.
+    /// The printer, whose buffered data is flushed before the command's output.
     pub printer: &'a Printer,
-    /// What the command gets.
+    /// The streams to attach to the command.
     pub streams: Streams,
 }
 
@@ -65,7 +65,7 @@ impl Terminal for Stdio<'_> {
     }
 }
 
-/// Copies a stream and flushes after each read, so that output shows at once.
+/// Copies a stream and flushes after each read, so that output appears immediately.
 async fn copy_and_flush(
     from: Option<impl AsyncRead + Unpin>,
     mut to: impl AsyncWrite + Unpin,
@@ -91,7 +91,7 @@ mod tty {
     use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
     use tokio::signal::unix::{SignalKind, signal};
 
-    /// The terminal in raw mode, which passes on every key as it is typed. Dropping it restores the mode before.
+    /// Keeps the terminal in raw mode, which forwards each key as it is typed. Restores the previous mode on drop.
     pub(super) struct RawMode(Termios);
 
     impl RawMode {
@@ -110,7 +110,7 @@ mod tty {
         }
     }
 
-    /// Sends the size of the terminal, now and whenever it changes.
+    /// Sends the terminal size immediately, and again whenever it changes.
     pub(super) async fn send_sizes(mut to: Sender<TerminalSize>) {
         let Ok(mut changes) = signal(SignalKind::window_change()) else {
             return;
@@ -137,7 +137,7 @@ mod tty {
     use futures::channel::mpsc::Sender;
     use kube::api::TerminalSize;
 
-    /// Terminals of other systems are not put into raw mode: a line is passed on when it ends.
+    /// Raw mode is not supported on other platforms, so input is forwarded line by line.
     pub(super) struct RawMode;
 
     impl RawMode {

@@ -7,7 +7,7 @@ use super::plane::wait_until_gone;
 use super::{Operator, plane, run, volumes, write_data, write_keys};
 use chain_rehearsal::TextAssertions as _;
 
-/// The nodes in the order in which a backup reports their volumes.
+/// Returns the nodes in the order in which a backup reports their volumes.
 fn copy_order(stderr: &str) -> Vec<&str> {
     let copies = stderr.lines().filter(|line| line.ends_with('B'));
     let mut names: Vec<&str> = copies.filter_map(|line| line.split(": ").next()).collect();
@@ -15,7 +15,7 @@ fn copy_order(stderr: &str) -> Vec<&str> {
     names
 }
 
-/// The StatefulSets that have a pod.
+/// Returns the StatefulSets that have a pod.
 pub async fn running(operator: &Operator) -> Vec<String> {
     let sets = operator.of_chain("apps", "StatefulSet").await.into_iter();
     let running = sets.filter(|(_, set)| set["spec"]["replicas"] == 1);
@@ -263,7 +263,7 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
     home.run("create demo --nodes 1 --expose-type ClusterIP --wait");
     let pods = plane().pods_folder().join(namespace);
     let full = "head -c 100000 >/dev/null; echo 'No space left on device' >&2; exit 2";
-    // More than all buffers between the command and the pod hold.
+    // The file is larger than all buffers between the command and the pod.
     let large = vec![0; 48 << 20];
     std::fs::write(home.home.path().join("large"), &large).unwrap();
 

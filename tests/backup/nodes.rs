@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-/// An object with the result of each further JSON-RPC method.
+/// A JSON object that maps additional JSON-RPC methods to their results.
 pub type Results = Arc<Mutex<Value>>;
 
 /// The JSON-RPC and metrics server of one pod.

@@ -25,7 +25,7 @@ struct Relay {
 }
 
 impl Relay {
-    /// Returns the relay, and the flags that lead through it.
+    /// Starts the relay. Also returns the flags that route a command through it.
     async fn start(user: &Operator) -> (Arc<Self>, String) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let flags = format!("--server https://{}", listener.local_addr().unwrap());
@@ -99,7 +99,7 @@ async fn ten_drops_within_one_file_repeat_few_bytes() {
         stderr.assert_contains("resuming the copy");
         stderr.assert_contains("iB/s");
         let bytes = relay.bytes.load(Ordering::Relaxed);
-        // This waste is a fifth of a volume with 200 MB.
+        // Allow up to 40 MB to be sent twice, which is a fifth of a 200 MB volume.
         assert!(
             (SIZE..SIZE + 40_000_000).contains(&bytes),
             "{line}: {bytes}"

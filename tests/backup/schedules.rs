@@ -7,7 +7,7 @@ fn chain_file(spec: &str, task: &str) -> String {
     format!("metadata: {{name: demo}}\nspec: {{{spec}, schedules: {{task: {{{schedule}}}}}}}")
 }
 
-/// The command of the schedule's pod.
+/// Returns the command of the schedule's pod.
 fn scheduled_run(user: &Operator, pod: &str) -> String {
     let account = format!("system:serviceaccount:{}:demo-task", user.admin.namespace);
     format!("run-schedule task --chain demo --pod {pod} --as {account}")

@@ -1,4 +1,4 @@
-//! What an add-on has in common with a Helm chart: existing Secrets, a shared password, Jobs, replicas, and deletion of its data.
+//! Tests the add-on features that mirror Helm charts: existing Secrets, a shared password, Jobs, replicas, and data deletion.
 
 use base64::prelude::*;
 use chain_rehearsal::TextAssertions as _;
@@ -20,7 +20,7 @@ pub fn install_cache(user: &Operator, replacements: &[(&str, &str)]) {
     user.run("plugin install ./cache -y");
 }
 
-/// A user with the chain `demo`, which has the add-on.
+/// Creates a user with the chain `demo`, which has the add-on.
 pub async fn with_cache(test: &str, flags: &str) -> Operator {
     let user = Operator::new(plane(), test).await;
     install_cache(&user, &[]);

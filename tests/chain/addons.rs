@@ -25,7 +25,8 @@ fn write_probe(user: &Operator, kind: &str, permissions: &str, mounts: &str) {
 
 async fn specs(user: &Operator, group: &str, kind: &str) -> BTreeMap<String, Value> {
     let all = user.of_chain(group, kind).await.into_iter();
-    all.map(|(name, it)| (name, it["spec"].clone())).collect()
+    all.map(|(name, object)| (name, object["spec"].clone()))
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -191,8 +192,9 @@ async fn an_addon_mounts_the_files_of_a_fabric_user() {
     );
     let objects: Value = serde_json::from_str(&objects).unwrap();
     let mut all = objects["items"].as_array().unwrap().iter();
-    let probe =
-        all.find(|it| it["kind"] == "StatefulSet" && it["metadata"]["name"] == "demo-probe");
+    let probe = all.find(|object| {
+        object["kind"] == "StatefulSet" && object["metadata"]["name"] == "demo-probe"
+    });
     let pod = probe.unwrap()["spec"]["template"]["spec"].to_string();
     pod.assert_contains("/etc/chain-connect");
     pod.assert_contains("User1@org1/msp/keystore");
@@ -210,8 +212,11 @@ fn argo_cd_syncs_an_addon_after_the_nodes() {
     let objects = std::fs::read_to_string(out.join("gitops/chain/objects.yaml")).unwrap();
     let gateway = objects
         .split("\n---")
-        .find(|it| it.contains("kind: Deployment"));
-    let wave = gateway.unwrap().lines().find(|it| it.contains("sync-wave"));
+        .find(|document| document.contains("kind: Deployment"));
+    let wave = gateway
+        .unwrap()
+        .lines()
+        .find(|line| line.contains("sync-wave"));
     assert!(wave.unwrap().contains('3'), "{wave:?}");
 }
 

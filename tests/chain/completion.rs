@@ -1,4 +1,4 @@
-//! What kubectl completes behind `kubectl chain`: it runs the script that `completion install` writes.
+//! Tests completion through kubectl, which runs the script that `completion install` writes.
 
 use std::ffi::OsString;
 use std::os::unix::fs::symlink;
@@ -8,7 +8,7 @@ use super::*;
 use crate::support::timing::assert_within;
 use chain_rehearsal::TextAssertions as _;
 
-/// kubectl, with a folder on PATH that has the program under a name of its own.
+/// Runs kubectl with a PATH that contains the program under a given name.
 struct Kubectl {
     tool: Tool,
     name: &'static str,
@@ -40,7 +40,7 @@ impl Kubectl {
         kubectl
     }
 
-    /// Runs `completion install` as the program on PATH.
+    /// Runs `completion install` with the program on PATH.
     fn install(&self) -> String {
         let program = self.folder.join(format!("kubectl-{}", self.name));
         let output = self.run(program, &["completion", "install"]);
@@ -59,7 +59,7 @@ impl Kubectl {
             .unwrap()
     }
 
-    /// What kubectl says of the last word: candidates and what they are, without the directive.
+    /// Returns kubectl's candidates for the last word with their descriptions, but without the directive line.
     fn lines(&self, words: &[&str]) -> Vec<String> {
         let words = [&["__complete", self.name][..], words].concat();
         let output = self.run(self.program.clone(), &words);
@@ -129,7 +129,7 @@ async fn timed_names_come_within_a_tenth_of_a_second() {
             .env("KUBECONFIG", kubeconfig)
             .env(DEADLINE, deadline)
             .env("HOME", tool.path(""))
-            // The server that says nothing is asked itself.
+            // Connect directly to the unresponsive server, not through a proxy.
             .env_remove("HTTPS_PROXY")
             .env_remove("https_proxy")
             .output()
@@ -144,7 +144,7 @@ async fn timed_names_come_within_a_tenth_of_a_second() {
     assert_eq!(answer, "swift\n:4\n");
     assert_within(fastest, Duration::from_millis(100));
 
-    // Connections to it are taken by the system, and answered by nobody.
+    // The kernel accepts connections to this listener, but nothing responds.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let server = format!("http://{}", silent.local_addr().unwrap());
     let file = tool.path("silent");

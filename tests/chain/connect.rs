@@ -18,7 +18,10 @@ async fn secret(user: &Operator, name: &str) -> Option<BTreeMap<String, String>>
     let secret = user.of_chain("", "Secret").await.remove(name)?;
     let decode = |value: &Value| text(&BASE64.decode(value.as_str().unwrap()).unwrap());
     let data = secret["data"].as_object().unwrap().iter();
-    Some(data.map(|(key, it)| (key.clone(), decode(it))).collect())
+    Some(
+        data.map(|(key, value)| (key.clone(), decode(value)))
+            .collect(),
+    )
 }
 
 /// Starts `connect` with a shell script, and returns the first line that the script prints.
@@ -49,7 +52,7 @@ async fn settings_name_their_addresses_and_hold_no_node_key() {
     let secrets = user.of_chain("", "Secret").await;
     let of_nodes: Vec<_> = secrets
         .keys()
-        .filter(|it| it.contains("-vault-node"))
+        .filter(|name| name.contains("-vault-node"))
         .collect();
     assert_eq!(of_nodes.len(), 2);
     for name in of_nodes {
@@ -112,7 +115,7 @@ async fn the_secret_is_a_setting_of_the_chain() {
     user.run("create -f chain.yaml");
     let workloads = async || {
         let all = user.of_chain("apps", "StatefulSet").await.into_values();
-        all.map(|it| it["spec"].clone()).collect::<Vec<_>>()
+        all.map(|set| set["spec"].clone()).collect::<Vec<_>>()
     };
     let before = workloads().await;
 

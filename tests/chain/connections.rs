@@ -63,7 +63,7 @@ impl Client {
         command
     }
 
-    /// `Tool` appends `-n`, which has no effect after `--`.
+    /// Returns an `exec` command line with its own `-n`, because the `-n` that `Tool` appends has no effect after `--`.
     fn exec_line(&self) -> String {
         format!("exec node0 -n {} -- true", self.admin.namespace)
     }

@@ -6,26 +6,26 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use super::*;
 use crate::support::sample::{count_points, sample};
 
-/// UID of every vault by name.
+/// Returns the UID of each key Secret, by name.
 pub async fn vaults(connection: &Connection) -> BTreeMap<String, String> {
     list(connection, "", "Secret")
         .await
         .into_iter()
-        .filter(|it| it["type"] == "chain.dev/vault")
-        .map(|it| {
-            let name = it["metadata"]["name"].as_str().unwrap().to_owned();
-            (name, it["metadata"]["uid"].as_str().unwrap().to_owned())
+        .filter(|secret| secret["type"] == "chain.dev/vault")
+        .map(|secret| {
+            let name = secret["metadata"]["name"].as_str().unwrap().to_owned();
+            (name, secret["metadata"]["uid"].as_str().unwrap().to_owned())
         })
         .collect()
 }
 
-/// Every validator that the genesis names has its database and its address in one vault.
+/// Asserts that each validator in the genesis has its key database and its address in a single key Secret.
 pub async fn every_validator_has_its_key(connection: &Connection, count: usize) {
     let config = list(connection, "", "ConfigMap")
         .await
         .into_iter()
-        .find_map(|it| {
-            let data = it["data"].as_object()?.clone();
+        .find_map(|config_map| {
+            let data = config_map["data"].as_object()?.clone();
             data.into_iter()
                 .find(|(key, _)| key.ends_with("init_sys_config.toml"))
                 .map(|(_, text)| text)
@@ -40,10 +40,10 @@ pub async fn every_validator_has_its_key(connection: &Connection, count: usize) 
     assert_eq!(named.len(), count, "{config}");
     let secrets = list(connection, "", "Secret").await;
     for address in named {
-        let holds = |it: &&Value| {
-            it["type"] == "chain.dev/vault"
-                && it["data"]["kms.node_address"].as_str() == Some(&BASE64.encode(address))
-                && it["data"]["kms.kms.db"]
+        let holds = |secret: &&Value| {
+            secret["type"] == "chain.dev/vault"
+                && secret["data"]["kms.node_address"].as_str() == Some(&BASE64.encode(address))
+                && secret["data"]["kms.kms.db"]
                     .as_str()
                     .is_some_and(|db| db.len() > 10_000)
         };
@@ -55,7 +55,7 @@ pub async fn every_validator_has_its_key(connection: &Connection, count: usize) 
     }
 }
 
-/// What is stored, without what differs from run to run: names, data, and what the specs say.
+/// Returns the names, data and specs of the stored objects, without the fields that differ between runs.
 async fn picture(connection: &Connection) -> BTreeMap<String, Value> {
     let mut all = BTreeMap::new();
     let kinds = [
@@ -69,11 +69,11 @@ async fn picture(connection: &Connection) -> BTreeMap<String, Value> {
         ("networking.k8s.io", "NetworkPolicy"),
     ];
     for (group, kind) in kinds {
-        for (name, it) in of_chain(connection, group, kind).await {
+        for (name, object) in of_chain(connection, group, kind).await {
             if name == "chain-crash" || name.starts_with("chain.crash.v") {
                 continue;
             }
-            let mut shown = serde_json::json!({"data": it["data"], "binaryData": it["binaryData"], "type": it["type"]});
+            let mut shown = serde_json::json!({"data": object["data"], "binaryData": object["binaryData"], "type": object["type"]});
             for path in [
                 "/spec/template",
                 "/spec/ports",
@@ -82,7 +82,7 @@ async fn picture(connection: &Connection) -> BTreeMap<String, Value> {
                 "/spec/maxUnavailable",
                 "/spec/resources",
             ] {
-                if let Some(value) = it.pointer(path) {
+                if let Some(value) = object.pointer(path) {
                     shown[path] = value.clone();
                 }
             }
@@ -108,19 +108,19 @@ fn fixed(mut command: Command) -> Command {
 const CREATE: &str = "create crash --nodes 2 --expose-type ClusterIP";
 const APPLY: &str = "apply crash --nodes 3 --expose-type ClusterIP";
 
-/// A command that is stopped at each of its writes, and what there is before it.
+/// A command to interrupt at each of its writes, and its setup.
 struct Sweep {
-    /// Commands that run to their end first.
+    /// The commands that run to completion first.
     before: Vec<String>,
-    /// The command.
+    /// The command to interrupt.
     line: String,
-    /// How many validators of the genesis are this chain's own.
+    /// The number of genesis validators that belong to this chain.
     own: usize,
-    /// At least so many points, or something is wrong with the counting.
+    /// The minimum number of crash points. Fewer would mean that the counting is broken.
     least: usize,
-    /// What the command may say when the stopped run had done everything.
+    /// The message that the retry may print if the interrupted run had already finished its work.
     done: Option<&'static str>,
-    /// From which UIDs and keys are drawn.
+    /// The seed for UIDs and keys.
     seed: &'static str,
 }
 
@@ -142,7 +142,7 @@ impl Sweep {
         command
     }
 
-    /// A new namespace in which everything before it has run.
+    /// Creates a namespace and runs the setup commands in it.
     async fn prepared(&self, name: &str) -> (Connection, Tool) {
         let admin = plane().namespace(name).await;
         let tool = Tool::new(&admin.namespace);
@@ -154,7 +154,7 @@ impl Sweep {
     }
 }
 
-/// Runs the command to its end and returns how many points it passed.
+/// Runs the command to completion, and returns the number of crash points that it passed.
 fn points(tool: &Tool, sweep: &Sweep) -> usize {
     let file = tool.path("points");
     let _ = std::fs::remove_file(&file);
@@ -167,7 +167,7 @@ fn points(tool: &Tool, sweep: &Sweep) -> usize {
     count_points(&std::fs::read_to_string(&file).unwrap_or_default())
 }
 
-/// Stops the command at point `at`, looks, runs it again, looks again.
+/// Interrupts the command at crash point `at` and checks the cluster. Then reruns the command and checks the cluster again.
 async fn stop_and_finish(at: usize, sweep: &Sweep, wanted: &BTreeMap<String, Value>) {
     let (admin, tool) = sweep.prepared("crash").await;
     let line = &sweep.line;
@@ -250,9 +250,9 @@ async fn apply_stopped_at_each_write_is_finished_by_a_second_run() {
     all_points(Sweep::of(&[CREATE], APPLY)).await;
 }
 
-/// Files of two parties of one chain: of the one that [`CREATE`] makes, and of one that joined it.
+/// The export files of two parties: the party that [`CREATE`] creates, and a party that joined it.
 struct Bundles {
-    /// In which the files lie.
+    /// Keeps the files from being deleted.
     _folder: tempfile::TempDir,
     first: String,
     second: String,
@@ -288,7 +288,7 @@ impl Bundles {
     }
 }
 
-/// A new chain that joins, with one node of its own.
+/// Returns the command that joins a network as a new chain with one node.
 fn joining(bundle: &str) -> String {
     format!("join -f {bundle} --nodes 1 --expose-type ClusterIP")
 }
@@ -347,9 +347,9 @@ fn a_folder_stopped_at_each_write_is_finished_by_a_second_run() {
                     open.push(path);
                 } else {
                     let name = path.strip_prefix(folder).unwrap().display().to_string();
-                    // The head and revisions say who wrote them when.
+                    // The chain state and the revisions contain an author and a timestamp.
                     let is_record = ["head.json", "revisions", "gitops/chain"];
-                    if !is_record.iter().any(|it| name.contains(it)) {
+                    if !is_record.iter().any(|record| name.contains(record)) {
                         all.insert(name, std::fs::read(&path).unwrap());
                     }
                 }

@@ -23,7 +23,8 @@ fn prepare(user: &Operator, base: &SharedPlugin, catalog: &Catalog, extra: &str)
     );
     user.run("plugin install ./mine -y");
     let stack = catalog.stack(&about.stack).unwrap();
-    let usual = Some(&stack.descriptor.default_release).filter(|it| about.series.contains(it));
+    let usual =
+        Some(&stack.descriptor.default_release).filter(|release| about.series.contains(release));
     let release = usual.or(about.series.first()).unwrap();
     let mut file = json!(SampleChain::file(base, catalog, Some(release)).file);
     file["metadata"] = json!({"name": "demo"});
@@ -38,7 +39,9 @@ fn prepare(user: &Operator, base: &SharedPlugin, catalog: &Catalog, extra: &str)
 }
 
 fn bases(catalog: &Catalog) -> Vec<&SharedPlugin> {
-    let services = catalog.all().filter(|it| !it.descriptor.role.is_empty());
+    let services = catalog
+        .all()
+        .filter(|plugin| !plugin.descriptor.role.is_empty());
     services.collect()
 }
 
@@ -105,7 +108,11 @@ async fn a_derived_plugin_behaves_like_its_base() {
         user.run("delete demo --purge -y");
 
         let about = &base.descriptor;
-        let Some(main) = about.images.iter().find(|it| it.name == about.container) else {
+        let Some(main) = about
+            .images
+            .iter()
+            .find(|image| image.name == about.container)
+        else {
             continue;
         };
         // An older version would need its own flags, so only the registry differs.

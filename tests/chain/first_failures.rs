@@ -1,4 +1,4 @@
-//! The likeliest failures of a first chain explain themselves.
+//! Tests that the most likely failures of a first chain produce helpful errors.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::json;

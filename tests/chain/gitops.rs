@@ -1,4 +1,4 @@
-//! Chains that Argo CD or Flux applies. kubectl plays both tools, with their field managers and tracking metadata.
+//! Tests chains that Argo CD or Flux applies. kubectl simulates both tools, with their field managers and tracking metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -28,10 +28,11 @@ const KINDS: [(&str, &str); 8] = [
 fn documents(path: &Path) -> Vec<Value> {
     let content = std::fs::read_to_string(path).unwrap();
     let all = serde_yaml::Deserializer::from_str(&content);
-    all.map(|it| Value::deserialize(it).unwrap()).collect()
+    all.map(|document| Value::deserialize(document).unwrap())
+        .collect()
 }
 
-/// The objects that `kustomization.yaml` in a folder lists.
+/// Returns the objects that `kustomization.yaml` in a folder lists.
 fn build(folder: &Path) -> Vec<Value> {
     let kustomization = documents(&folder.join("kustomization.yaml"));
     let resources = kustomization[0]["resources"].as_array().unwrap().iter();
@@ -56,11 +57,11 @@ fn write_folder(tool: &Tool, line: &str) {
     ));
 }
 
-/// The names of the `ConfigMaps` in the volumes of workloads.
+/// Returns the names of the `ConfigMaps` in the volumes of workloads.
 fn mounted<'a>(workloads: impl IntoIterator<Item = &'a Value>) -> BTreeSet<String> {
     let volumes = workloads
         .into_iter()
-        .filter_map(|it| it["spec"]["template"]["spec"]["volumes"].as_array())
+        .filter_map(|workload| workload["spec"]["template"]["spec"]["volumes"].as_array())
         .flatten();
     let sources = volumes.flat_map(|volume| {
         let projected = volume["projected"]["sources"].as_array();
@@ -125,8 +126,8 @@ impl Synced {
     /// Applies the selected objects of the folder, and prunes the objects that have left the folder.
     fn sync(&mut self, is_selected: impl Fn(&Value) -> bool) {
         let mut objects = build(&self.tool.path("demo/gitops"));
-        let prunable = objects.iter().filter(|it| {
-            it["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/prune"] != "disabled"
+        let prunable = objects.iter().filter(|object| {
+            object["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/prune"] != "disabled"
         });
         let prunable = prunable.map(reference).collect();
         objects.retain(is_selected);
@@ -166,7 +167,7 @@ impl Synced {
         all
     }
 
-    /// The objects that our field manager has applied.
+    /// Returns the objects that our field manager has applied.
     async fn applied_by_us(&self) -> Vec<String> {
         let mut all = self.objects().await;
         all.retain(|_, object| {
@@ -174,7 +175,8 @@ impl Synced {
                 .as_array()
                 .unwrap()
                 .iter();
-            entries.any(|it| it["manager"] == "kubectl-chain" && it["operation"] == "Apply")
+            entries
+                .any(|entry| entry["manager"] == "kubectl-chain" && entry["operation"] == "Apply")
         });
         all.into_keys().collect()
     }
@@ -194,7 +196,10 @@ async fn commands_read_a_synced_chain_and_refuse_to_change_it() {
         for flags in ["", "--dry-run=client", "--dry-run=server"] {
             let lines = tool.run(&format!("apply demo {flags}"));
             lines.assert_contains("statefulset.apps/demo-0 unchanged");
-            assert!(lines.lines().all(|it| it.contains(" unchanged")), "{lines}");
+            assert!(
+                lines.lines().all(|line| line.contains(" unchanged")),
+                "{lines}"
+            );
         }
         let ready = ["rollout", "status", "--timeout=1m", "statefulset"];
         chain.kubectl(&ready);
@@ -228,7 +233,7 @@ async fn drift_is_reported_and_left_to_the_tool() {
 
     // Earlier releases shared fields with the tool.
     let mut accounts = build(&chain.tool.path("demo/gitops"));
-    accounts.retain(|it| it["kind"] == "ServiceAccount");
+    accounts.retain(|object| object["kind"] == "ServiceAccount");
     chain.apply_as("kubectl-chain", &accounts);
     let lines = chain.tool.run("apply demo");
     lines.assert_contains("statefulset.apps/demo-1 out of sync");
@@ -308,7 +313,7 @@ async fn pods_keep_their_config_maps_until_they_restart() {
                 &chain.tool,
                 &format!("apply demo --controller-log-level {level}"),
             );
-            chain.sync(|it| it["kind"] != "StatefulSet");
+            chain.sync(|object| object["kind"] != "StatefulSet");
             let needed = mounted(of_chain(&chain.admin, "apps", "StatefulSet").await.values());
             let next = mounted(&build(&chain.tool.path("demo/gitops")));
             assert!(!needed.is_subset(&next), "the change replaces ConfigMaps");
@@ -328,7 +333,9 @@ fn unused_config_maps_leave_the_folder_after_ten_revisions() {
     let first = mounted(&build(&folder));
     write_folder(&tool, "apply demo --controller-log-level debug");
     let has_first = || {
-        let names = build(&folder).into_iter().map(|it| name(&it).to_owned());
+        let names = build(&folder)
+            .into_iter()
+            .map(|object| name(&object).to_owned());
         first.is_subset(&names.collect())
     };
     let second = build(&folder);
@@ -358,7 +365,7 @@ fn the_unordered_steps_of_a_new_chain_cannot_apply_its_first_change() {
         assert!(
             build(&folder(step))
                 .iter()
-                .any(|it| it["kind"] == "StatefulSet")
+                .any(|object| object["kind"] == "StatefulSet")
         );
     }
     write_folder(&tool, "apply demo --controller-log-level debug");
@@ -393,7 +400,9 @@ async fn a_dry_run_of_delete_prints_what_delete_then_does() {
     let tool = Tool::new(&admin.namespace);
     tool.run("create demo --nodes 1 --expose-type ClusterIP");
     let lines = |output: &str, suffix: &str| -> BTreeSet<String> {
-        let all = output.lines().map(|it| it.strip_suffix(suffix).unwrap());
+        let all = output
+            .lines()
+            .map(|line| line.strip_suffix(suffix).unwrap());
         all.map(str::to_owned).collect()
     };
     for flags in ["", "--purge"] {

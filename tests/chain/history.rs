@@ -1,9 +1,9 @@
-//! A change is seen before it is made, remembered after, and taken back.
+//! Tests previewing a change with `diff`, listing it with `history`, and undoing it with `rollback`.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// The rows of `history`, each as its words.
+/// Returns the rows of `history` with normalized whitespace.
 fn rows(tool: &Tool, chain: &str) -> Vec<String> {
     let shown = tool.run(&format!("history {chain} --no-headers"));
     let lines = shown.lines();
@@ -36,7 +36,7 @@ async fn a_change_is_seen_before_remembered_after_and_taken_back() {
             .contains_key("back-2"),
         "nothing was written"
     );
-    // An error is told apart from a difference.
+    // An error exits with 2, to distinguish it from a difference.
     tool.fails("diff back --release none", 2);
     tool.fails("diff elsewhere.yaml -f elsewhere.yaml", 2);
 

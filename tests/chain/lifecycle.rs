@@ -1,4 +1,4 @@
-//! Create, look, change, delete, revive, purge.
+//! Tests a chain's lifecycle: create, inspect, change, delete, recreate and purge.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -20,16 +20,16 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     tool.run("get").assert_contains("life");
 
     // A second run only takes and releases the lock.
-    let state = |it: &BTreeMap<String, Value>| it["chain-life"]["data"].clone();
+    let state = |config_maps: &BTreeMap<String, Value>| config_maps["chain-life"]["data"].clone();
     let before = state(&of_chain(&admin, "", "ConfigMap").await);
     let said = tool.run(&format!("apply life --nodes 2 {options}"));
     said.assert_lines_end_with(" unchanged");
     assert_eq!(before, state(&of_chain(&admin, "", "ConfigMap").await));
 
-    // A node more: no pod of the others is restarted, no vault of theirs is written.
+    // Adding a node does not restart the other pods or replace their key Secrets.
     let pods = uids(&admin, "", "Pod").await;
     let vaults = uids(&admin, "", "Secret").await;
-    // What no flag says stays as it is.
+    // Settings without a flag keep their values.
     tool.run("apply life --nodes 3 --wait");
     let said = tool.run(&format!("apply life --nodes 3 {options}"));
     said.assert_lines_end_with(" unchanged");
@@ -39,7 +39,7 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     let all = uids(&admin, "", "Secret").await;
     assert!(vaults.iter().all(|(name, uid)| all.get(name) == Some(uid)));
 
-    // A node less: its objects go, its volume and its vault stay; wanted again, it is the same node.
+    // Removing a node deletes its objects, but keeps its volume and key Secret. Adding it back restores the same node.
     let said = tool.run(&format!("apply life --nodes 2 {options}"));
     said.assert_contains("statefulset.apps/life-2 pruned");
     assert_eq!(uids(&admin, "", "Secret").await, all);
@@ -51,7 +51,7 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     tool.run(&format!("apply life --nodes 3 {options} --wait"));
     assert_eq!(uids(&admin, "", "Secret").await, all);
 
-    // Deleted, it leaves keys and volumes, and a tombstone that only `create` revives.
+    // Deleting the chain leaves its keys and volumes, and a tombstone that only `create` can revive.
     tool.fails("delete life", 1).assert_contains("pass -y");
     tool.run("delete life -y");
     assert!(of_chain(&admin, "apps", "StatefulSet").await.is_empty());
@@ -72,7 +72,7 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
         let left = of_chain(&admin, group, kind).await;
         assert!(
             left.values()
-                .all(|it| it["metadata"]["deletionTimestamp"].is_string()),
+                .all(|object| object["metadata"]["deletionTimestamp"].is_string()),
             "{kind}: {left:?}"
         );
     }
@@ -138,7 +138,7 @@ async fn of_a_large_chain_what_changes_is_named_and_the_rest_counted() {
     let planned = tool.run("apply large --nodes 17 --dry-run=server");
     let done = tool.run("apply large --nodes 17");
     done.assert_contains("statefulset.apps/large-16 created\n");
-    // The lists of peers and of devices.
+    // Only the peer list and the device list change.
     let is_list =
         |line: &&str| line.starts_with("configmap/large-live-") && line.ends_with(" configured");
     assert_eq!(done.lines().filter(is_list).count(), 2, "{done}");

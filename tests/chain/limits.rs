@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::*;
 
-/// A public key of age, for backups that no test reads.
+/// An age public key, for backups that no test reads.
 const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
 /// The command in a temporary working directory, without a cluster.
@@ -46,19 +46,20 @@ impl Offline {
         (text(&output.stdout), stderr)
     }
 
-    /// The error for `chain.yaml`.
+    /// Returns the error for `chain.yaml`.
     fn refusal(&self) -> String {
         self.run("create -f chain.yaml --dry-run=client -o name", 1)
             .1
     }
 
-    /// The containers that `chain.yaml` renders.
+    /// Returns the containers that `chain.yaml` renders.
     fn containers(&self) -> Vec<Value> {
         let (list, _) = self.run("create -f chain.yaml --dry-run=client -o json", 0);
         let list: Value = serde_json::from_str(&list).unwrap();
         let objects = list["items"].as_array().unwrap().iter();
-        let pods = objects.filter_map(|it| it.pointer("/spec/template/spec/containers"));
-        pods.flat_map(|it| it.as_array().unwrap().clone()).collect()
+        let pods = objects.filter_map(|object| object.pointer("/spec/template/spec/containers"));
+        pods.flat_map(|containers| containers.as_array().unwrap().clone())
+            .collect()
     }
 }
 
@@ -74,7 +75,7 @@ async fn add_quota(admin: &Connection, name: &str, hard: Value) {
     admin.create(&kind, &admin.namespace, &quota).await.unwrap();
     for _ in 0..300 {
         let live = admin.get(&kind, &admin.namespace, name).await.unwrap();
-        if live.is_some_and(|it| it.pointer("/status/used").is_some()) {
+        if live.is_some_and(|quota| quota.pointer("/status/used").is_some()) {
             return;
         }
         tokio::time::sleep(Duration::from_millis(100)).await;

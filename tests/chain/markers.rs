@@ -15,7 +15,8 @@ use serde_json::json;
 use self::plugins::{NAMES, Plugins};
 use self::workstation::Workstation;
 
-/// A path to a user's file, a path out of a folder, the folder that users apply, shell syntax, and a hint with a manifest.
+/// The markers: a path to a user's file, a path that escapes a folder, the folder that users apply, shell syntax, and a hint with a
+/// manifest.
 const MARKERS: [&str; 5] = [
     "note.txt",
     "../manifests/extra.yaml",
@@ -31,7 +32,7 @@ static COMMANDS: LazyLock<String> = LazyLock::new(|| plugins::fixture("commands.
 /// The commands that run until they are interrupted.
 const SERVERS: [&str; 2] = ["dashboard --port 0", "port-forward node0 :80"];
 
-/// The commands that call each operation.
+/// Returns the commands that call each operation.
 fn callers(operation: &str) -> Vec<String> {
     let lines: &[&str] = match operation.split_once('-').unwrap().1 {
         "connect" => &[
@@ -54,7 +55,7 @@ fn commands() -> impl Iterator<Item = &'static str> {
     COMMANDS.lines().filter(|line| !line.starts_with('#'))
 }
 
-/// Returns the strings with which `works`. Calls it with each string at least once.
+/// Returns the strings for which `works` succeeds. Calls `works` with each string at least once.
 fn accepted(strings: &[String], works: &mut impl FnMut(&[String]) -> bool) -> Vec<String> {
     let (mut accepted, mut pending) = (Vec::new(), strings.chunks(8).collect::<Vec<_>>());
     while let Some(group) = pending.pop() {
@@ -91,7 +92,7 @@ async fn mark_phases(plugin: &str, marker: &str) {
         let is_operation = pointer.contains("/operations/") && pointer.ends_with("/name");
         !is_operation
             && !pointer.contains("/on/")
-            && !selectors.iter().any(|it| pointer.ends_with(it))
+            && !selectors.iter().any(|selector| pointer.ends_with(selector))
     });
     user.reset(&plugins.marked(plugin, &marked, marker));
     user.install();

@@ -1,9 +1,9 @@
-//! What is typed, and what it is taken for, on chains that live.
+//! Tests how commands interpret their arguments on running chains.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// How many pods each workload of a chain wants.
+/// Returns the desired replica count of each workload of a chain.
 async fn wanted(admin: &Connection, chain: &str) -> BTreeMap<String, i64> {
     let sets = of_chain(admin, "apps", "StatefulSet").await;
     let of = |set: &Value| set["metadata"]["labels"]["chain.dev/chain"] == chain;
@@ -21,7 +21,7 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
     }
     let is =
         |zero: i64, one: i64| BTreeMap::from([("k-0".to_owned(), zero), ("k-1".to_owned(), one)]);
-    // Two voters need each other, once both are ready.
+    // Once both voters are ready, quorum needs both of them.
     tool.run("stop k node1 --allow-quorum-loss");
     assert_eq!(wanted(&admin, "k").await, is(1, 0));
     let said = tool.fails("stop k", 1);
@@ -45,7 +45,7 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
             .any(|pods| *pods == 0)
     );
 
-    // The same words elsewhere: nodes of other chains are not meant.
+    // Other commands parse these arguments in the same way, and ignore the nodes of other chains.
     let said = tool.fails("delete k node0 -y", 1);
     said.assert_contains("hint: to stop the node, run `kubectl chain stop k node0 -n ");
     let said = tool.fails("logs k nobody", 1);

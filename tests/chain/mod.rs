@@ -1,4 +1,4 @@
-//! A chain from `create` to `delete --purge`, through the command, on a real control plane: what is promised to a user.
+//! End-to-end tests of the command line on a real control plane, from `create` to `delete --purge`.
 
 mod addon_features;
 mod addons;
@@ -54,7 +54,7 @@ use crate::support::guests;
 use crate::support::hints;
 use crate::support::plane;
 
-/// The command, in a namespace of the plane, with a home of its own.
+/// Runs the program in one namespace of the control plane, with its own home directory.
 pub struct Tool {
     namespace: String,
     home: tempfile::TempDir,
@@ -81,7 +81,7 @@ impl Tool {
         command
     }
 
-    /// Runs it; panics with all it said if it fails.
+    /// Runs a command and returns its stdout. Panics with the full output if the command fails.
     pub fn run(&self, line: &str) -> String {
         let output = self.output(line);
         assert!(
@@ -93,7 +93,7 @@ impl Tool {
         text(&output.stdout)
     }
 
-    /// Runs it; panics if it does not fail with `code`. Returns stderr.
+    /// Runs a command and returns its stderr. Panics unless the command exits with `code`.
     pub fn fails(&self, line: &str, code: i32) -> String {
         let output = self.output(line);
         let said = format!("{}{}", text(&output.stdout), text(&output.stderr));
@@ -116,7 +116,7 @@ pub fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// All objects of a kind in the namespace of `connection`.
+/// Lists all objects of a kind in the namespace of `connection`.
 pub async fn list(connection: &Connection, group: &str, kind: &str) -> Vec<Value> {
     let kind = ApiKind::known(group, kind).unwrap();
     connection
@@ -125,21 +125,30 @@ pub async fn list(connection: &Connection, group: &str, kind: &str) -> Vec<Value
         .unwrap()
 }
 
-/// Name to object, of those that carry a chain's label.
+/// Returns the objects of a kind that have a chain label, by name.
 pub async fn of_chain(connection: &Connection, group: &str, kind: &str) -> BTreeMap<String, Value> {
     list(connection, group, kind)
         .await
         .into_iter()
-        .filter(|it| it.pointer("/metadata/labels/chain.dev~1chain").is_some())
-        .map(|it| (it["metadata"]["name"].as_str().unwrap().to_owned(), it))
+        .filter(|object| {
+            object
+                .pointer("/metadata/labels/chain.dev~1chain")
+                .is_some()
+        })
+        .map(|object| {
+            (
+                object["metadata"]["name"].as_str().unwrap().to_owned(),
+                object,
+            )
+        })
         .collect()
 }
 
-/// UID by name, of the chain's objects.
+/// Returns the UIDs of the chain's objects of a kind, by name.
 pub async fn uids(connection: &Connection, group: &str, kind: &str) -> BTreeMap<String, String> {
     of_chain(connection, group, kind)
         .await
         .into_iter()
-        .map(|(name, it)| (name, it["metadata"]["uid"].as_str().unwrap().to_owned()))
+        .map(|(name, object)| (name, object["metadata"]["uid"].as_str().unwrap().to_owned()))
         .collect()
 }

@@ -1,4 +1,4 @@
-//! Operations of a plugin from outside the workspace, by the command: what it may do to a living chain.
+//! Tests what the operations of an external plugin may do to a running chain.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -6,7 +6,7 @@ use super::guests::SampleNames;
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Lets living nodes answer one that joins.
+/// Installs a stub program, so that running nodes answer the requests of a joining node.
 pub fn living_nodes_answer() {
     static WRITTEN: std::sync::Once = std::sync::Once::new();
     let programs = plane().exec_folder();
@@ -18,7 +18,7 @@ pub fn living_nodes_answer() {
     });
 }
 
-/// A chain of the sample plugins, named by their files.
+/// Returns a command line for a chain of the sample plugins, which it names by path.
 pub fn pebble(verb: &str, chain: &str) -> String {
     let file = |name: &str| SampleNames::Pebble.plugin(name).display().to_string();
     format!(
@@ -50,7 +50,7 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
     let listed = tool.run(&with_plugins("run --chain brook"));
     listed.assert_contains("invite");
 
-    // What the operation sets off needs the consent that the run before it had: it is not remembered anywhere else.
+    // The change that the operation triggers needs the grant again, because `--grant` applies to one run only.
     let refused = tool.fails(&with_plugins("run invite guests=1 --chain brook"), 1);
     refused.assert_contains("mounts seed of talker");
     refused.assert_contains("seed is a secret");

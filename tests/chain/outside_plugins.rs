@@ -1,4 +1,4 @@
-//! A chain whose plugins are installed and not built in: its own file makes it again, and who lacks a plugin is told.
+//! Tests a chain with installed plugins: its file can recreate it, and a user who lacks a plugin gets a clear error.
 
 use super::guests::SampleNames;
 use super::*;

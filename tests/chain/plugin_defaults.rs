@@ -1,4 +1,4 @@
-//! Which values an upgrade of a plugin or of the binary replaces.
+//! Tests which default values change when a plugin or the binary is upgraded.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::json;

@@ -84,7 +84,7 @@ impl User {
         std::fs::write(self.0.path("chain.yaml"), file.to_string()).unwrap();
     }
 
-    /// The version of `pebble_talker` that the chain `demo` records.
+    /// Returns the version of `pebble_talker` that the chain `demo` records.
     fn talker_version(&self) -> Value {
         let mut file: Value = serde_json::from_str(&self.0.run("get demo -o json")).unwrap();
         talker(&mut file["spec"])["version"].take()
@@ -93,7 +93,9 @@ impl User {
 
 fn talker(spec: &mut Value) -> &mut Value {
     let mut plugins = spec["plugins"].as_array_mut().unwrap().iter_mut();
-    plugins.find(|it| it["name"] == "pebble_talker").unwrap()
+    plugins
+        .find(|plugin| plugin["name"] == "pebble_talker")
+        .unwrap()
 }
 
 #[track_caller]

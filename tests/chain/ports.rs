@@ -1,4 +1,4 @@
-//! Values that only one chain can have: another chain finds others by itself, and keeps them.
+//! Tests values that must be unique per chain, such as node ports. Each new chain picks free values and keeps them.
 
 use std::collections::BTreeSet;
 
@@ -7,28 +7,28 @@ use serde_json::json;
 
 use super::*;
 
-/// Held by tests whose chains take the usual node ports: one plane has them once.
+/// Serializes the tests that use the default node ports, because all tests share one control plane.
 pub static USUAL_PORTS: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// Where the usual node ports begin.
+/// The first default node port.
 const USUAL: u64 = 30_004;
 
-/// The first node port of a chain of CITA-Cloud.
+/// Returns the first node port of a CITA-Cloud chain.
 async fn first_port(connection: &Connection, chain: &str) -> u64 {
     let services = of_chain(connection, "", "Service").await;
     let service = &services[&format!("{chain}-node-port")];
     service["spec"]["ports"][0]["nodePort"].as_u64().unwrap()
 }
 
-/// All node ports of the cluster.
+/// Returns all node ports in use in the cluster.
 async fn node_ports(connection: &Connection) -> BTreeSet<u64> {
     let kind = ApiKind::known("", "Service").unwrap();
     let all = connection.list(&kind, "", ListQuery::default()).await;
-    let ports = all.unwrap().into_iter().flat_map(|it| {
-        let ports = it["spec"]["ports"].as_array().cloned();
+    let ports = all.unwrap().into_iter().flat_map(|service| {
+        let ports = service["spec"]["ports"].as_array().cloned();
         ports.into_iter().flatten()
     });
-    ports.filter_map(|it| it["nodePort"].as_u64()).collect()
+    ports.filter_map(|port| port["nodePort"].as_u64()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -58,7 +58,7 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
         "its file does not say the port"
     );
 
-    // A file that says nothing of ports means the same chain, and so does the command that made it.
+    // Applying a file without ports, or repeating the `create` command, keeps the chain's ports.
     let file = second.path("chain.yaml");
     std::fs::write(
         &file,
@@ -79,7 +79,7 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
         );
     }
 
-    // What a chain had is kept for it while it is deleted.
+    // A deleted chain's ports stay reserved.
     first.run("delete first -y");
     second.run("create third --nodes 1");
     assert!(![had, port].contains(&first_port(&two, "third").await));
@@ -89,7 +89,7 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
     second.run("create second --nodes 1");
     assert_eq!(first_port(&two, "second").await, port);
 
-    // What the user says is refused by the name of its flag.
+    // An explicit port that is taken is refused, and the hint names the flag that the user typed.
     for flag in ["--expose-port", "--node-port"] {
         let said = first.fails(&format!("create fourth --nodes 1 {flag} {port}"), 1);
         said.assert_contains("of chain \"second\"");
@@ -99,7 +99,7 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
             .unwrap();
         assert!(hint.contains(&format!("{flag} 3")), "{said}");
     }
-    // It can be moved, also by less than it is long.
+    // The port range can move, even to a range that overlaps the current one.
     let moved = 32_004;
     second.run(&format!("apply second --nodes 3 --node-port {moved}"));
     second.run(&format!("apply second --node-port {}", moved + 5));
@@ -135,7 +135,7 @@ async fn an_editor_of_one_namespace_finds_ports_without_seeing_the_others() {
     second.run("delete second -y --purge --as edith");
 }
 
-/// Runs the same in two namespaces at once.
+/// Runs a command in two namespaces concurrently.
 fn both(tools: &[Tool; 2], line: &str) {
     std::thread::scope(|scope| {
         for tool in tools {
@@ -189,7 +189,10 @@ async fn a_chain_of_one_name_in_another_namespace_has_an_id_of_its_own_for_good(
     let said = text(&made.stderr);
     assert!(made.status.success(), "{said}");
     let place = "info: services.client.options.chainId is set to ";
-    let id = said.split(place).nth(1).and_then(|it| it.split(',').next());
+    let id = said
+        .split(place)
+        .nth(1)
+        .and_then(|rest| rest.split(',').next());
     let id = id.unwrap_or_else(|| panic!("{said}"));
     let stored = second.run("get same -o yaml");
     stored.assert_contains(&format!("chainId: {id}\n"));

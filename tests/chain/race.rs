@@ -1,4 +1,4 @@
-//! Two at once: one wins, the other is told, no key is lost.
+//! Tests two concurrent runs: one succeeds, the other reports the conflict, and no key is lost.
 
 use super::*;
 
@@ -10,7 +10,7 @@ fn pair(tool: &Tool, line: &str) -> [Output; 2] {
     })
 }
 
-/// A loser reports the concurrent change.
+/// Returns whether a failed run reports the concurrent change.
 fn told(output: &Output) -> bool {
     let said = text(&output.stderr);
     said.contains("another command")
@@ -27,22 +27,24 @@ async fn two_creates_and_two_applies_at_once_lose_no_key() {
         let line = "create race --nodes 2 --expose-type ClusterIP";
         let both = pair(&tool, line);
         assert!(
-            both.iter().any(|it| it.status.success()),
+            both.iter().any(|output| output.status.success()),
             "round {round}: {both:?}"
         );
         assert!(
-            both.iter().all(|it| it.status.success() || told(it)),
+            both.iter()
+                .all(|output| output.status.success() || told(output)),
             "round {round}: {both:?}"
         );
         let made = crash::vaults(&admin).await;
         assert_eq!(made.len(), 4, "round {round}");
         let both = pair(&tool, "apply race --nodes 3 --expose-type ClusterIP");
         assert!(
-            both.iter().any(|it| it.status.success()),
+            both.iter().any(|output| output.status.success()),
             "round {round}: {both:?}"
         );
         assert!(
-            both.iter().all(|it| it.status.success() || told(it)),
+            both.iter()
+                .all(|output| output.status.success() || told(output)),
             "round {round}: {both:?}"
         );
         tool.run("apply race --nodes 3 --expose-type ClusterIP");

@@ -46,7 +46,7 @@ async fn the_commands_of_the_readme_work() {
             if ran == 0 {
                 let (repeated, both) = run(command.trim_end_matches(" --wait"));
                 assert!(
-                    repeated.lines().all(|it| it.ends_with(" unchanged")),
+                    repeated.lines().all(|line| line.ends_with(" unchanged")),
                     "a second create changes objects:\n{both}"
                 );
             }
@@ -59,7 +59,7 @@ async fn the_commands_of_the_readme_work() {
 
     let cells = readme
         .lines()
-        .filter_map(|it| it.strip_suffix("` |")?.rsplit_once('`'));
+        .filter_map(|line| line.strip_suffix("` |")?.rsplit_once('`'));
     let stacks: Vec<_> = cells.map(|(_, command)| command).collect();
     assert_eq!(stacks.len(), 4, "{stacks:?}");
     for command in stacks {

@@ -1,4 +1,4 @@
-//! Bad input that only a cluster shows: one clear message, exit 1, and nothing half-applied.
+//! Tests invalid input that only a cluster can detect. The command prints one clear error, exits with 1, and applies nothing.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
@@ -71,7 +71,7 @@ async fn a_quota_on_what_containers_do_not_say_is_told_before_the_first_write() 
     said.assert_contains("hint: set the missing resources in the chain file");
     assert!(crash::vaults(&admin).await.is_empty());
 
-    // What a LimitRange gives to containers counts: seven of a node have 1792 Mi.
+    // `LimitRange` defaults count toward the quota: a node's seven containers need 1792 Mi.
     let range = json!({"apiVersion": "v1", "kind": "LimitRange",
         "metadata": {"name": "given", "namespace": admin.namespace},
         "spec": {"limits": [{"type": "Container", "default": {"memory": "256Mi"}}]}});
@@ -82,12 +82,12 @@ async fn a_quota_on_what_containers_do_not_say_is_told_before_the_first_write() 
     tool.run(&format!("{create} 1 --wait"));
 }
 
-/// Waits until a quota is counted.
+/// Waits until the quota controller has set the status of a quota.
 async fn wait_for_quota(admin: &Connection, name: &str) {
     let kind = ApiKind::known("", "ResourceQuota").unwrap();
     for _ in 0..100 {
         let live = admin.get(&kind, &admin.namespace, name).await.unwrap();
-        if live.is_some_and(|it| it.pointer("/status/hard").is_some()) {
+        if live.is_some_and(|quota| quota.pointer("/status/hard").is_some()) {
             return;
         }
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;

@@ -1,11 +1,12 @@
-//! What a chain is when no file says it: it is read where it is remembered, comes back as it was, and no slip founds another.
+//! Tests commands without a file: they use the stored configuration, recreate a deleted chain unchanged, and never create a chain
+//! because of a typo.
 
 use std::collections::BTreeSet;
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// A small chain that is not what the defaults would make.
+/// The arguments for a small chain with non-default settings.
 const SHOP: &str = "shop --stack quorum --nodes 2 --expose-type ClusterIP";
 
 fn said(tool: &Tool, line: &str) -> (String, String) {
@@ -59,7 +60,7 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
     out.assert_contains("statefulset.apps/shop-node1 created");
     out.assert_lacks("shop-node2");
     assert_eq!(uids(&admin, "", "Secret").await, vaults);
-    // The same command again, as after a run that was interrupted; and one that says what is so.
+    // Repeating `create`, as after an interrupted run, changes nothing. Neither does `create` with the matching flags.
     every_line_ends(&tool.run("create shop"), " unchanged");
     every_line_ends(&tool.run(&format!("create {SHOP}")), " unchanged");
     let told = tool.fails("create shop --nodes 3", 1);
@@ -84,7 +85,7 @@ async fn a_slip_of_the_hand_founds_no_chain() {
         }
     }
     assert_eq!(tool.run("get -o name"), "chain/shop\n");
-    // Who says what to make makes it.
+    // An explicit `--stack` or a file does create a chain with a similar name.
     tool.run("apply shop1 --stack cita-cloud --nodes 1 --expose-type ClusterIP");
     std::fs::write(
         tool.path("chain.yaml"),
@@ -118,7 +119,7 @@ async fn labels_stay_and_an_old_file_stops_and_starts_nobody() {
     };
     tool.run("stop node0");
     assert_eq!((replicas(0).await, replicas(1).await), (0, 1));
-    // Taken while one is stopped, and applied when another is.
+    // Export the file while node0 is stopped, and apply it while node1 is stopped.
     let export = tool.run("get shop -o yaml");
     export.assert_contains("team: blue");
     export.assert_lacks("stopped");
@@ -128,17 +129,17 @@ async fn labels_stay_and_an_old_file_stops_and_starts_nobody() {
     every_line_ends(&tool.run(&apply), " unchanged");
     tool.run("apply shop --controller-log-level debug --allow-quorum-loss");
     assert_eq!((replicas(0).await, replicas(1).await), (1, 0));
-    // What a file says of it holds.
+    // An explicit `stopped` list in the file takes effect.
     std::fs::write(&file, chain(", stopped: [node0]")).unwrap();
     let said = tool.fails(&apply, 1);
     said.assert_contains("first run `kubectl chain start node1");
     tool.run("start node1");
-    // The file does not say the log level, so the others restart, too.
+    // The file omits the log level, so the other nodes restart too.
     tool.run(&format!("{apply} --allow-quorum-loss"));
     assert_eq!((replicas(0).await, replicas(1).await), (0, 1));
 }
 
-/// The lines of a dry run without what says that it is one, and those of the run itself.
+/// Returns the output lines of a dry run, without their suffix, and the lines of the real run.
 fn planned_and_done(tool: &Tool, line: &str, dry_run: &str) -> [BTreeSet<String>; 2] {
     let end = match dry_run {
         "client" => " (dry run)",
@@ -146,7 +147,7 @@ fn planned_and_done(tool: &Tool, line: &str, dry_run: &str) -> [BTreeSet<String>
     };
     let planned = tool.run(&format!("{line} --dry-run={dry_run}"));
     every_line_ends(&planned, end);
-    let lines = |out: &str| out.lines().map(|it| it.replace(end, "")).collect();
+    let lines = |out: &str| out.lines().map(|line| line.replace(end, "")).collect();
     [lines(&planned), lines(&tool.run(line))]
 }
 
@@ -165,7 +166,7 @@ async fn what_is_planned_is_what_happens() {
     let done = tool.run("apply shop --nodes 1 --allow-quorum-loss");
     let kept = "persistentvolumeclaim/shop-node1-data kept";
     done.assert_contains(kept);
-    // A chain that is there is shown as it is, with the keys that it has.
+    // A dry run of an existing chain uses its existing keys, so it lists no key Secrets.
     let names = tool.run("apply shop --dry-run=client -o name");
     names.assert_contains("statefulset.apps/shop-node0");
     names.assert_lacks("vault");

@@ -1,4 +1,4 @@
-//! With the rights of a namespace user: `edit` creates, changes and deletes; `view` looks.
+//! Tests namespace-level RBAC roles: `edit` can create, change and delete chains, and `view` can inspect them.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -34,7 +34,7 @@ async fn edit_is_enough_to_create_change_and_delete_and_view_to_look() {
     tool.run("delete rights -y --purge --as alice");
 }
 
-/// The Role that a refusal asks for, and a binding of it.
+/// Creates the Role that a permission error suggests, and binds it to `user`.
 async fn grant(admin: &Connection, user: &str, said: &str) {
     let role = said.split_once("apiVersion: rbac").expect("a Role").1;
     let role: Value = serde_yaml::from_str(&format!("apiVersion: rbac{role}")).unwrap();
@@ -50,7 +50,7 @@ async fn grant(admin: &Connection, user: &str, said: &str) {
         let made = admin.create(&kind, &admin.namespace, object).await;
         made.unwrap();
     }
-    // The API server learns of it a moment later.
+    // The API server's authorizer sees the binding after a short delay.
     let flags = chain_cluster::ConnectFlags {
         as_user: Some(user.to_owned()),
         ..plane().flags(&admin.namespace)
@@ -72,7 +72,7 @@ async fn the_role_that_is_printed_is_enough_for_all_that_the_command_does() {
     operations::living_nodes_answer();
     let admin = plane().namespace("role").await;
     let tool = Tool::new(&admin.namespace);
-    // A node more asks one that lives, within its pod.
+    // Adding a node runs a hook in the pod of an existing node.
     let create = operations::pebble("create", "brook");
     let said = tool.fails(&format!("{create} --nodes 1 --as carol"), 1);
     grant(&admin, "carol", &said).await;

@@ -1,4 +1,4 @@
-//! What `rollback` returns to, and what the commands advise after a failed change.
+//! Tests which revision `rollback` selects, and the advice that commands give after a failed change.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;

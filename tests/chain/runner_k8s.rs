@@ -38,8 +38,8 @@ async fn start_original(name: &str, first_port: u64) -> Operator {
         }
         let containers = item.pointer("/spec/template/spec/containers");
         if let Some(Value::Array(containers)) = containers.filter(|_| services.is_empty()) {
-            services.extend(containers.iter().skip(1).map(|it| {
-                let (name, image) = (&it["name"], &it["image"]);
+            services.extend(containers.iter().skip(1).map(|container| {
+                let (name, image) = (&container["name"], &container["image"]);
                 format!("[[services]]\nname = {name}\ndocker_image = {image}\n")
             }));
         }
@@ -146,7 +146,7 @@ async fn incomplete_input_and_the_folder_of_another_chain_are_refused() {
     let script = init[0]["command"][2].as_str().unwrap();
     let script = script.replace("/chain/", "");
     let manifest =
-        ["log", "genesis.toml"].map(|it| format!("start\t0644\tnew-{it}\t{root}/{it}\n"));
+        ["log", "genesis.toml"].map(|file| format!("start\t0644\tnew-{file}\t{root}/{file}\n"));
     user.write_file("manifest", &manifest.concat());
     user.write_file("new-log", "new");
     user.write_file("new-genesis.toml", "timestamp = 1\n");

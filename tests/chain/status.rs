@@ -1,4 +1,4 @@
-//! What `status` and `get` say is true: the record held against the cluster.
+//! Tests that `status` and `get` compare the stored state with the live cluster and report it correctly.
 
 use chain_cluster::request::Preconditions;
 use chain_rehearsal::TextAssertions as _;
@@ -6,14 +6,14 @@ use serde_json::json;
 
 use super::*;
 
-/// What a command prints and how it ends, whatever that is.
+/// Returns a command's exit code, stdout and stderr, even if it fails.
 fn said(tool: &Tool, line: &str) -> (i32, String, String) {
     let output = tool.output(line);
     let code = output.status.code().unwrap();
     (code, text(&output.stdout), text(&output.stderr))
 }
 
-/// The command behind the only `hint:` of a text, as [`Tool`] takes it.
+/// Extracts the command from the only `hint:` in `text`, in the form that [`Tool`] expects.
 fn hinted(tool: &Tool, text: &str) -> String {
     let (_, hint) = text.split_once("hint: kubectl chain ").unwrap();
     let (command, rest) = hint.split_once('\n').unwrap();
@@ -38,7 +38,7 @@ async fn delete(connection: &Connection, group: &str, kind: &str, name: &str) {
     panic!("{name} does not go");
 }
 
-/// As `kubectl scale` does it.
+/// Scales a StatefulSet like `kubectl scale`.
 async fn scale(connection: &Connection, name: &str, replicas: i32) {
     let api: kube::Api<k8s_openapi::api::apps::v1::StatefulSet> =
         kube::Api::namespaced(connection.client.clone(), &connection.namespace);
@@ -89,7 +89,7 @@ async fn what_was_taken_away_by_hand_is_missed_and_the_hint_mends_it() {
     let shown = tool.run("status st");
     shown.assert_contains("3/3 nodes ready");
     shown.assert_lacks("hint");
-    // Only `stop` makes a node that is stopped.
+    // A node counts as stopped only after `stop`.
     tool.run("stop node1 --chain st");
     wait_until_gone(&admin, "st-1-0").await;
     let shown = tool.run("status st");
@@ -114,7 +114,7 @@ async fn keys_that_are_gone_are_named_and_nobody_starts_without_them() {
     let lost = format!("secret/{name} with the keys of node/node0 is missing");
     shown.assert_contains(&lost);
     shown.assert_contains("backup");
-    // Who may not list Secrets is not told that all is well, and needs no right for the rest.
+    // A user who may not list Secrets gets a note that the keys were not checked, and still sees the rest of the status.
     let (_, shown, notes) = said(&tool, "status keys --as vera");
     shown.assert_lacks(&name);
     notes.assert_contains("no permission to list");

@@ -11,7 +11,7 @@ use super::*;
 use crate::backup::{PUBLIC, write_keys};
 use crate::support::operator::Operator;
 
-/// Another user of the same namespace, with empty folders.
+/// Returns another user of the same namespace, with empty folders.
 fn teammate(user: &Operator) -> Operator {
     let other = Operator {
         admin: user.admin.clone(),
@@ -59,7 +59,7 @@ async fn a_teammate_operates_restores_and_upgrades_a_chain_with_an_addon() {
     user.run("restore demo.age -i key.txt --accept-plugin cache");
     user.run("diff demo");
 
-    // The name means the installed build, so it does not accept the stored build.
+    // The plugin's name refers to the installed build, so passing it does not accept the stored build.
     let third = teammate(&author);
     install_cache(&third, &VERSION_2);
     third.run("apply demo --accept-plugin cache");

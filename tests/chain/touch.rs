@@ -1,4 +1,4 @@
-//! Reaching into nodes by their names, and the small changes of every day.
+//! Tests access to nodes by name, and small everyday changes.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Command as Process, Stdio};
@@ -6,7 +6,7 @@ use std::process::{Command as Process, Stdio};
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Words behind the namespace: what follows `--` belongs to a command.
+/// Runs the program with `words` after the namespace flag, because everything after `--` belongs to the remote command.
 fn in_namespace(tool: &Tool, words: &[&str]) -> Output {
     tool.command("").args(words).output().unwrap()
 }

@@ -1,4 +1,4 @@
-//! Apply: what is created, changed, left alone, refused and waited for.
+//! Tests what apply creates, changes, leaves alone, refuses and waits for.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -87,7 +87,7 @@ async fn a_change_a_field_less_and_drift_by_hand_are_all_put_right() {
         json!({"key": "2"})
     );
 
-    // Somebody edits by hand: his change is a conflict, not silently undone, and --force-conflicts takes it back.
+    // A manual edit causes a conflict instead of being silently reverted. `--force-conflicts` reverts it.
     let maps = kind("", "ConfigMap");
     let mut live = get(&connection, "", "ConfigMap", "b").await.unwrap();
     live["data"]["key"] = json!("by hand");
@@ -112,7 +112,7 @@ async fn a_change_a_field_less_and_drift_by_hand_are_all_put_right() {
     );
 }
 
-/// A PUT as another manager.
+/// Replaces an object with a PUT request from another field manager.
 async fn kubectl_replace(connection: &Connection, kind: &ApiKind, name: &str, object: &Value) {
     let request = http::Request::put(format!(
         "{}/{name}?fieldManager=editor",
@@ -190,7 +190,7 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
     let objects = [config_map(&connection, "a", "1")];
     let mut adopting = plan(&objects, &[]);
     adopting.options.adopt = true;
-    // It was made by other means than by applying it.
+    // The object was not created with server-side apply, so its fields conflict.
     adopting.options.force_conflicts = true;
     adopting.options.name_taken = "call it otherwise".to_owned();
     let refused = async || match apply(&connection, &adopting, &NoHooks).await {
@@ -201,7 +201,8 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
         }
         other => panic!("{other:?}"),
     };
-    // At home here, alive and deleted; then at home elsewhere, with and without a signpost here.
+    // The owner's primary namespace is first this one (live, then deleted), and then another one (with and without a reference
+    // ConfigMap here).
     let store = ClusterStore::new(&connection, "other", "u-other", &connection.namespace);
     let HeadCreation::Created(mut version) =
         store.create_head(&head("other", "u-other")).await.unwrap()
@@ -229,7 +230,7 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
     };
     let (said, _) = refused().await;
     said.assert_contains(&home.namespace);
-    // Gone for good.
+    // Once the owner is purged, the object can be adopted.
     let _ = store.delete_head(&version).await.unwrap();
     apply(&connection, &adopting, &NoHooks).await.unwrap();
     let now = get(&connection, "", "ConfigMap", "a").await.unwrap();

@@ -1,4 +1,4 @@
-//! Rights, and what is found before the first write.
+//! Tests permissions and the other checks that run before the first write.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -202,7 +202,7 @@ async fn what_the_server_would_only_show_later_is_found_before() {
         assert!(text.contains(wanted), "no {wanted} in:\n{text}");
     }
 
-    // Another chain claims the same.
+    // Another chain has the same claim.
     let mut other = head("other", "another-uid");
     other.claims = vec!["enode-domain:x".into()];
     let store = ClusterStore::new(&connection, "other", "another-uid", &namespace);
@@ -237,7 +237,7 @@ async fn pods_are_judged_by_the_level_of_their_namespace() {
     let states = BTreeMap::from([(namespace.clone(), state)]);
     let found = async |connection: &Connection, objects: &[Value]| {
         let findings = before_apply(connection, &plan(objects, &[]), &states).await;
-        let texts = findings.unwrap().into_iter().map(|it| it.message);
+        let texts = findings.unwrap().into_iter().map(|problem| problem.message);
         texts.collect::<Vec<_>>()
     };
     assert_eq!(found(&admin, &[lax]).await, [""; 0]);
@@ -247,7 +247,7 @@ async fn pods_are_judged_by_the_level_of_their_namespace() {
             "statefulset.apps/c-host: namespace {namespace:?} would reject its pods: violates PodSecurity \"baseline:latest\": hostPath volumes (volume \"logs\")"
         )]
     );
-    // Whoever may make no pods is told what is known without the server.
+    // A user who may not create pods gets only the findings that need no server-side check.
     let role = kind("rbac.authorization.k8s.io", "Role");
     let allowed = json!({"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": ["*"]});
     let object = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role",
@@ -291,7 +291,7 @@ async fn a_missing_namespace_is_made_once_and_without_labels() {
 #[tokio::test]
 async fn credentials_that_are_no_longer_good_are_said_so() {
     let admin = std::fs::read_to_string(&plane().kubeconfig).unwrap();
-    // Another user of the same server, who has nothing but a token that the server does not know.
+    // Build a kubeconfig for the same server whose only credential is an invalid token.
     let lines = admin.lines().filter(|line| {
         !["client-certificate", "client-key", "token:"]
             .iter()

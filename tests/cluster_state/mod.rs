@@ -1,4 +1,4 @@
-//! What the cluster layer promises, on a real control plane. Here: what the tests share.
+//! Tests of the cluster layer on a real control plane. This file has the shared helpers.
 #![allow(deprecated, reason = "these tests write to the store directly")]
 
 mod applying;
@@ -88,15 +88,15 @@ fn vault(subject: &str, bytes: &[u8]) -> Vault {
     }
 }
 
-/// Hooks that remember what they heard.
+/// Hooks that record their calls.
 #[derive(Default)]
 struct Ear {
     done: Mutex<Vec<(String, Outcome)>>,
     waited: Mutex<Vec<String>>,
     gated: Mutex<Vec<String>>,
-    /// Those that want to be last.
+    /// The workloads that must restart last.
     last: Vec<String>,
-    /// Those whose gate a run before did not pass.
+    /// The workloads whose health check did not pass in an earlier run.
     owing: Vec<String>,
     fences: Mutex<usize>,
 }
@@ -132,7 +132,9 @@ impl Hooks for Ear {
         _group: &str,
         members: &[ObjectId],
     ) -> Result<BTreeSet<ObjectId>, Box<dyn std::error::Error + Send + Sync>> {
-        let last = members.iter().filter(|it| self.last.contains(&it.name));
+        let last = members
+            .iter()
+            .filter(|member| self.last.contains(&member.name));
         Ok(last.cloned().collect())
     }
 
@@ -225,7 +227,7 @@ fn stateful_set(connection: &Connection, name: &str, image: &str) -> Value {
     )
 }
 
-/// One of each kind that a chain usually has.
+/// Returns one object of each kind that a typical chain has.
 fn family(connection: &Connection, name: &str) -> Vec<Value> {
     vec![
         object(

@@ -1,4 +1,4 @@
-//! What is remembered of a chain: heads, the lock, vaults, revisions.
+//! Tests a chain's stored records: the state ConfigMap, the lock, key Secrets and revisions.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -185,7 +185,7 @@ async fn a_vault_is_written_once_and_never_changes() {
     assert!(matches!(error, StoreError::VaultMissing { .. }), "{error}");
     assert!(error.to_string().contains("node-9") && error.hint().is_some());
 
-    // The server itself refuses any change.
+    // The API server itself refuses any change to the Secret.
     let secret = kind("", "Secret");
     let mut changed = get(&connection, "", "Secret", "c-node-0-v1").await.unwrap();
     assert_eq!(changed["type"], labels::VAULT_TYPE);
@@ -196,7 +196,7 @@ async fn a_vault_is_written_once_and_never_changes() {
         .unwrap_err();
     error.to_string().assert_contains("immutable");
 
-    // A viewer is told what he may not, never that the key is not there.
+    // A viewer gets a permission error, never a "key not found" error.
     let viewer = plane().user(&connection, "vera", "view").await;
     let store = ClusterStore::new(&viewer, "c", UID, &namespace);
     let error = store
@@ -215,7 +215,7 @@ async fn revisions_in_parts_come_back_and_ten_are_kept() {
     let connection = plane().namespace("rev").await;
     let store = ClusterStore::new(&connection, "c", UID, &connection.namespace);
     let _ = store.create_head(&head("c", UID)).await.unwrap();
-    // Larger than one object: text that does not compress well.
+    // Use poorly compressible text, so that the data does not fit in one object.
     let mut public = PublicData::default();
     let mut noise: u64 = 7;
     for node in 0..2_000 {
@@ -268,7 +268,7 @@ async fn revisions_in_parts_come_back_and_ten_are_kept() {
     for number in 1..=12 {
         store.write_revision(&revision(number, "a")).await.unwrap();
     }
-    // What a run left that stopped before it moved the head is replaced; what the head knows is not.
+    // A revision left by a run that crashed before it updated the state can be replaced. A revision that the state refers to cannot.
     store.write_revision(&revision(12, "b")).await.unwrap();
     assert_eq!(store.read_revision(12).await.unwrap().by, "b");
     let stored = store.load_head().await.unwrap().unwrap();
@@ -301,7 +301,7 @@ fn node_in(namespace: &str) -> SubjectRecord {
     }
 }
 
-/// A head with one subject in each of these namespaces.
+/// Returns a chain state with one subject in each of these namespaces.
 fn spread(chain: &str, uid: &str, namespaces: &[&str]) -> Head {
     let subjects = namespaces.iter().enumerate();
     Head {
@@ -357,13 +357,13 @@ async fn a_signpost_stands_in_each_place_but_the_home_and_is_mended() {
         })
     );
 
-    // What is there is left alone, also by somebody who may not read the home's namespace.
+    // An up-to-date reference is not rewritten, even by a user who may not read the primary namespace.
     let was = version(&place).await;
     let again = store().at_home("");
     again.write_home_references(&head, &wanted).await.unwrap();
     assert!(again.has_home_references(&head, &wanted).await.unwrap());
     assert_eq!(version(&place).await, was);
-    // What differs is mended: its kinds, or what somebody wrote into it.
+    // A reference is repaired if its kinds differ or its content was edited.
     store()
         .write_home_references(&head, &of(&["Service"]))
         .await
@@ -386,7 +386,7 @@ async fn a_signpost_stands_in_each_place_but_the_home_and_is_mended() {
             .await
             .unwrap()
     );
-    // Whoever has looked before writes by what is there now.
+    // A store that read the reference earlier writes according to the current content.
     first
         .write_home_references(&head, &of(&["Service"]))
         .await
@@ -398,7 +398,7 @@ async fn a_signpost_stands_in_each_place_but_the_home_and_is_mended() {
             .unwrap()
     );
 
-    // It leads home, and is no head.
+    // The reference points to the primary namespace, and is not mistaken for the chain's state.
     let _ = store().create_head(&head).await.unwrap();
     let here = ClusterStore::new(&place, "c", "", &place.namespace);
     let Err(StoreError::HomeElsewhere { home_reference, .. }) = here.load_head().await else {
@@ -476,7 +476,7 @@ async fn of_many_chains_of_one_name_one_gets_the_place() {
     for number in 0..8 {
         let place = place.clone();
         racers.push(tokio::spawn(async move {
-            // Two runs of each chain.
+            // Each chain has two concurrent runs.
             let uid = format!("uid-{}", number / 2);
             let head = spread("c", &uid, &[&place.namespace]);
             let store = ClusterStore::new(&place, "c", &uid, &format!("home-{uid}"));

@@ -1,4 +1,4 @@
-//! Prune and delete: what goes and what stays.
+//! Tests which objects prune and delete remove, and which they keep.
 
 use super::*;
 

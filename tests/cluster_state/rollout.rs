@@ -1,4 +1,4 @@
-//! Updates that restart pods, one member of a group after the other.
+//! Tests rolling updates, which restart the members of a group one at a time.
 
 use super::*;
 
@@ -26,7 +26,7 @@ async fn updates_of_a_group_go_one_by_one_and_stop_when_one_stays_down() {
         .await
         .unwrap();
 
-    // Watch from outside how many are down at once.
+    // Track the maximum number of members that are down at the same time.
     let v2 = of("x/node:v2");
     let watcher = {
         let connection = connection.clone();
@@ -62,8 +62,8 @@ async fn updates_of_a_group_go_one_by_one_and_stop_when_one_stays_down() {
     assert_eq!(watcher.await.unwrap(), 1);
     assert_eq!(*ear.gated.lock().unwrap(), ["c-1", "c-2", "c-0"]);
 
-    // A run that ended between a restart and its gate leaves the gate to the next, before anybody else is touched; and
-    // whoever owes it and is changed once more goes first.
+    // If a run ended between a restart and its health check, the next run does that check before it touches other members. A member
+    // with a pending check that changes again goes first.
     let mut mixed = of("x/node:v2");
     mixed[0] = of("x/node:v4").remove(0);
     mixed[2] = of("x/node:v4").remove(2);
@@ -79,7 +79,7 @@ async fn updates_of_a_group_go_one_by_one_and_stop_when_one_stays_down() {
         .await
         .unwrap();
 
-    // A version that never gets ready stops after the first member.
+    // A version that never becomes ready stops the rollout after the first member.
     let v3 = of("x/neverready:v3");
     let mut stopping = plan(&v3, &groups);
     stopping.options.timeout = Duration::from_secs(4);
@@ -92,7 +92,7 @@ async fn updates_of_a_group_go_one_by_one_and_stop_when_one_stays_down() {
     assert_eq!(ear.outcomes().len(), 1, "{:?}", ear.outcomes());
     assert!(ear.gated.lock().unwrap().is_empty());
 
-    // The way back heals the one that is down, and touches no other.
+    // Rolling back repairs the failed member and touches no other member.
     let ear = Ear::default();
     apply(&connection, &plan(&v2, &groups), &ear).await.unwrap();
     let configured = ear

@@ -1,8 +1,8 @@
-//! How long four hundred objects take.
+//! Measures how long it takes to apply 400 objects.
 
 use super::*;
 
-/// Not a test but a measurement: `cargo test --release --test cluster -- --ignored --nocapture speed`.
+/// A benchmark. Run it with `cargo test --release --test cluster -- --ignored --nocapture speed`.
 #[tokio::test]
 #[ignore = "a measurement"]
 async fn speed() {
@@ -33,7 +33,7 @@ async fn speed() {
         })
         .collect();
     if let Ok(path) = std::env::var("SPEED_DUMP") {
-        // For `kubectl apply --server-side -f` into the namespace `kubectl`.
+        // Dump the objects for a comparison with `kubectl apply --server-side -f` in the namespace `kubectl`.
         let list = json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string();
         std::fs::write(path, list.replace(&connection.namespace, "kubectl")).unwrap();
     }

@@ -1,4 +1,4 @@
-//! Workloads that others need until their end stop last.
+//! Tests the stop order: a workload stops only after the workloads that depend on it have terminated.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn order() -> StopOrder {
     StopOrder::new([["broker".to_owned(), "keeper".to_owned()].as_slice()])
 }
 
-/// A workload with pods of a kind.
+/// Returns a StatefulSet whose pods have a kind label derived from `name`.
 fn workload(connection: &Connection, name: &str, replicas: u8) -> Value {
     let mut set = stateful_set(connection, name, "x/node:v1");
     set["spec"]["replicas"] = json!(replicas);
@@ -23,7 +23,7 @@ fn both(connection: &Connection, replicas: u8) -> [Value; 2] {
     [BROKER, KEEPER].map(|name| workload(connection, name, replicas))
 }
 
-/// Sets the finalizers of the broker's pod: with one it stays while it ends.
+/// Sets the finalizers of the broker's pod. A finalizer keeps the pod in the terminating state.
 async fn hold(connection: &Connection, finalizers: Value) {
     let pods = kind("", "Pod").path(&connection.namespace);
     let patch = json!({"metadata": {"finalizers": finalizers}});
@@ -34,7 +34,7 @@ async fn hold(connection: &Connection, finalizers: Value) {
     connection.client.request::<Value>(request).await.unwrap();
 }
 
-/// Starts both, with a broker that takes long to end.
+/// Starts both workloads, with a finalizer that blocks the broker's termination.
 async fn started(namespace: &str) -> Connection {
     let connection = plane().namespace(namespace).await;
     let objects = both(&connection, 1);
@@ -49,19 +49,19 @@ async fn started(namespace: &str) -> Connection {
     connection
 }
 
-/// The keeper while the broker ends; then that one may go.
+/// Reads the keeper's StatefulSet while the broker is terminating, and then releases the broker.
 async fn keeper_meanwhile(connection: &Connection) -> Option<Value> {
     let ends = async {
         let pod = format!("{BROKER}-0");
         while get(connection, "", "Pod", &pod)
             .await
-            .is_none_or(|it| it["metadata"].get("deletionTimestamp").is_none())
+            .is_none_or(|pod| pod["metadata"].get("deletionTimestamp").is_none())
         {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
     let ends = tokio::time::timeout(Duration::from_secs(40), ends).await;
-    // Time enough for somebody who does not wait.
+    // Leave enough time for a faulty implementation to stop the keeper early.
     tokio::time::sleep(Duration::from_millis(700)).await;
     let keeper = get(connection, "apps", "StatefulSet", KEEPER).await;
     hold(connection, json!([])).await;

@@ -1,4 +1,4 @@
-//! Over what requests go.
+//! Tests how requests use connections to the API server.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,7 +7,7 @@ use chain_cluster::ConnectFlags;
 
 use super::*;
 
-/// Passes connections on to `target` and counts them.
+/// Starts a TCP proxy to `target` that counts connections.
 async fn counted(target: String) -> (u16, Arc<AtomicUsize>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();

@@ -1,4 +1,4 @@
-//! Waiting for workloads, and why one is not ready.
+//! Tests waiting for workloads, and the reasons reported for a workload that is not ready.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;

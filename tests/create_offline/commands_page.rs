@@ -25,7 +25,9 @@ fn row(arg: &Arg) -> String {
     if arg.get_action().takes_values() {
         let values = arg.get_possible_values();
         let values = values.iter().filter(|value| !value.is_hide_set());
-        let values: Vec<String> = values.map(|it| format!("`{}`", it.get_name())).collect();
+        let values: Vec<String> = values
+            .map(|value| format!("`{}`", value.get_name()))
+            .collect();
         if !values.is_empty() && !arg.is_hide_possible_values_set() {
             write!(text, ": {}", values.join(", ")).unwrap();
         }
@@ -43,13 +45,13 @@ fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     command.get_arguments().filter(is_own)
 }
 
-/// A command and its subcommands.
+/// Returns a command and its subcommands.
 fn with_nested(command: &Command) -> Vec<&Command> {
     let nested = command.get_subcommands().flat_map(with_nested);
     std::iter::once(command).chain(nested).collect()
 }
 
-/// The most common row of each flag that enough commands share, by flag name.
+/// Returns the most common row of each flag that enough commands share, by flag name.
 fn shared_rows(root: &Command) -> BTreeMap<String, String> {
     let mut counts: BTreeMap<(String, String), usize> = BTreeMap::new();
     let all = with_nested(root).into_iter().flat_map(arguments);
@@ -74,7 +76,10 @@ fn section(command: &Command, shared: &BTreeMap<String, String>) -> String {
         writeln!(text, "{HEADER}{rows}").unwrap();
     }
     if !common.is_empty() {
-        let names: Vec<String> = common.iter().map(|it| format!("`{}`", name(it))).collect();
+        let names: Vec<String> = common
+            .iter()
+            .map(|arg| format!("`{}`", name(arg)))
+            .collect();
         writeln!(text, "Shared flags: {}.\n", names.join(", ")).unwrap();
     }
     text

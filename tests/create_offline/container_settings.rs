@@ -10,7 +10,7 @@ fn write_spec(place: &Place, spec: &str) {
     place.write("chain.yaml", &format!("spec: {{{spec}}}"));
 }
 
-/// The containers of this name, in the order of their workloads.
+/// Returns the containers of this name, in the order of their workloads.
 fn containers(place: &Place, name: &str) -> Vec<Value> {
     let objects = objects(&place.run(CREATE));
     let pods = objects

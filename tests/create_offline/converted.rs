@@ -1,4 +1,4 @@
-//! Files of other tools and names of any script, to the objects that come of them.
+//! Tests the objects rendered from other tools' files, and from names in any writing system.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;
@@ -7,7 +7,7 @@ use super::{Place, objects};
 
 const DRY: &str = "--dry-run=client -o json";
 
-/// The values of a variable in all pods.
+/// Returns the distinct values of an environment variable across all pods.
 fn variable(all: &[Value], name: &str) -> Vec<String> {
     let mut found: Vec<String> = all
         .iter()
@@ -28,7 +28,7 @@ const MSP: &str = "CORE_PEER_LOCALMSPID";
 #[test]
 fn a_channel_of_1_4_may_have_an_endorsement_policy() {
     let place = Place::new();
-    // As `convert` wrote it once.
+    // An earlier version of `convert` wrote this file.
     place.write(
         "chain.yaml",
         "spec:\n  stack: fabric\n  release: \"1.4\"\n  services: {orderer: orderer_solo}\n  orgs: [{name: rush, peers: 1}]\n  \
@@ -57,7 +57,7 @@ fn the_hint_about_a_name_that_is_too_long_says_whose() {
     said.assert_contains("hint: use a name of at most 45 characters for the chaincode");
 }
 
-/// What a channel knows an organisation by never changes, whatever a file says later.
+/// Channels identify an organization by its MSP ID, so the ID never changes, even if a later file sets another one.
 #[test]
 fn a_chain_that_is_there_keeps_its_msp_ids() {
     let place = Place::new();
@@ -115,13 +115,13 @@ fn names_in_any_script_are_taken_by_every_stack_and_told() {
             "spec:\n  stack: {stack}\n  nodes: [{{name: 节点}}, {{name: b}}, {{name: c}}]\n"
         );
         let (all, _) = run(&text, &["节点"]);
-        let sets = all.iter().filter(|it| it["kind"] == "StatefulSet");
+        let sets = all.iter().filter(|object| object["kind"] == "StatefulSet");
         let names: Vec<&str> = sets
-            .map(|it| it["metadata"]["name"].as_str().unwrap())
+            .map(|set| set["metadata"]["name"].as_str().unwrap())
             .collect();
         assert_eq!(names.len(), 3);
         assert!(
-            names.iter().any(|it| it.starts_with("trial-xn-")),
+            names.iter().any(|name| name.starts_with("trial-xn-")),
             "{names:?}"
         );
     }
@@ -151,13 +151,16 @@ fn the_services_of_runner_k8s_are_those_of_a_node() {
     for file in ["service-config.toml", "mine.toml", "chain.yaml"] {
         let made = place.run(&format!("create trial -f {file} {DRY}"));
         let all = objects(&made);
-        let sets = all.iter().filter(|it| it["kind"] == "StatefulSet");
+        let sets = all.iter().filter(|object| object["kind"] == "StatefulSet");
         assert_eq!(sets.clone().count(), 3);
         for set in sets {
             let containers = set.pointer("/spec/template/spec/containers").unwrap();
             for (name, image) in services {
                 let all = containers.as_array().unwrap();
-                let own = all.iter().find(|it| it["name"] == name).unwrap();
+                let own = all
+                    .iter()
+                    .find(|container| container["name"] == name)
+                    .unwrap();
                 assert_eq!(own["image"], image, "{file}");
             }
         }

@@ -21,7 +21,7 @@ fn save(place: &Place, path: &str, text: &str) {
     place.write(path, text);
 }
 
-/// A genesis file whose only validator has the private key 1.
+/// Returns a genesis file whose only validator has the private key 1.
 fn genesis(config: &Value) -> String {
     let extra_data = format!("0xf83aa0{}d594{FIRST}c080c0", "00".repeat(32));
     let file = json!({

@@ -1,11 +1,11 @@
-//! Fabric input that users have: Fablo files, database indexes, and one chaincode name on several channels.
+//! Tests common Fabric input: Fablo files, database indexes, and one chaincode name on several channels.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::{Place, objects};
 
-/// The Deployments of a new chain, which are its chaincode servers.
+/// Returns the Deployments of a new chain, which are its chaincode servers.
 fn servers(place: &Place, arguments: &str) -> Vec<Value> {
     let output = place.run(&format!(
         "create trial {arguments} --dry-run=client -o json"

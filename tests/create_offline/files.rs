@@ -1,4 +1,4 @@
-//! Files as people save them: encodings, documents, folders, and what is told of a mistake.
+//! Tests real-world input files: encodings, multiple documents, folders, and the errors for mistakes.
 
 use std::time::{Duration, Instant};
 
@@ -55,7 +55,7 @@ impl Place {
         self.run(&format!("create {files} --dry-run=client -o spec"))
     }
 
-    /// Commands that read files, with what they say of a bad one.
+    /// Runs `convert` and `create` on an invalid file, and returns their error messages.
     fn all_refuse(&self, file: &str) -> Vec<String> {
         let create = format!("create -f {file} --dry-run=client -o name");
         let lines = [format!("convert {file}"), create];
@@ -116,7 +116,7 @@ fn a_file_is_the_same_however_an_editor_saves_it() {
 #[test]
 fn text_of_a_code_page_is_read_when_it_says_so_and_else_told_with_its_encoding() {
     let place = Place::new();
-    // "team: 北京分公司的网络" in GBK; in UTF-8 it is other bytes.
+    // `name` is "北京分公司的网络" in GBK, which differs from its UTF-8 encoding.
     let name = b"\xb1\xb1\xbe\xa9\xb7\xd6\xb9\xab\xcb\xbe\xb5\xc4\xcd\xf8\xc2\xe7";
     let file = |first: &str| {
         let head = format!("{first}metadata:\n  name: mill\n  annotations:\n    team: ");
@@ -175,7 +175,7 @@ fn files_that_belong_together_are_one_chain() {
         place.run("convert -f net/configtx.yaml -f net/crypto-config.yaml"),
         converted
     );
-    // Lines are those of the whole file, also in its second document.
+    // Line numbers count from the start of the file, even in its second document.
     let said = place.command("convert both.yaml").output().unwrap().stderr;
     let said = String::from_utf8(said).unwrap();
     let line = CRYPTO.lines().count() + 1 + 2;
@@ -280,8 +280,8 @@ fn entries_may_be_names_and_numbers_may_be_quoted() {
     let sets = |orgs: &str| -> Vec<String> {
         place.save("chain.yaml", format!("spec:\n  stack: fabric\n{orgs}"));
         let all = objects(&place.run("create net -f chain.yaml --dry-run=client -o json"));
-        let sets = all.iter().filter(|it| it["kind"] == "StatefulSet");
-        let name = |it: &serde_json::Value| it["metadata"]["name"].as_str().unwrap().to_owned();
+        let sets = all.iter().filter(|object| object["kind"] == "StatefulSet");
+        let name = |set: &serde_json::Value| set["metadata"]["name"].as_str().unwrap().to_owned();
         sets.map(name).collect()
     };
     let wanted = sets(

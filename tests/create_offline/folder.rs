@@ -1,4 +1,4 @@
-//! A folder in a work tree of Git, and its manifests for kubectl.
+//! Tests an output folder inside a Git work tree, and its manifests for kubectl.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command as Program;
@@ -6,7 +6,7 @@ use std::process::Command as Program;
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// What Git would take of the current folder.
+/// Returns the files that `git add -A` stages in the test's folder.
 fn taken(place: &Place) -> String {
     let git = |words: &[&str]| {
         let output = Program::new("git")
@@ -76,7 +76,7 @@ fn manifests_are_alone_in_a_folder_and_an_older_folder_gets_it() {
             .count(),
         2
     );
-    // As it was left before there was such a folder.
+    // Simulate the output of a version that wrote no `manifests` folder.
     std::fs::remove_dir_all(place.path().join("out/manifests")).unwrap();
     std::fs::remove_file(place.path().join("out/.gitignore")).unwrap();
     let said = place.run("create demo --stack fabric --orgs 1 --output-dir out");

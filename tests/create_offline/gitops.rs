@@ -9,7 +9,8 @@ use super::*;
 fn documents(path: &Path) -> Vec<Value> {
     let text = std::fs::read_to_string(path).unwrap();
     let all = serde_yaml::Deserializer::from_str(&text);
-    all.map(|it| Value::deserialize(it).unwrap()).collect()
+    all.map(|document| Value::deserialize(document).unwrap())
+        .collect()
 }
 
 fn id(object: &Value) -> String {
@@ -23,7 +24,8 @@ fn id(object: &Value) -> String {
     .join(" ")
 }
 
-/// All objects that `kustomization.yaml` names. Links would lead out of the folder, and kustomize refuses those.
+/// Returns all objects that `kustomization.yaml` lists. Asserts that no file is a symlink, because kustomize refuses links that leave
+/// the folder.
 fn applied(folder: &Path) -> Vec<Value> {
     let [kustomization] = documents(&folder.join("kustomization.yaml"))
         .try_into()
@@ -58,23 +60,27 @@ fn a_folder_can_be_applied_from_git_as_it_is() {
         let ids: BTreeSet<String> = all.iter().map(id).collect();
         assert_eq!(ids.len(), all.len(), "{name}: each object once");
         let mut rendered = documents(&out.join("demo.yaml"));
-        rendered.retain(|it| it["kind"] != "Secret");
+        rendered.retain(|object| object["kind"] != "Secret");
         for object in rendered {
             assert!(ids.contains(&id(&object)), "{name}: {}", id(&object));
         }
-        assert!(all.iter().all(|it| it["kind"] != "Secret"), "{name}");
         assert!(
-            all.iter().any(|it| it["metadata"]["name"] == "chain-demo"),
+            all.iter().all(|object| object["kind"] != "Secret"),
+            "{name}"
+        );
+        assert!(
+            all.iter()
+                .any(|object| object["metadata"]["name"] == "chain-demo"),
             "{name}: commands know the chain by its head"
         );
         for claim in all
             .iter()
-            .filter(|it| it["kind"] == "PersistentVolumeClaim")
+            .filter(|object| object["kind"] == "PersistentVolumeClaim")
         {
             let kept = annotation(claim, "kustomize.toolkit.fluxcd.io/prune");
             assert_eq!(kept, "disabled", "{name}");
         }
-        // Each Secret is a file, and has an ExternalSecret.
+        // Each key Secret has a file and an `ExternalSecret`.
         let vaults = files(&place.path().join(format!("{name}.secrets/vaults")));
         let external = documents(&out.join("gitops/external/keys.yaml"));
         assert_eq!(vaults.len(), external.len(), "{name}");
@@ -86,8 +92,8 @@ fn nodes_of_a_chain_that_runs_restart_one_after_the_other() {
     let place = Place::new();
     let waves = || -> Vec<String> {
         let all = applied(&place.path().join("out/gitops"));
-        let sets = all.iter().filter(|it| it["kind"] == "StatefulSet");
-        sets.map(|it| annotation(it, "argocd.argoproj.io/sync-wave").to_owned())
+        let sets = all.iter().filter(|object| object["kind"] == "StatefulSet");
+        sets.map(|set| annotation(set, "argocd.argoproj.io/sync-wave").to_owned())
             .collect()
     };
     let line = "create demo --nodes 3 --output-dir out --no-secrets";
@@ -101,7 +107,7 @@ fn nodes_of_a_chain_that_runs_restart_one_after_the_other() {
     let steps = documents(&place.path().join("out/gitops/flux/kustomizations.yaml"));
     let after = |at: usize| steps[at]["spec"]["dependsOn"].as_array().unwrap().len();
     assert_eq!([after(0), after(1), after(2), after(4)], [0, 1, 2, 2]);
-    // A node that is gone is named by nobody.
+    // A removed node no longer has a sync wave.
     place.run("apply demo --nodes 3 --output-dir out --no-secrets");
     assert_eq!(waves(), ["1", "2", "3"]);
 }

@@ -19,10 +19,12 @@ fn assert_fits(text: &str) {
     assert_eq!(wide, None, "{text}");
 }
 
-/// The first words of the indented lines.
+/// Returns the first words of the indented lines.
 fn terms(text: &str) -> Vec<&str> {
     let entries = text.lines().filter_map(|line| line.strip_prefix("  "));
-    entries.filter_map(|it| it.split(' ').next()).collect()
+    entries
+        .filter_map(|entry| entry.split(' ').next())
+        .collect()
 }
 
 #[test]
@@ -60,12 +62,15 @@ fn every_command_is_in_one_group_and_global_flags_are_listed_once() {
     assert_fits(&overview);
     assert!(!terms(&overview).contains(&"manual"));
     let root = app::command(&Catalog::default());
-    for command in root.get_subcommands().filter(|it| !it.is_hide_set()) {
+    for command in root
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set())
+    {
         let name = command.get_name();
         let listed = terms(&overview).into_iter().filter(|term| *term == name);
         assert_eq!(listed.count(), 1, "{name}");
         let nested = command.get_subcommands();
-        let nested = nested.map(|it| format!("{name} {}", it.get_name()));
+        let nested = nested.map(|subcommand| format!("{name} {}", subcommand.get_name()));
         for path in nested.chain([name.to_owned()]) {
             let help = place.run(&format!("{path} --help"));
             let usage = format!("Usage: kubectl chain {path}");

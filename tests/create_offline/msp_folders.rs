@@ -1,4 +1,4 @@
-//! Identities of a Fabric chain in the output folder, as Fabric's own programs read them.
+//! Tests that the output folder has a Fabric chain's identities in the layout that Fabric's own tools read.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;

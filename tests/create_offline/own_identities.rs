@@ -1,11 +1,11 @@
-//! Accounts and devices that are made before their chain, and taken by it as they are.
+//! Tests accounts and devices that are created before their chain, and that the chain imports unchanged.
 
 use std::path::PathBuf;
 
 use super::{Place, files};
 use chain_rehearsal::TextAssertions as _;
 
-/// The only folder that a command made.
+/// Runs a command, and returns the one folder that it created.
 fn made(place: &Place, line: &str) -> PathBuf {
     let before = files(place.path());
     place.run(line);
@@ -33,7 +33,7 @@ fn an_account_and_a_device_of_before_are_those_of_the_node() {
     let read = |name: &str| std::fs::read_to_string(node.join(name)).unwrap();
     assert_eq!(read("node_address"), account.to_string());
     assert!(read("config/config.xml").contains(&device.to_string()));
-    // Nobody's keys are written over.
+    // A second account gets its own folder, so existing keys are never overwritten.
     place.write("other", "other\n");
     let second = made(&place, "run account create --stack cita-cloud --file other");
     assert_ne!(second.display().to_string(), account.to_string());

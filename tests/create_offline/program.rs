@@ -1,4 +1,4 @@
-//! The program itself: what is in it, and what it says of itself when it is installed under another name.
+//! Tests the executable itself: what it contains, and its output when it is installed under another name.
 
 use std::os::unix::fs::symlink;
 use std::process::{Command as Program, Output};
@@ -6,7 +6,7 @@ use std::process::{Command as Program, Output};
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Runs the program through a symlink, as kubectl runs what krew has installed.
+/// Runs the program through a symlink, as kubectl runs a plugin that krew installed.
 fn blockchain(place: &Place, line: &str) -> Output {
     let alias = place.path().join("kubectl-blockchain");
     if !alias.exists() {

@@ -1,4 +1,4 @@
-//! CITA-Cloud 6.7: the configuration that a service reads is the one that `cloud-config` writes for the same keys.
+//! Tests that CITA-Cloud 6.7 services get the same configuration that `cloud-config` writes for the same keys.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{Place, files, objects};
 
-/// Folders `<consensus>-<crypto>` with four nodes each, as `cloud-config` wrote them.
+/// The output of `cloud-config`: one `<consensus>-<crypto>` folder with four nodes per combination.
 const GOLDEN: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/cita-cloud/cloud-config"
@@ -17,7 +17,7 @@ const GOLDEN: &str = concat!(
 const CREATE: &str = "create --release 6.7 --nodes 4 --super-admin 0xff8456931c10a9b02ec4a657ee05e724ecad9372 \
     --controller-genesis-timestamp 1700000000000";
 
-/// Puts the parts of a node's `config.toml` together as its containers do.
+/// Assembles a node's `config.toml` from its parts, as its containers do.
 fn composed(node: &Path, number: usize) -> toml::Table {
     let part = |name: &str| node.join(name).display().to_string();
     let result = part("composed.toml");
@@ -39,7 +39,7 @@ fn composed(node: &Path, number: usize) -> toml::Table {
     String::from_utf8(output.stdout).unwrap().parse().unwrap()
 }
 
-/// Compares the nodes in the folder `out` with those of `cloud-config`.
+/// Compares the nodes in the folder `out` with the output of `cloud-config`.
 fn assert_golden(place: &Place, out: &str, golden: &str) {
     let read = |folder: &Path, file: &str| std::fs::read_to_string(folder.join(file)).unwrap();
     for node in 0..4 {
@@ -65,7 +65,7 @@ fn assert_golden(place: &Place, out: &str, golden: &str) {
     }
 }
 
-/// Copies the nodes of a golden chain into a new place.
+/// Copies the nodes of a golden chain into a new test folder.
 fn place_with(golden: &str) -> Place {
     let place = Place::new();
     for (name, bytes) in files(&Path::new(GOLDEN).join(golden)) {
@@ -76,7 +76,7 @@ fn place_with(golden: &str) -> Place {
     place
 }
 
-/// A chain's file that names the keys and certificates in a place, and no setting.
+/// Returns a chain file that refers to the keys and certificates in `place`, and sets nothing else.
 fn identities(place: &Place) -> String {
     let config = std::fs::read_to_string(place.path().join("test-chain-0/config.toml"));
     let config: toml::Table = config.unwrap().parse().unwrap();
@@ -138,11 +138,17 @@ fn a_pod_has_five_services_without_root_and_no_key_outside_of_a_secret() {
     let place = Place::new();
     let text = place.run(&format!("{CREATE} --dry-run=client -o json"));
     let all = objects(&text);
-    let set = all.iter().find(|it| it["kind"] == "StatefulSet").unwrap();
+    let set = all
+        .iter()
+        .find(|object| object["kind"] == "StatefulSet")
+        .unwrap();
     let pod = &set["spec"]["template"]["spec"];
     assert_eq!(pod["securityContext"]["runAsUser"], 1000);
     let containers = pod["containers"].as_array().unwrap();
-    let names: Vec<&Value> = containers.iter().map(|it| &it["name"]).collect();
+    let names: Vec<&Value> = containers
+        .iter()
+        .map(|container| &container["name"])
+        .collect();
     assert_eq!(
         names,
         ["network", "consensus", "executor", "storage", "controller"]
@@ -163,7 +169,7 @@ fn a_pod_has_five_services_without_root_and_no_key_outside_of_a_secret() {
     }
     assert_eq!(containers[0]["ports"][0]["containerPort"], 40000);
     assert_eq!(containers[0]["ports"][0]["protocol"], "UDP");
-    let public = all.iter().filter(|it| it["kind"] != "Secret");
+    let public = all.iter().filter(|object| object["kind"] != "Secret");
     for object in public {
         assert!(
             !object.to_string().contains("PRIVATE KEY"),
@@ -228,7 +234,7 @@ fn a_file_that_one_node_names_is_stored_as_its_text() {
     let spec = place.run("create -f test-chain-0/config.toml --dry-run=client -o spec");
     spec.assert_contains("nodeAddress");
     spec.assert_lacks("/node_address");
-    // Among the validators, and as what node0 named.
+    // The address appears twice: in the validator list, and as node0's address.
     let address = "05b42e29420837ebfc2ed23d3e27908fd10b862b";
     assert_eq!(spec.matches(address).count(), 2, "{spec}");
 }

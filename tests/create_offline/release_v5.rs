@@ -1,4 +1,4 @@
-//! Release v5.0.0 of CITA-Cloud: the files in which it differs, and that a chain stays with its release.
+//! Tests the files that differ in CITA-Cloud v5.0.0, and that a chain keeps its release.
 
 use chain_rehearsal::TextAssertions as _;
 use cita_cloud_formats::kms::{Generation, Password};

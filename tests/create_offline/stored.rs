@@ -1,5 +1,5 @@
-//! What earlier releases stored opens whole. `tests/fixtures/stored/N/CHAIN` is the state of a chain as format N has it, made
-//! for this test: its keys guard nothing.
+//! Tests that the state stored by earlier releases still loads completely. `tests/fixtures/stored/N/CHAIN` is a chain's state in format
+//! N. Its keys were generated for this test and protect nothing.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! A chain goes to the next release, with its keys, and never back.
+//! Tests that a chain upgrades to the next release with its keys, and cannot downgrade.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -19,7 +19,7 @@ fn the_next_release_brings_other_images_and_no_other_key() {
     said.assert_contains("release is 3.1, not 2.5");
 }
 
-/// The databases of peers have another format in 2.x. Only peers that came from 1.4 look for old ones.
+/// Peer databases have a new format in 2.x. Only peers upgraded from 1.4 check for old databases.
 #[test]
 fn peers_that_ran_1_4_have_their_databases_made_again() {
     let place = Place::new();

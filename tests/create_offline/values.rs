@@ -1,11 +1,11 @@
-//! What is typed, and what it is taken for: values that no cluster takes, numbers beside names, flags of other stacks.
+//! Tests how input values are interpreted: values that Kubernetes would reject, counts combined with names, and flags of other stacks.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::*;
 
-/// What `create` says on a file with this spec.
+/// Returns the error that `create` prints for a file with this spec.
 fn said_of(place: &Place, stack: &str, spec: &str) -> String {
     let file =
         format!("apiVersion: chain.dev/v1alpha1\nkind: Chain\nspec:\n  stack: {stack}\n  {spec}\n");
@@ -13,7 +13,7 @@ fn said_of(place: &Place, stack: &str, spec: &str) -> String {
     place.refused("create x -f chain.yaml --dry-run=client -o name", 1)
 }
 
-/// The spec that flags make of a file.
+/// Applies `flags` to a file with `spec`. Returns the resulting spec and stderr.
 fn spec_after(place: &Place, spec: &Value, flags: &str) -> (Value, String) {
     let file = json!({"apiVersion": "chain.dev/v1alpha1", "kind": "Chain", "spec": spec});
     place.write("chain.yaml", &file.to_string());
@@ -210,7 +210,7 @@ fn a_number_of_nodes_goes_together_with_their_names() {
 #[test]
 fn numbers_of_a_fabric_network_go_together_with_its_entries() {
     let place = Place::new();
-    // As operations write it: the organisation that orders is an entry too, and so are all numbers.
+    // Operations write specs in this form: the ordering organization is an entry, and every count is explicit.
     let spec = json!({"stack": "fabric", "channels": [{"name": "c", "orgs": ["org1", "org2"]}], "orgs": [
         {"name": "orderer", "ordering": true, "orderers": 3, "peers": 0, "users": 0},
         {"name": "org1", "peers": 2, "users": ["User1", "alice"]},

@@ -1,4 +1,4 @@
-//! The page of `dashboard` on a real control plane, in a real browser where there is one, and the pictures of `graph`.
+//! Tests `dashboard` and `graph` on a real control plane, and in a real browser if one is installed.
 
 mod nodes;
 
@@ -16,7 +16,7 @@ use crate::support::dashboard;
 use crate::support::operator;
 use crate::support::plane;
 
-/// Sends a GET, and gives the code and the body.
+/// Sends a GET request, and returns the status code and the body.
 fn get(url: &str, headers: &str) -> (u16, String) {
     let rest = url.strip_prefix("http://").unwrap();
     let (host, path) = rest.split_once('/').unwrap();
@@ -35,7 +35,7 @@ fn get(url: &str, headers: &str) -> (u16, String) {
     (code, body.to_owned())
 }
 
-/// The state once a chain has what is looked for.
+/// Polls the page's state until the first chain satisfies `is_there`, and returns that chain.
 fn state(page: &Dashboard, is_there: impl Fn(&Value) -> bool) -> Value {
     let mut version = 0;
     for _ in 0..40 {
@@ -50,7 +50,7 @@ fn state(page: &Dashboard, is_there: impl Fn(&Value) -> bool) -> Value {
     panic!("it does not come");
 }
 
-/// A chain of four validators whose nodes answer.
+/// Creates a chain of four validators with mock nodes that answer queries.
 async fn quorum(test: &str) -> Operator {
     let pods = plane().pods_folder();
     let one = Operator::new(plane(), test).await;
@@ -58,10 +58,14 @@ async fn quorum(test: &str) -> Operator {
     let told: Value =
         serde_yaml::from_str(&one.run("export tide --party here --reach cluster")).unwrap();
     let subjects = told["spec"]["subjects"].as_array().unwrap().iter();
-    let facts = subjects.filter_map(|it| it["facts"]["client"].as_object());
-    let facts: Vec<_> = facts.filter(|it| it.contains_key("enode")).collect();
+    let facts = subjects.filter_map(|subject| subject["facts"]["client"].as_object());
+    let facts: Vec<_> = facts
+        .filter(|client| client.contains_key("enode"))
+        .collect();
     let all = |name: &str| -> Vec<String> {
-        let all = facts.iter().map(|it| it[name].as_str().unwrap().to_owned());
+        let all = facts
+            .iter()
+            .map(|client| client[name].as_str().unwrap().to_owned());
         all.collect()
     };
     let port = nodes::ethereum(all("enode"), all("nodeAddress")).await;
@@ -73,9 +77,9 @@ async fn quorum(test: &str) -> Operator {
 async fn the_page_has_what_the_nodes_say_and_nobody_else_reads_it() {
     let one = quorum("seen").await;
     let page = Dashboard::start(&one);
-    let chain = state(&page, |it| {
-        let links = it["links"].as_array();
-        links.is_some_and(|it| it.len() == 6) && it["ledgers"][0]["leader"].is_string()
+    let chain = state(&page, |chain| {
+        let links = chain["links"].as_array();
+        links.is_some_and(|links| links.len() == 6) && chain["ledgers"][0]["leader"].is_string()
     });
     assert_eq!(
         (&chain["name"], &chain["ready"]),
@@ -138,7 +142,7 @@ async fn a_server_takes_what_metrics_prints() {
     ] {
         taken.assert_contains(&format!("{object} created"));
     }
-    // They are not the chain's: it leaves them alone.
+    // The monitoring objects do not belong to the chain, so `apply` does not prune them.
     one.run("apply tide --nodes 3");
     let found = one.kubectl(&["get", "-f"], file.to_str().unwrap());
     assert_eq!(found.matches("tide-").count(), 4, "{found}");
@@ -192,7 +196,7 @@ async fn blocks_of_cita_cloud_are_counted_where_its_release_serves_metrics() {
     assert!(manifests.contains("ChainNodeDown") && !manifests.contains("PodMonitor"));
 }
 
-/// An event whose texts would be markup.
+/// Creates an event whose texts contain HTML.
 async fn record_event(one: &Operator) {
     let event = json!({
         "apiVersion": "v1", "kind": "Event", "type": "Warning", "reason": "<b>Bold</b>",
@@ -213,10 +217,10 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     let one = quorum("browser").await;
     record_event(&one).await;
     let page = Dashboard::start(&one);
-    // Some blocks, so that there is something to see.
-    state(&page, |it| {
-        let blocks = it["ledgers"][0]["blocks"].as_array();
-        blocks.is_some_and(|it| it.len() > 8)
+    // Wait for a few blocks, so that the page has data to show.
+    state(&page, |chain| {
+        let blocks = chain["ledgers"][0]["blocks"].as_array();
+        blocks.is_some_and(|blocks| blocks.len() > 8)
     });
     let mut browser = show(&page, "quorum");
     browser.wait("document.querySelector('#events').textContent.includes('<img src=x')");
@@ -235,12 +239,12 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     browser.wait("document.querySelector('#links').textContent.startsWith('4 of 4 nodes ready')");
     browser.wait("document.querySelector('#verdict').textContent.includes('the loss of 1 voter')");
 
-    // Height and chart go on by themselves.
+    // The height and the chart update automatically.
     let height = "document.querySelector('#ledgers .height').textContent";
     let before = browser.evaluate(height);
     browser.wait(&format!("{height} !== {before}"));
 
-    // A node, by the keyboard alone.
+    // Open a node's details with the keyboard only.
     browser.evaluate("document.querySelector('#nodes button').focus()");
     browser.press("Enter");
     browser.wait("document.querySelector('dialog').open");
@@ -258,7 +262,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     let focused = browser.evaluate("document.activeElement.textContent");
     assert_eq!(focused, "node0", "the focus returns to the node");
 
-    // When the program ends, the page says so.
+    // The page shows a notice when the program exits.
     drop(page);
     browser.wait("document.querySelector('#notice').textContent.includes('Cannot connect')");
 }
@@ -273,9 +277,9 @@ async fn another_stack_shows_the_same() {
         nodes::lead(&pods, &one.admin.namespace, number, port);
     }
     let page = Dashboard::start(&one);
-    let chain = state(&page, |it| {
-        let links = it["links"].as_array();
-        links.is_some_and(|it| it.len() == 6)
+    let chain = state(&page, |chain| {
+        let links = chain["links"].as_array();
+        links.is_some_and(|links| links.len() == 6)
     });
     assert!(chain["ledgers"][0]["height"].as_u64().unwrap() > 1_000_000);
     show(&page, "cita-cloud");

@@ -1,4 +1,4 @@
-//! Nodes that answer as those of a chain do that makes a block each second: JSON-RPC over HTTP/1.1, gRPC over HTTP/2.
+//! Mock nodes of a chain that produces one block per second. They serve JSON-RPC over HTTP/1.1 and gRPC over HTTP/2.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -14,13 +14,13 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-/// Seconds since 1970 when the chain began.
+/// Returns the chain's age in seconds, which is also its block height.
 fn age() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     now.as_secs() - 1_700_000_000
 }
 
-/// Leads a port of all pods in a namespace here.
+/// Routes port `number` of all pods in a namespace to the local port `here`.
 pub fn lead(pods: &Path, namespace: &str, number: u16, here: u16) {
     for pod in std::fs::read_dir(pods.join(namespace)).unwrap() {
         let ports = pod.unwrap().path().join("ports");
@@ -29,7 +29,7 @@ pub fn lead(pods: &Path, namespace: &str, number: u16, here: u16) {
     }
 }
 
-/// A client of Ethereum that is connected with all of `enodes`; the first of `validators` made the newest block. Gives its port.
+/// Starts a mock Ethereum client whose peers are `enodes`. The `validators` take turns as block author. Returns the client's port.
 pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -51,7 +51,7 @@ pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
                 json!({"author": validators[turn]})
             }
             "admin_peers" => {
-                let peers = enodes.iter().map(|it| json!({"enode": it}));
+                let peers = enodes.iter().map(|enode| json!({"enode": enode}));
                 peers.collect()
             }
             _ => Value::Null,
@@ -85,7 +85,7 @@ pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
     port
 }
 
-/// A number in a message of Protocol Buffers, as its field 1.
+/// Encodes a Protocol Buffers message with `value` as field 1.
 fn number(mut value: u64) -> Vec<u8> {
     let mut message = vec![8];
     while value >= 0x80 {
@@ -96,7 +96,7 @@ fn number(mut value: u64) -> Vec<u8> {
     message
 }
 
-/// The services of a node that counts so many peers. Gives their port.
+/// Starts the mock gRPC services of a CITA-Cloud node with this many peers. Returns their port.
 pub async fn services(peers: u64) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();

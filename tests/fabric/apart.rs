@@ -1,5 +1,5 @@
-//! Two parties in clusters of their own: neither resolves the names of the other one's Services, and what `export` prints is all
-//! that goes from home to home.
+//! Tests two parties in separate clusters. Neither can resolve the other's Service names, and they exchange only the output of
+//! `export`.
 
 use super::Operator;
 use super::front::Front;
@@ -65,7 +65,7 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
         beta.run("history far").lines().count(),
         history.lines().count()
     );
-    // Its peer gets blocks already; the certificate must have the name by which others will know it.
+    // Beta's peer already receives blocks. Its certificate must now include the external name that other parties use.
     beta.write_file("chain.yaml", BETA);
     beta.run("apply -f chain.yaml --wait");
     beta.run("run cert-renew fartwo --chain far");

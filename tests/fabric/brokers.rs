@@ -1,4 +1,4 @@
-//! A network of 1.4 whose Kafka grows by one `apply`: what is restarted, what is asked of the brokers, and what is refused.
+//! Tests scaling Kafka in a Fabric 1.4 network with one `apply`: the restarts, the commands sent to brokers, and the refused changes.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,7 +11,8 @@ use super::Operator;
 use super::front::Front;
 use super::plane::plane;
 
-/// What containers answer: `ZooKeepers` all serve, and the one topic is what files beside this one say.
+/// A mock shell for the containers. Every `ZooKeeper` reports that it is serving, and the only topic's state is kept in files next to
+/// the script.
 const BASH: &str = r#"#!/bin/sh
 cd "${0%/*}" || exit 1
 case $2 in
@@ -59,7 +60,7 @@ async fn one_apply_grows_brokers_and_their_ensemble() {
     assert!(pod("old-zookeeper2").contains("join.sh"));
     assert_eq!(pod("old-zookeeper0"), "");
     assert_eq!(front.ledger().audit.fault(), None);
-    // What would leave no majority is refused, and holds up nobody.
+    // A change that would lose the majority is refused, and does not block later changes.
     let said = one.fails("apply old --zookeepers 1");
     said.assert_contains("1 of 3 ZooKeeper servers are not a quorum");
     said.assert_contains("kubectl chain apply old --zookeepers 2");

@@ -1,9 +1,10 @@
-//! Each orderer with each state database and each way to run chaincode: the server takes every object, strictly.
+//! Tests that the API server accepts all objects under strict validation, for each combination of orderer, state database and chaincode
+//! runner.
 
 use super::Operator;
 use super::plane::plane;
 
-/// What the user must grant to plugins that ask for more than others.
+/// The grants for the plugins that need extra permissions.
 const GRANTS: &str = "--grant k8s_builder=rbac --grant k8s_builder=token \
     --grant dind=privileged --grant dind=root --grant dind=capabilities";
 
@@ -34,7 +35,7 @@ async fn every_combination_is_taken_strictly_by_the_server() {
                     "--chaincode dind",
                 ]
             };
-            // How peers keep their state has no part in how chaincode runs.
+            // The state database does not affect how chaincode runs, so CouchDB needs only one runner.
             let ways = if state == "couchdb" { &ways[..1] } else { ways };
             for way in ways {
                 if *way == "--chaincode dind" && release == "3.1" {

@@ -1,4 +1,4 @@
-//! Orderers that come and go, and certificates that are made again, while a network lives.
+//! Tests adding and removing orderers, and renewing certificates, in a running network.
 
 use super::Operator;
 use super::front::Front;
@@ -24,13 +24,18 @@ async fn an_orderer_comes_and_goes_and_certificates_are_renewed_while_calls_go_o
     let said = one.run("status grows --probe");
     said.assert_contains("mychannel=consenter");
 
-    // Over the same keys: who was a consenter stays one, and clients find the new certificates served.
+    // Renewal keeps the keys, so the consenters stay consenters, and the nodes serve the new certificates.
     let before: Vec<String> = served(&front);
     one.run("run cert-renew orderer --chain grows");
     one.run("run cert-renew org1 --chain grows");
     one.run(add);
     let after = served(&front);
-    assert!(before.iter().all(|it| !after.contains(it)), "{after:?}");
+    assert!(
+        before
+            .iter()
+            .all(|certificate| !after.contains(certificate)),
+        "{after:?}"
+    );
     let seen = picture(&front.ledger(), "mychannel");
     assert_eq!((seen.consenters, seen.sequence), (2, 2), "{seen:?}");
 
@@ -42,10 +47,10 @@ async fn an_orderer_comes_and_goes_and_certificates_are_renewed_while_calls_go_o
     assert_eq!(said.trim(), "4");
 }
 
-/// The TLS certificates of all nodes.
+/// Returns the TLS certificates of all nodes.
 fn served(front: &Front) -> Vec<String> {
     let ledger = front.ledger();
-    let orderers = ledger.orderers.values().map(|it| it.tls.to_pem());
-    let peers = ledger.peers.values().map(|it| it.tls.to_pem());
+    let orderers = ledger.orderers.values().map(|orderer| orderer.tls.to_pem());
+    let peers = ledger.peers.values().map(|peer| peer.tls.to_pem());
     orderers.chain(peers).collect()
 }

@@ -20,7 +20,7 @@ async fn user_with_source(test: &str) -> Operator {
     user
 }
 
-/// The names of the `ConfigMaps` that contain `infix`.
+/// Returns the names of the `ConfigMaps` that contain `infix`.
 async fn config_maps(user: &Operator, infix: &str) -> BTreeSet<String> {
     let names = user.of_chain("", "ConfigMap").await.into_keys();
     names.filter(|name| name.contains(infix)).collect()

@@ -1,9 +1,8 @@
-//! A model of Fabric behind the pods of a control plane: what a pod's program would answer, the model answers, over real
-//! connections.
+//! A Fabric simulator behind the pods of a test control plane. It answers over real connections in place of the pods' programs.
 //!
-//! The pods of the tests' control plane run nothing, but their ports can be led to this process. So each pod of a chain
-//! begins a node of the model from what its container has mounted, as its program would; its listeners shake hands with
-//! the pod's own certificate, and hand whole requests to the model.
+//! The test control plane's pods run nothing, but their ports can be routed to this process. Each pod of a chain starts a simulated
+//! node from the files that its container mounts, as the real program would. The node's listeners use the pod's own TLS certificate,
+//! and pass complete requests to the simulator.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -26,48 +25,48 @@ use super::plane::ControlPlane;
 /// The `sh` of peers and orderers.
 const SHELL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fabric/sh");
 
-/// The model with its listeners; all end with it.
+/// The simulator and its listeners. Dropping it stops all of them.
 pub struct Front {
     shared: Arc<Shared>,
     runtime: Option<Runtime>,
 }
 
-/// What all connections share.
+/// The state shared by all connections.
 pub struct Shared {
     ledger: Mutex<Ledger>,
     trouble: Mutex<Trouble>,
-    /// Parties by namespace, where they are in clusters of their own.
+    /// Maps namespaces to parties, if the parties are in separate clusters.
     parties: Mutex<BTreeMap<String, String>>,
 }
 
-/// What came, and what goes wrong with it.
+/// The request log and the faults to inject.
 #[derive(Default)]
 struct Trouble {
-    /// Node and request line of each request.
+    /// The node and request line of each request.
     asked: Vec<(String, String)>,
     faults: Faults,
-    /// Who is killed.
+    /// The process that a kill fault terminates.
     victim: Option<Arc<Mutex<Child>>>,
 }
 
-/// What becomes of a request.
+/// The outcome of a request.
 pub enum Reply {
-    /// An answer.
+    /// The node responds.
     Answer(Response),
-    /// The connection is lost.
+    /// The connection is dropped.
     Lost,
-    /// Nothing is said, until the client has had enough.
+    /// The node never responds, so the client times out.
     Silence,
 }
 
-/// Milliseconds since 1970.
+/// Returns the Unix time in milliseconds.
 pub fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     u64::try_from(since.as_millis()).unwrap()
 }
 
 impl Shared {
-    /// Hands a request to a node of the model.
+    /// Passes a request to a simulated node, and injects any fault that is scheduled for it.
     pub fn answer(&self, node: &str, port: &str, http: &Http) -> Reply {
         let fault = {
             let mut trouble = self.trouble.lock().unwrap();
@@ -107,7 +106,7 @@ impl Trouble {
     }
 }
 
-/// The ports on which the program of a container listens, by their names: number, and whether they speak TLS and HTTP/2.
+/// Returns the ports that a container's program listens on: each port's number, its name, and whether it uses TLS and HTTP/2.
 fn listens(container: &Container) -> Vec<(u16, &'static str, bool)> {
     let number = |name: &str| {
         let text = container.env.get(name)?;
@@ -130,14 +129,14 @@ fn listens(container: &Container) -> Vec<(u16, &'static str, bool)> {
     .collect()
 }
 
-/// A pod whose node runs.
+/// A pod with a running simulated node.
 struct Running {
     pod: Pod,
     listening: Vec<Listening>,
 }
 
 impl Running {
-    /// Starts the node of a pod, from what its container has.
+    /// Starts a pod's node from its container's variables and files.
     async fn start(shared: &Arc<Shared>, pod: Pod, container: &Container) -> Self {
         let door = TlsMaterial::of(container).unwrap();
         let party = shared.parties.lock().unwrap().get(&pod.namespace).cloned();
@@ -156,15 +155,15 @@ impl Running {
         Self { pod, listening }
     }
 
-    /// Leads the pod's ports here. Whatever was in the folder may have gone with an earlier pod of this name.
+    /// Routes the pod's ports to this process. The pod's folder may have been removed with an earlier pod of the same name.
     fn lead(&self, pods: &Path) {
         let folder = pods.join(&self.pod.namespace).join(&self.pod.name);
         if [kind::PEER, kind::ORDERER].contains(&self.pod.kind.as_str()) {
             let _ = std::fs::create_dir_all(folder.join("bin"));
             let _ = std::os::unix::fs::symlink(SHELL, folder.join("bin/sh"));
         }
-        for it in &self.listening {
-            route(&folder, it.number, it.here);
+        for port in &self.listening {
+            route(&folder, port.number, port.here);
         }
     }
 }
@@ -179,14 +178,14 @@ pub fn route(pod: &Path, port: u16, local: u16) {
     }
 }
 
-/// The nodes of the model that have a pod.
+/// The simulated nodes that have a pod.
 pub struct Nodes {
     shared: Arc<Shared>,
     running: BTreeMap<String, Running>,
 }
 
 impl Nodes {
-    /// A model without nodes.
+    /// Creates a simulator without nodes.
     pub fn new(release: Release) -> Self {
         let shared = Arc::new(Shared {
             ledger: Mutex::new(Ledger::empty(release, now_ms())),
@@ -199,12 +198,12 @@ impl Nodes {
         }
     }
 
-    /// The model.
+    /// Locks and returns the simulated ledger.
     pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
         self.shared.ledger.lock().unwrap()
     }
 
-    /// The nodes of another party in the same model.
+    /// Returns an empty set of nodes for another party in the same simulator.
     pub fn of_other_party(&self) -> Self {
         Self {
             shared: Arc::clone(&self.shared),
@@ -220,10 +219,10 @@ impl Nodes {
         pods: &Path,
     ) {
         let Self { shared, running } = self;
-        running.retain(|uid, it| {
+        running.retain(|uid, node| {
             let stays = found.contains_key(uid);
-            if !stays && it.pod.kind != kind::SERVER {
-                shared.ledger.lock().unwrap().stop(&it.pod.id);
+            if !stays && node.pod.kind != kind::SERVER {
+                shared.ledger.lock().unwrap().stop(&node.pod.id);
             }
             stays
         });
@@ -239,7 +238,7 @@ impl Nodes {
                 running.insert(uid, server);
                 continue;
             }
-            // What it mounts may come a moment later.
+            // The objects that the pod mounts may not exist yet.
             if let Some(container) = mounts::container(connection, &pod).await {
                 let begun = Running::start(shared, pod, &container).await;
                 begun.lead(pods);
@@ -250,12 +249,12 @@ impl Nodes {
 }
 
 impl Front {
-    /// A model behind all pods of the chain of a name, in all namespaces.
+    /// Starts a simulator behind all pods of the named chain, in all namespaces.
     pub fn of(plane: &ControlPlane, chain: &str) -> Self {
         Self::of_release(plane, chain, Release::V2_5)
     }
 
-    /// The same of another release.
+    /// Like `of`, but for a specific Fabric release.
     pub fn of_release(plane: &ControlPlane, chain: &str, release: Release) -> Self {
         let pods = plane.pods_folder();
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -280,12 +279,12 @@ impl Front {
         }
     }
 
-    /// The model.
+    /// Locks and returns the simulated ledger.
     pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
         self.shared.ledger.lock().unwrap()
     }
 
-    /// These namespaces are of parties in clusters of their own: neither resolves the names of the other one's Services.
+    /// Places these namespaces' parties in separate clusters, so that neither can resolve the other's Service names.
     pub fn is_apart(&self, parties: &[(&str, &str)]) {
         let all = parties
             .iter()
@@ -293,12 +292,12 @@ impl Front {
         self.shared.parties.lock().unwrap().extend(all);
     }
 
-    /// Node and request line of each request so far.
+    /// Returns the node and request line of each request so far.
     pub fn asked(&self) -> Vec<(String, String)> {
         self.shared.trouble.lock().unwrap().asked.clone()
     }
 
-    /// From now on things go wrong, counted from the next request; who is killed is `victim`.
+    /// Schedules `faults`, numbered from the next request. A kill fault terminates `victim`.
     pub fn goes_wrong(&self, faults: &Faults, victim: Option<Arc<Mutex<Child>>>) {
         let mut trouble = self.shared.trouble.lock().unwrap();
         let so_far = trouble.asked.len();

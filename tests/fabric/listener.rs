@@ -1,4 +1,4 @@
-//! A port of a node on TCP: HTTP/1.1 in the clear, or HTTP/2 in TLS with the certificate of the node.
+//! A TCP listener for a node's port: plaintext HTTP/1.1, or HTTP/2 over TLS with the node's certificate.
 
 use std::sync::Arc;
 
@@ -17,11 +17,11 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::front::{Reply, Shared};
 
-/// A port of a pod; closed when it is dropped, with all connections to it.
+/// A listener for a pod's port. Dropping it closes the listener and all its connections.
 pub struct Listening {
-    /// Its number in the pod.
+    /// The port number in the pod.
     pub number: u16,
-    /// Where it is.
+    /// The local port number.
     pub here: u16,
     task: AbortHandle,
 }
@@ -32,12 +32,12 @@ impl Drop for Listening {
     }
 }
 
-/// Whose port it is.
+/// The node and TLS settings behind a listener.
 struct Port {
     shared: Arc<Shared>,
     node: String,
     name: &'static str,
-    /// The certificates that its clients should trust.
+    /// The root certificates that clients should trust.
     roots: Vec<u8>,
     tls: Option<TlsAcceptor>,
 }
@@ -56,7 +56,7 @@ fn acceptor(door: &TlsMaterial) -> TlsAcceptor {
     TlsAcceptor::from(Arc::new(config))
 }
 
-/// Listens for a port of a node: its name, and its number in the pod.
+/// Starts a listener for a node's port, given as its name and its number in the pod.
 pub async fn listen(
     shared: &Arc<Shared>,
     node: &str,
@@ -69,14 +69,14 @@ pub async fn listen(
         shared: Arc::clone(shared),
         node: node.to_owned(),
         name,
-        roots: door.map_or_else(Vec::new, |it| it.root.clone().into_bytes()),
+        roots: door.map_or_else(Vec::new, |tls| tls.root.clone().into_bytes()),
         tls: door.map(acceptor),
     });
     let task = tokio::spawn(async move {
         let mut open = JoinSet::new();
         while let Ok((stream, _)) = listener.accept().await {
             let port = Arc::clone(&port);
-            // Who goes away in the middle is no fault of a server.
+            // Ignore errors from clients that disconnect in the middle of a request.
             open.spawn(async move { port.serve(stream).await.unwrap_or_default() });
             while open.try_join_next().is_some() {}
         }
@@ -126,7 +126,7 @@ impl Port {
         }
     }
 
-    /// One request in the clear, and its answer.
+    /// Serves one plaintext HTTP/1.1 request.
     async fn http1(&self, stream: TcpStream) -> std::io::Result<()> {
         let mut stream = BufReader::new(stream);
         let mut head = Vec::new();
@@ -149,14 +149,14 @@ impl Port {
             words.next().unwrap_or_default(),
             words.next().unwrap_or_default(),
         );
-        let headers = head.iter().skip(1).filter_map(|it| it.split_once(": "));
+        let headers = head.iter().skip(1).filter_map(|line| line.split_once(": "));
         let headers: Vec<_> = headers
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect();
         let length = headers
             .iter()
             .find(|(name, _)| name.eq_ignore_ascii_case("content-length"));
-        let length = length.map_or(0, |(_, it)| it.parse().unwrap());
+        let length = length.map_or(0, |(_, value)| value.parse().unwrap());
         let mut body = vec![0; length];
         stream.read_exact(&mut body).await?;
         let http = Http {
@@ -177,7 +177,7 @@ impl Port {
             format!("HTTP/1.1 {} -", response.code),
             "connection: close".to_owned(),
         ];
-        // This one has no body, and must not say how long it is.
+        // A 204 response has no body, and must not have a Content-Length header.
         if response.code != 204 {
             lines.push(format!("content-length: {}", response.body.len()));
         }
@@ -189,7 +189,7 @@ impl Port {
         stream.get_mut().shutdown().await
     }
 
-    /// Requests of one connection, side by side, until it ends or one is to be lost.
+    /// Serves the requests of one connection concurrently, until the connection closes or a fault drops it.
     async fn http2(
         &self,
         stream: tokio_rustls::server::TlsStream<TcpStream>,
@@ -233,7 +233,7 @@ impl Port {
                 }
                 match shared.answer(&node, name, &http) {
                     Reply::Answer(response) => {
-                        // Who has gone away meanwhile does not hear it.
+                        // Ignore the error if the client has disconnected.
                         let _ = tell(&mut send, &response);
                     }
                     Reply::Lost => {
@@ -274,10 +274,12 @@ fn tell(
     Ok(())
 }
 
-/// Headers or trailers of an answer.
+/// Returns the headers or trailers of a response.
 fn pairs(response: &Response, what: &str) -> Vec<(String, String)> {
     let more: Value = serde_json::from_str(&response.more).unwrap();
     let all = more[what].as_array().cloned().unwrap_or_default();
-    let word = |it: &Value| it.as_str().unwrap_or_default().to_owned();
-    all.iter().map(|it| (word(&it[0]), word(&it[1]))).collect()
+    let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    all.iter()
+        .map(|pair| (word(&pair[0]), word(&pair[1])))
+        .collect()
 }

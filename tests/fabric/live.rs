@@ -1,4 +1,4 @@
-//! Operations through the whole command, with a model of Fabric behind the pods.
+//! End-to-end tests of Fabric operations, with a simulator behind the pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,33 +11,36 @@ use super::front::Front;
 use super::pages;
 use super::plane::plane;
 
-/// What a channel has come to, without what differs from network to network.
+/// The state of a channel, without the values that differ between networks.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Picture {
-    /// Nodes that joined.
+    /// The nodes that have joined the channel.
     pub nodes: BTreeSet<String>,
-    /// Members of the channel by the name of their group, with whether an anchor is set.
+    /// The channel's members by group name, each with whether it has an anchor peer.
     pub members: BTreeMap<String, bool>,
-    /// Number of its configuration.
+    /// The sequence number of the channel configuration.
     pub sequence: u64,
-    /// How many consenters it has.
+    /// The number of consenters.
     pub consenters: usize,
-    /// Peers with the labels of what is installed there.
+    /// The labels of the chaincode packages installed on each peer.
     pub installed: BTreeMap<String, Vec<String>>,
-    /// Approvals and definitions.
+    /// The chaincode approvals and definitions.
     pub lifecycle: BTreeSet<String>,
-    /// How often each sequence of a chaincode became the committed one.
+    /// How many times each chaincode sequence was committed.
     pub raised: BTreeMap<(String, i64), u64>,
 }
 
-/// What has become of a channel. Nothing that came to the model broke a rule.
+/// Returns the state of a channel. Also asserts that no request violated the simulator's rules.
 pub fn picture(ledger: &Ledger, channel: &str) -> Picture {
     assert_eq!(ledger.audit.fault(), None);
     let chain = ledger.chain(channel).unwrap();
     let label = |id: &String| id.split(':').next().unwrap().to_owned();
     let here = |all: &BTreeMap<String, String>| all.contains_key(channel);
-    let orderers = ledger.orderers.iter().filter(|(_, it)| here(&it.channels));
-    let peers = ledger.peers.iter().filter(|(_, it)| here(&it.channels));
+    let orderers = ledger
+        .orderers
+        .iter()
+        .filter(|(_, orderer)| here(&orderer.channels));
+    let peers = ledger.peers.iter().filter(|(_, peer)| here(&peer.channels));
     let consenters = chain.ordering.consenters.as_ref();
     let raised = ledger.audit.raised.iter();
     Picture {
@@ -50,7 +53,7 @@ pub fn picture(ledger: &Ledger, channel: &str) -> Picture {
         sequence: chain.config.sequence,
         consenters: consenters.map_or(0, Vec::len),
         installed: peers
-            .map(|(id, it)| (id.clone(), it.installed.keys().map(label).collect()))
+            .map(|(id, peer)| (id.clone(), peer.installed.keys().map(label).collect()))
             .collect(),
         lifecycle: (chain.state.keys())
             .filter(|(namespace, _)| namespace == "_lifecycle")
@@ -63,7 +66,7 @@ pub fn picture(ledger: &Ledger, channel: &str) -> Picture {
 }
 
 fn words(all: &[&str]) -> BTreeSet<String> {
-    all.iter().map(|it| (*it).to_owned()).collect()
+    all.iter().map(|word| (*word).to_owned()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,14 +87,14 @@ async fn one_command_ends_with_a_chaincode_that_answers() {
         "peer/peer1.lvb",
     ];
     let mut nodes = words(&peers);
-    nodes.extend((0..3).map(|it| format!("orderer/orderer{it}.lvo")));
+    nodes.extend((0..3).map(|index| format!("orderer/orderer{index}.lvo")));
     let label = vec!["kv_1.0".to_owned()];
     let expected = Picture {
         nodes,
         members: [("LvaMSP".to_owned(), true), ("LvbMSP".to_owned(), true)].into(),
         sequence: 0,
         consenters: 3,
-        installed: peers.map(|it| (it.to_owned(), label.clone())).into(),
+        installed: peers.map(|peer| (peer.to_owned(), label.clone())).into(),
         lifecycle: words(&[
             "approval/LvaMSP/kv/1",
             "approval/LvbMSP/kv/1",
@@ -100,7 +103,7 @@ async fn one_command_ends_with_a_chaincode_that_answers() {
         raised: [(("kv".to_owned(), 1), 1)].into(),
     };
     assert_eq!(whole, expected);
-    // Once more: nothing is to do.
+    // A second run changes nothing.
     let said = one.run(create);
     let unchanged = said.lines().all(|line| line.ends_with(" unchanged"));
     assert!(unchanged, "{said}");
@@ -128,11 +131,11 @@ async fn the_tutorial_connects_an_application_and_deploys_an_edit() {
     let page = std::fs::read_to_string("docs/getting-started/fabric.md").unwrap();
     pages::provide_chaincode(one.home.path(), &page);
     let blocks = pages::blocks(&page);
-    let commands = blocks.iter().flat_map(|it| pages::commands(it));
+    let commands = blocks.iter().flat_map(|block| pages::commands(block));
     let mut connections = Vec::new();
-    for line in commands.take_while(|it| !it.starts_with("kubectl chain delete ")) {
+    for line in commands.take_while(|command| !command.starts_with("kubectl chain delete ")) {
         let mut words = pages::words(one.home.path(), &line);
-        if let Some(separator) = words.iter().position(|it| it == "--") {
+        if let Some(separator) = words.iter().position(|word| word == "--") {
             words.truncate(separator + 1);
             words.extend(["sh", "-c", APPLICATION].map(str::to_owned));
         }
@@ -151,7 +154,7 @@ async fn the_tutorial_connects_an_application_and_deploys_an_edit() {
     assert_eq!(packages, [2; 4], "{installed:?}");
 }
 
-/// A call is committed in one block; what tells of the network tells that.
+/// Checks that an invocation is committed in one block, and that the reporting commands show that block.
 fn calls_and_looks(one: &Operator, front: &Front, blocks: u64) {
     one.run(r#"run chaincode-invoke kv --chain live call=["put","a","100"]"#);
     let said = one.run(r#"run chaincode-query kv --chain live call=["get","a"]"#);
@@ -172,7 +175,7 @@ fn calls_and_looks(one: &Operator, front: &Front, blocks: u64) {
     assert_eq!(newest["header"]["number"], blocks.to_string());
     let said = one.run("status live --probe");
     let row = |node: &str| {
-        let found = said.lines().find(|it| it.starts_with(node));
+        let found = said.lines().find(|line| line.starts_with(node));
         let words = found.unwrap_or_else(|| panic!("{said}")).split_whitespace();
         words.map(str::to_owned).collect::<Vec<_>>()
     };
@@ -193,7 +196,7 @@ fn calls_and_looks(one: &Operator, front: &Front, blocks: u64) {
     );
 }
 
-/// Another anchor, another setting, another channel, another version: each once, and said again it changes nothing.
+/// Changes an anchor peer and a setting, and adds a channel and a chaincode version. Checks that each operation is idempotent.
 fn changes(one: &Operator, front: &Front) {
     for (line, sequence) in [
         (

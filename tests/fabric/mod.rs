@@ -1,5 +1,5 @@
-//! The stack `fabric` by the command, on a real control plane: what the server takes, a network in several namespaces,
-//! what is refused before anything is written; and operations, with a model of Fabric behind the pods.
+//! End-to-end tests of the `fabric` stack on a real control plane: API validation, networks in several namespaces, input that is
+//! refused before any write, and operations against a Fabric simulator.
 
 mod apart;
 pub mod brokers;

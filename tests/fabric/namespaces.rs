@@ -1,4 +1,4 @@
-//! Organisations in namespaces of their own: one command makes them, sees them and takes them away.
+//! Tests organizations in separate namespaces: a single command creates, inspects or deletes all of them.
 
 use std::collections::BTreeSet;
 
@@ -20,13 +20,13 @@ async fn names(of: &Operator, group: &str, kind: &str, namespace: &str) -> Vec<S
     let all = of.admin.list(&kind, namespace, query).await.unwrap();
     let mut names: Vec<String> = all
         .iter()
-        .map(|it| it["metadata"]["name"].as_str().unwrap().to_owned())
+        .map(|object| object["metadata"]["name"].as_str().unwrap().to_owned())
         .collect();
     names.sort();
     names
 }
 
-/// The same operator, standing in another namespace.
+/// Returns the same operator with another current namespace.
 fn at(of: &Operator, namespace: &str) -> Operator {
     Operator {
         admin: of.admin.in_namespace(namespace),
@@ -35,14 +35,14 @@ fn at(of: &Operator, namespace: &str) -> Operator {
     }
 }
 
-/// What `chain-net` says in a namespace.
+/// Returns the content of the reference ConfigMap `chain-net` in a namespace.
 async fn signpost(of: &Operator, namespace: &str) -> Option<Value> {
     let kind = ApiKind::known("", "ConfigMap").unwrap();
     let map = of.admin.get(&kind, namespace, "chain-net").await.unwrap()?;
     serde_json::from_str(map["data"]["signpost.json"].as_str()?).unwrap()
 }
 
-/// Commands that are typed where an organisation lives.
+/// Checks the commands that run in an organization's namespace instead of the primary namespace.
 async fn the_way_home(one: &Operator, other: &Operator) {
     let home = &one.admin.namespace;
     let here = at(one, "nsa");
@@ -55,7 +55,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     }
     assert!(signpost(one, home).await.is_none(), "the head is there");
 
-    // Lists.
+    // Listing chains.
     let shown = here.run("get");
     let way = format!("primary: -n {home}");
     shown.assert_contains("net");
@@ -67,11 +67,15 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     document.assert_contains("stack: fabric");
     let all = here.run("get -A --no-headers");
     let ours = [home.as_str(), "nsa", "nsb", "nso"];
-    let places = all.lines().filter_map(|it| it.split_whitespace().next());
-    let places: Vec<&str> = places.filter(|it| ours.contains(it)).collect();
+    let places = all
+        .lines()
+        .filter_map(|line| line.split_whitespace().next());
+    let places: Vec<&str> = places
+        .filter(|namespace| ours.contains(namespace))
+        .collect();
     assert_eq!(places, [home.as_str()], "{all}");
 
-    // Looks: all of the chain from its home, and one's own node without it.
+    // Inspecting: commands use the primary namespace for the whole chain, but do not need it for a local node.
     let note = format!("using the primary namespace of chain net: {home}");
     for line in ["status", "status net"] {
         let (code, shown, said) = here.output(line);
@@ -104,7 +108,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     said.assert_contains("has objects of another chain named `net`");
     said.assert_contains(home.as_str());
 
-    // Another chain of that name: refused before anything is written.
+    // Another chain with the same name is refused before anything is written.
     let said = other.fails("create net --stack fabric --orgs nsa,nsfree --orderer-org nsother");
     said.assert_contains("chain \"net\" cannot use namespace \"nsa\"");
     said.assert_contains(&format!("kubectl chain delete net -n {home}"));
@@ -113,7 +117,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     assert!(made.is_none(), "it was made before the refusal");
     assert_eq!(other.run("get -o name"), "");
 
-    // Whoever has rights in one place alone sees what is there, and is told what lies behind it.
+    // A user with access to only one namespace sees the nodes there, and gets a note about the unreadable primary namespace.
     plane()
         .user(&one.admin.in_namespace("nsa"), "neighbour", "view")
         .await;
@@ -129,7 +133,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
         assert!(said.contains(&closed), "{line}: {said}");
     }
 
-    // What somebody took away is there again after an apply that changes nothing else.
+    // An otherwise unchanged apply recreates a deleted reference ConfigMap.
     let map = ApiKind::known("", "ConfigMap").unwrap();
     let any = Preconditions::default();
     let gone = one.admin.delete(&map, "nsb", "chain-net", &any).await;
@@ -139,7 +143,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     assert!(signpost(one, "nsb").await.is_some());
 }
 
-/// All objects of the chain in its namespaces, by kind and name, with the names of the organisations taken out.
+/// Returns the kind and name of all the chain's objects in its namespaces, with the organization names replaced.
 async fn picture(of: &Operator, namespaces: &[&str]) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     for namespace in namespaces {
@@ -150,7 +154,7 @@ async fn picture(of: &Operator, namespaces: &[&str]) -> BTreeSet<String> {
             ("", "PersistentVolumeClaim"),
         ] {
             for name in names(of, group, kind, namespace).await {
-                // The name of a vault ends with a hash of its subject's, and that has the organisation's in it.
+                // Drop the hash at the end of a key Secret's name, because it depends on the organization's name.
                 let parts = name.rsplitn(3, '-').last().filter(|_| kind == "Secret");
                 let name = parts.unwrap_or(&name);
                 all.insert(format!("{kind}/{name}").replace(namespace, "NAMESPACE"));
@@ -164,14 +168,16 @@ async fn picture(of: &Operator, namespaces: &[&str]) -> BTreeSet<String> {
     }
     let home = &of.admin.namespace;
     all.iter()
-        .map(|it| it.replace(home.as_str(), "HOME"))
+        .map(|entry| entry.replace(home.as_str(), "HOME"))
         .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
-    let line = |it: &str| {
-        format!("create net --stack fabric --orgs {it}p --orderer-org {it}o --peers 1 --orderers 1")
+    let line = |prefix: &str| {
+        format!(
+            "create net --stack fabric --orgs {prefix}p --orderer-org {prefix}o --peers 1 --orderers 1"
+        )
     };
     let whole = Operator::new(plane(), "wholeplaces").await;
     let counted = whole.home.path().join("points");
@@ -179,17 +185,17 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
     let done = command.env("CHAIN_CRASH_COUNT", &counted).output().unwrap();
     assert!(done.status.success(), "{done:?}");
     let wanted = picture(&whole, &["cwp", "cwo"]).await;
-    // Namespaces, head, signposts, and the first of the vaults.
+    // The writes are the namespaces, the state ConfigMap, the reference ConfigMaps, and then the first key Secret.
     let points = std::fs::read_to_string(&counted).unwrap();
     let posts: Vec<usize> = points
         .lines()
         .enumerate()
-        .filter(|(_, it)| it.contains("POST cw") && it.contains("chain-net"))
+        .filter(|(_, point)| point.contains("POST cw") && point.contains("chain-net"))
         .map(|(number, _)| number + 1)
         .collect();
     assert_eq!(posts.len(), 4, "{points}");
-    let head = points.lines().position(|it| it.contains("chain-net"));
-    let vault = points.lines().position(|it| it.contains("-vault-"));
+    let head = points.lines().position(|point| point.contains("chain-net"));
+    let vault = points.lines().position(|point| point.contains("-vault-"));
     let (head, vault) = (head.unwrap() + 1, vault.unwrap() + 1);
     assert!(
         posts.iter().all(|at| head < *at && *at < vault),
@@ -208,7 +214,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
         let before = names(&one, "", "Secret", &peers).await;
         one.run(&line(&name));
         let after = names(&one, "", "Secret", &peers).await;
-        assert!(before.iter().all(|it| after.contains(it)), "{at}");
+        assert!(before.iter().all(|secret| after.contains(secret)), "{at}");
         assert_eq!(picture(&one, &[&peers, &orderers]).await, wanted, "{at}");
         let again = one.run(&line(&name));
         assert!(
@@ -216,7 +222,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
             "{at}: {again}"
         );
     }
-    // Taken away: stopped at each write, nothing is left over.
+    // Interrupt the purge at each write. A second run must leave nothing behind.
     let counted = whole.home.path().join("purged");
     let mut command = whole.command("delete net -y --purge");
     let done = command.env("CHAIN_CRASH_COUNT", &counted).output().unwrap();
@@ -224,13 +230,13 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
     let points = std::fs::read_to_string(&counted).unwrap();
     let first = points
         .lines()
-        .position(|it| it.contains("-vault-"))
+        .position(|point| point.contains("-vault-"))
         .unwrap()
         + 1;
     let last = count_points(&points);
     let of_heads: Vec<&str> = points
         .lines()
-        .filter(|it| it.contains("after DELETE") && it.contains("chain-net"))
+        .filter(|point| point.contains("after DELETE") && point.contains("chain-net"))
         .collect();
     assert!(
         matches!(of_heads.as_slice(), [_, _, home] if home.contains("wholeplaces")),
@@ -267,7 +273,7 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     for namespace in ["nsa", "nsb", "nso"] {
         said.assert_contains(&format!("namespace/{namespace} created"));
     }
-    // The Service is the host's name in certificates; the pod's controller carries the chain's name.
+    // The Service has the host name used in certificates. The StatefulSet's name includes the chain's name.
     assert_eq!(
         names(&one, "", "Service", "nsa").await,
         ["net-nsa", "peer0"]
@@ -287,16 +293,16 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     status.assert_contains("5/5 nodes ready");
     one.run("logs peer0.nsb --chain net")
         .assert_contains("net-peer0-0");
-    // An organisation's own: no other's lines.
+    // An organization's logs contain no lines from other organizations.
     let of_org = one.run("logs nsb --chain net --prefix");
     of_org.assert_contains("net-peer0-0");
     of_org.assert_lacks("nsa");
-    // Another chain whose organisation has that namespace does not take the Service over.
+    // Another chain with an organization in that namespace does not take over the Service.
     let other = Operator::new(plane(), "fabricother").await;
     let said =
         other.fails("create other --stack fabric --orgs nsa --orderer-org nsother --peers 1");
     said.assert_contains("service/peer0");
-    // Nor when asked to: the chain whose it is lives, and the stack knows the way out.
+    // `--adopt` is refused too, because the owning chain still exists. The stack suggests an alternative.
     let said = other
         .fails("create other --stack fabric --orgs nsa --orderer-org nsother --peers 1 --adopt");
     said.assert_contains("service/peer0");
@@ -304,9 +310,9 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     said.assert_contains("--namespaces one");
     said.assert_lacks("--adopt");
     the_way_home(&one, &other).await;
-    // A peer more touches no other.
+    // Adding a peer does not affect the other peers.
     let before = names(&one, "", "Secret", "nsa").await;
-    // It may be typed in any of the places.
+    // The command works from any of the chain's namespaces.
     let (code, _, said) = at(&one, "nsa").output("apply net --peers 2 --wait");
     assert_eq!(code, Some(0), "{said}");
     said.assert_contains("using the primary namespace of chain net");
@@ -314,14 +320,14 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     again.assert_lines_end_with(" unchanged");
     let after = names(&one, "", "Secret", "nsa").await;
     assert!(
-        before.iter().all(|it| after.contains(it)),
+        before.iter().all(|secret| after.contains(secret)),
         "{before:?} {after:?}"
     );
     assert_eq!(
         names(&one, "", "Service", "nsa").await,
         ["net-nsa", "peer0", "peer1"]
     );
-    // Without --purge the places stay taken, as the home does.
+    // Without `--purge`, all of the chain's namespaces stay reserved, like the primary namespace.
     one.run("delete net -y");
     let said = other.fails("create net --stack fabric --orgs nsa --orderer-org nsother --peers 1");
     said.assert_contains("belongs to another chain");

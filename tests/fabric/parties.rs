@@ -1,5 +1,5 @@
-//! Two parties with a home and namespaces each: the second comes into the first one's channel by one file each way, and
-//! what both must sign goes from home to home.
+//! Tests two parties with separate namespaces. The second party joins the first party's channel by exchanging one file in each
+//! direction. Transactions that both must sign are exchanged as files too.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -13,8 +13,7 @@ use super::front::Front;
 use super::live::picture;
 use super::plane::plane;
 
-/// All that a chain keeps secret, in all namespaces, in the forms in which it could be told: keys as PEM, as DER, and the
-/// number that they are.
+/// Returns all private keys of a chain across namespaces, in the forms in which they could leak: PEM lines and raw scalars.
 async fn secrets(of: &Operator, chain: &str) -> Vec<Vec<u8>> {
     let kind = ApiKind::known("", "Secret").unwrap();
     let labels = format!("chain.dev/chain={chain}");
@@ -30,23 +29,23 @@ async fn secrets(of: &Operator, chain: &str) -> Vec<Vec<u8>> {
             if !text.contains("PRIVATE KEY") {
                 continue;
             }
-            let lines = text.lines().filter(|it| !it.contains("-----"));
+            let lines = text.lines().filter(|line| !line.contains("-----"));
             let lines: Vec<&str> = lines.collect();
-            // The third line is of the public key alone.
-            all.extend(lines.iter().take(2).map(|it| it.as_bytes().to_vec()));
+            // Skip the third line, which contains only the public key.
+            all.extend(lines.iter().take(2).map(|line| line.as_bytes().to_vec()));
             let der = BASE64.decode(lines.concat()).unwrap();
-            // PKCS#8 around SEC1: the number is an octet string of 32 bytes.
-            let at = der.windows(2).position(|it| it == [4, 32]).unwrap();
+            // The key is SEC1 inside PKCS#8, and the private scalar is a 32-byte octet string.
+            let at = der.windows(2).position(|header| header == [4, 32]).unwrap();
             all.push(der[at + 2..at + 34].to_vec());
         }
     }
     all
 }
 
-/// Whether bytes have others in them, as they are or encoded.
+/// Returns whether `bytes` contain `secret` in raw, hex or Base64 form.
 fn tells(bytes: &[u8], secret: &[u8]) -> bool {
-    let hex: String = secret.iter().map(|it| format!("{it:02x}")).collect();
-    let within = |it: &[u8]| bytes.windows(it.len()).any(|part| part == it);
+    let hex: String = secret.iter().map(|byte| format!("{byte:02x}")).collect();
+    let within = |needle: &[u8]| bytes.windows(needle.len()).any(|part| part == needle);
     within(secret) || within(hex.as_bytes()) || within(BASE64.encode(secret).as_bytes())
 }
 
@@ -148,7 +147,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     from_alpha.assert_lacks("PRIVATE");
     from_alpha.assert_contains("orderer0.porder.svc:7050");
 
-    // Who joins has the block of the channel, and no orderers of its own.
+    // The joining party receives the channel's block, and runs no orderers of its own.
     beta.write_file("alpha.yaml", &from_alpha);
     let (code, out, said) = beta.output(&format!(
         "join -f alpha.yaml {base} --orgs ptwo --orderer-org pordb"
@@ -159,7 +158,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     status.assert_contains("peer0.ptwo");
     status.assert_lacks(r#""kind": "orderer""#);
 
-    // What the second tells has its organisation, and the same channel.
+    // The second party's export contains its organization and the same channel.
     let from_beta = beta.run("export pair --party beta --reach cluster");
     let configured = |text: &str| {
         let tree: Value = serde_yaml::from_str(text).unwrap();
@@ -168,12 +167,12 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     assert_eq!(configured(&from_alpha), configured(&from_beta));
     assert!(!configured(&from_alpha).is_null());
 
-    // The first learns it; its own objects stay.
+    // The first party imports that export, and its own objects do not change.
     alpha.write_file("beta.yaml", &from_beta);
     let sets = alpha.of_chain("apps", "StatefulSet").await;
     alpha.run("join -f beta.yaml");
     assert_eq!(alpha.of_chain("apps", "StatefulSet").await, sets);
-    // Now it is somebody who can be added: so far the first party alone decides.
+    // The new organization can now be added. At this point, the first party's signature is enough.
     let said = alpha.fails("run channel-add-org shared org=nobody --chain pair");
     said.assert_contains("ptwo");
     alpha.run("run channel-add-org shared org=ptwo --chain pair");
@@ -181,7 +180,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     assert_eq!(code, Some(0), "{out}\n{said}");
     out.assert_contains("to MAJORITY Endorsement");
     let seen = picture(&front.ledger(), "shared");
-    let members = ["PoneMSP", "PtwoMSP"].map(|it| (it.to_owned(), true));
+    let members = ["PoneMSP", "PtwoMSP"].map(|msp_id| (msp_id.to_owned(), true));
     assert_eq!(seen.members, members.into());
     assert_eq!(seen.nodes.len(), 3, "{seen:?}");
 
@@ -199,7 +198,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         assert_eq!(seen.raised, [(("kv".to_owned(), 1), 1)].into());
     }
 
-    // A call that both must endorse: made by one, endorsed by the other, finished by the first.
+    // An invocation that both parties must endorse: alpha proposes it, beta endorses it, and alpha submits it.
     alpha.run(r#"run chaincode-invoke kv --chain pair call=["add","n","1"]"#);
     let proposal = carry(&alpha, &beta, "kv-invoke-", &mut sent);
     beta.run(&format!(
@@ -226,7 +225,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     }
     std::fs::remove_file(update).unwrap();
 
-    // A change that both must sign: signed in one home, submitted from the other.
+    // An update that both parties must sign: one party signs it, and the other submits it.
     let sequence = picture(&front.ledger(), "shared").sequence;
     let wish = alpha
         .command("run channel-update shared --chain pair")
@@ -262,12 +261,12 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     assert_probes_use_unique_ids(&front, &beta);
     add_and_remove_orderer(&alpha, &beta);
 
-    // Nothing that went from home to home has a key in it.
+    // No file that the parties exchanged contains a private key.
     let secrets = secrets(&alpha, "pair").await;
     assert!(secrets.len() > 20, "{}", secrets.len());
     sent.extend([from_alpha.into_bytes(), from_beta.into_bytes()]);
     assert_eq!(sent.len(), 7);
     for bytes in sent {
-        assert!(!secrets.iter().any(|it| tells(&bytes, it)));
+        assert!(!secrets.iter().any(|secret| tells(&bytes, secret)));
     }
 }

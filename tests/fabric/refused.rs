@@ -1,4 +1,4 @@
-//! What cannot work is refused before anything is written, with the place and the way out.
+//! Tests that invalid input is refused before anything is written, with its location and a fix.
 
 use super::Operator;
 use super::plane::plane;
@@ -53,17 +53,17 @@ async fn what_cannot_work_is_refused_by_its_name() {
     let said = one.fails("create bad --stack fabirc --dry-run=client -o name");
     said.assert_contains("unknown stack `fabirc`");
     said.assert_contains("did you mean `fabric`?");
-    // Who names no stack has the default one, and is told whose flag it is.
+    // Without `--stack`, the default stack applies, and the error names the stack that has the flag.
     let said = one.fails("apply bad --peers 3 --dry-run=client -o name");
     said.assert_contains("--stack fabric");
-    // A file is told by its line.
+    // An error in a file includes the line number.
     one.write_file(
         "chain.yaml",
         "kind: Chain\nmetadata: {name: bad}\nspec:\n  stack: fabric\n  orgs:\n  - {name: a, mspId: X}\n  - name: b\n    mspId: X\n",
     );
     let said = one.fails("create -f chain.yaml --dry-run=client -o name");
     said.assert_contains("the same MSP ID, X");
-    // An even number of orderers works, and is warned of.
+    // An even number of orderers is allowed, but causes a warning.
     let (code, _, said) =
         one.output("create even --stack fabric --orderers 2 --channel c --dry-run=client -o name");
     assert_eq!(code, Some(0), "{said}");

@@ -1,4 +1,4 @@
-//! Certificates are made again over the same key, by one operation.
+//! Tests that one operation renews certificates and keeps their keys.
 
 use chain_cluster::object_api::ApiKind;
 use chain_rehearsal::TextAssertions as _;
@@ -8,7 +8,7 @@ use super::Operator;
 use super::front::Front;
 use super::plane::plane;
 
-/// A certificate that an orderer's pod reads, from the `ConfigMap`s of its files.
+/// Reads a certificate from the `ConfigMap`s that an orderer's pod mounts.
 async fn certificate(of: &Operator, name: &str) -> String {
     let kind = ApiKind::known("", "ConfigMap").unwrap();
     let query = chain_cluster::request::ListQuery {
@@ -33,10 +33,14 @@ async fn certificate(of: &Operator, name: &str) -> String {
     let volumes = set["spec"]["template"]["spec"]["volumes"]
         .as_array()
         .unwrap();
-    let used = |name: &Value| volumes.iter().any(|it| it["configMap"]["name"] == *name);
+    let used = |name: &Value| {
+        volumes
+            .iter()
+            .any(|volume| volume["configMap"]["name"] == *name)
+    };
     all.iter()
-        .filter(|it| used(&it["metadata"]["name"]))
-        .find_map(|it| it["data"][name].as_str())
+        .filter(|config_map| used(&config_map["metadata"]["name"]))
+        .find_map(|config_map| config_map["data"][name].as_str())
         .unwrap()
         .to_owned()
 }
@@ -50,7 +54,9 @@ async fn a_renewed_certificate_is_another_over_the_same_key() {
     let before = certificate(&one, TLS).await;
     one.run("run cert-renew --chain renew");
     let history = one.run("history renew");
-    let renewals = history.lines().filter(|it| it.contains("run cert-renew"));
+    let renewals = history
+        .lines()
+        .filter(|line| line.contains("run cert-renew"));
     assert_eq!(renewals.count(), 1, "one command, one revision:\n{history}");
     let after = certificate(&one, TLS).await;
     assert_ne!(before, after);
@@ -63,7 +69,7 @@ async fn a_renewed_certificate_is_another_over_the_same_key() {
         key(&after),
         "an orderer with another key is no consenter"
     );
-    // What a guest signed in the sandbox is verified by another implementation.
+    // Verify the signatures that the sandboxed plugin made with an independent implementation.
     let authority = certificate(&one, "msp.tlsca-cert").await;
     let (_, authority) = x509_parser::pem::parse_x509_pem(authority.as_bytes()).unwrap();
     let authority = authority.parse_x509().unwrap();
@@ -74,7 +80,7 @@ async fn a_renewed_certificate_is_another_over_the_same_key() {
             .verify_signature(Some(authority.public_key()))
             .unwrap();
     }
-    // A second run of the same chain makes nothing again.
+    // Applying the same chain again does not reissue the certificates.
     one.run("apply renew --stack fabric --orgs nsr --orderer-org nso --peers 1 --namespaces one");
     assert_eq!(certificate(&one, TLS).await, after);
 }

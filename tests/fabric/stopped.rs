@@ -1,4 +1,4 @@
-//! A network that comes up is stopped on the way, and the next run finishes it: the same end, each step taken once.
+//! Tests an interrupted network bring-up: the next run reaches the same final state, and no step runs twice.
 
 use std::process::{Child, ExitStatus};
 use std::sync::{Arc, Mutex};
@@ -12,7 +12,7 @@ use super::front::Front;
 use super::live::{Picture, picture};
 use super::plane::plane;
 
-/// The smallest network that goes through all steps.
+/// Returns the command that creates the smallest network that needs every step.
 fn create(chain: &str) -> String {
     format!(
         "create {chain} --stack fabric --namespaces one --orgs 2 --peers 1 --orderers 1 --channel mychannel \
@@ -29,7 +29,7 @@ async fn ended(child: &Mutex<Child>) -> ExitStatus {
     }
 }
 
-/// A network that is made without a stop; with it how many requests that took, and how many writes.
+/// Creates a network without interruption. Returns its state, the number of node requests and the number of crash points.
 async fn whole(chain: &str) -> (Picture, usize, usize) {
     let front = Front::of(plane(), chain);
     let one = Operator::new(plane(), chain).await;
@@ -45,16 +45,16 @@ async fn whole(chain: &str) -> (Picture, usize, usize) {
     (picture, front.asked().len(), points.lines().count())
 }
 
-/// Where the first run of a network ends.
+/// The point at which the first run is interrupted.
 #[derive(Debug, Clone, Copy)]
 enum Stop {
-    /// It is killed at a request.
+    /// The process is killed at this request to a node.
     Request(usize, Fault),
-    /// It stops at a write to the API server.
+    /// The process exits at this write to the API server.
     Write(usize),
 }
 
-/// The same network, whose first run ends somewhere; finished by a second one.
+/// Creates the network with an interrupted first run, and finishes it with a second run.
 async fn stopped(chain: String, stop: Stop) -> Picture {
     let front = Front::of(plane(), &chain);
     let one = Operator::new(plane(), &chain).await;
@@ -79,7 +79,7 @@ async fn stopped(chain: String, stop: Stop) -> Picture {
     picture(&front.ledger(), "mychannel")
 }
 
-/// The same network, whose connections are lost now and then; one run is enough.
+/// Creates the network while some connections are dropped. A single run must succeed.
 async fn lossy(chain: &str, requests: usize) -> Picture {
     let front = Front::of(plane(), chain);
     let one = Operator::new(plane(), chain).await;
@@ -113,9 +113,9 @@ async fn a_network_whose_run_is_stopped_is_finished_by_the_next() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_timeout_ends_the_wait_for_silent_nodes_and_the_next_run_goes_on() {
     let one = Operator::new(plane(), "fabricsilent").await;
-    // Nothing answers behind the pods, and the plugin would try for minutes.
+    // No simulator runs behind the pods, so the plugin would retry for minutes.
     let mut said = one.fails(&format!("{} --timeout 3s", create("silent")));
-    // On a busy machine the time is over before the pods are ready.
+    // On a busy machine, the timeout can expire before the pods are ready.
     for _ in 0..10 {
         if said.contains("after-ready:") {
             break;

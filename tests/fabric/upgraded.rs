@@ -63,7 +63,7 @@ async fn apply_completes_an_upgrade_and_rollback_reverts_it() {
     assert_eq!(sequences(&front), [1, 2, 3, 4]);
 }
 
-/// Older versions recorded no `extra` in the head. A folder has no hooks, so its file says what is committed.
+/// Older versions recorded no `extra` in the chain's state. No hooks run for a folder, so its chain file determines what is committed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_chain_of_an_older_version_keeps_its_server_during_the_first_upgrade() {
     let operator = Operator::new(plane(), "fabricolder").await;

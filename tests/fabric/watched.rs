@@ -1,4 +1,4 @@
-//! The page of `dashboard` for a network with channels and organisations.
+//! Tests the dashboard for a network with channels and organizations.
 
 use super::Operator;
 use super::dashboard::{Dashboard, show};

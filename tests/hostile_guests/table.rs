@@ -1,5 +1,5 @@
-//! Each way in which a plugin fails, and what its user reads: the table in `docs/reference/contract.md`. All but an endless loop, which has
-//! the time of a call, are told within two seconds.
+//! Tests the table of plugin failures and their error messages in `docs/reference/contract.md`. Every failure is reported within two
+//! seconds, except an endless loop, which runs until the call's timeout.
 
 use std::fmt::Write as _;
 use std::process::Command;
@@ -15,7 +15,7 @@ use super::*;
 
 const TWO_SECONDS: Duration = Duration::from_secs(2);
 
-/// The calls of the contract by their codes in `every_call.wat`, and how messages name them.
+/// The code of each contract call in `every_call.wat`, and the call's name in error messages.
 const CALLS: [(u8, &str); 10] = [
     (b'd', "describe"),
     (b'o', "open"),
@@ -29,7 +29,7 @@ const CALLS: [(u8, &str); 10] = [
     (b'n', "next"),
 ];
 
-/// Returns the message of `run`, which has a limit of two seconds.
+/// Returns the message from `run`, and asserts that `run` took at most two seconds.
 fn soon(what: &str, run: impl Fn() -> String) -> String {
     eprintln!("{what}");
     let start = Instant::now();
@@ -38,7 +38,7 @@ fn soon(what: &str, run: impl Fn() -> String) -> String {
     message
 }
 
-/// A plugin that fails in one call: `how` is `l` for an endless loop, all else is a trap.
+/// Returns a plugin that fails in one call. `how` is `l` for an endless loop, and any other value causes a trap.
 fn failing_in(code: u8, how: u8) -> Arc<Plugin> {
     static BUILT: OnceLock<Vec<u8>> = OnceLock::new();
     let mut component = BUILT
@@ -47,14 +47,14 @@ fn failing_in(code: u8, how: u8) -> Arc<Plugin> {
     let mark = b"fails in:--";
     let place = component
         .windows(mark.len())
-        .position(|it| it == mark)
+        .position(|window| window == mark)
         .unwrap();
     component[place + 9] = code;
     component[place + 10] = how;
     Arc::new(Plugin::from_component("every_call.wasm", component).unwrap())
 }
 
-/// Makes the call in which such a plugin fails, and those that come before it.
+/// Makes the call in which the plugin fails, after any calls that must precede it.
 fn make_call(code: u8, how: u8) -> Result<(), PluginError> {
     let plugin = failing_in(code, how);
     let runtime = runtime_with_short_timeout();
@@ -90,7 +90,7 @@ fn make_call(code: u8, how: u8) -> Result<(), PluginError> {
     }
 }
 
-/// The message about a failure in any call, with CALL in its place.
+/// Asserts that all calls fail with the same message, and returns it with the call's name replaced by `CALL`.
 fn in_each_call(how: u8) -> String {
     let mut messages: Vec<String> = CALLS
         .iter()
@@ -106,7 +106,7 @@ fn in_each_call(how: u8) -> String {
     messages.remove(0)
 }
 
-/// What `create` says about a plugin whose part of a pod is no JSON.
+/// Returns the error of `create` for a plugin whose pod fragment is invalid JSON.
 fn unreadable_json() -> String {
     let folder = tempfile::tempdir().unwrap();
     let sections = [section::CONTRACT, section::DESCRIPTOR];
@@ -127,11 +127,11 @@ fn unreadable_json() -> String {
         .output()
         .unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
-    let mut errors = said.lines().filter_map(|it| it.strip_prefix("error: "));
+    let mut errors = said.lines().filter_map(|line| line.strip_prefix("error: "));
     errors.next().expect("it fails").to_owned()
 }
 
-/// Why a file is not taken, without the place in it.
+/// Returns the error for an invalid plugin file, without the byte offset.
 fn refused_file(bytes: &[u8]) -> String {
     let fault = Plugin::from_component("./mine.wasm", bytes.to_vec()).unwrap_err();
     let said = fault.to_string();
@@ -176,7 +176,7 @@ fn the_page_has_what_is_said_about_each_failure() {
 
     let whole = hostile_component("good");
     let half = &whole[..whole.len() / 2];
-    let noise = |it: u32| it.wrapping_mul(2_654_435_761).to_be_bytes()[0];
+    let noise = |index: u32| index.wrapping_mul(2_654_435_761).to_be_bytes()[0];
     let noise: Vec<u8> = (1..4096).map(noise).collect();
     let unstamped = wat::parse_str("(component)").unwrap();
     for (what, bytes) in [

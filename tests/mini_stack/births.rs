@@ -1,4 +1,4 @@
-//! A chain that is born: who is in it, what its genesis says, and that the same wish gives the same chain.
+//! Tests chain creation: the subjects, the genesis, and that the same spec always yields the same chain.
 
 use super::*;
 
@@ -86,7 +86,7 @@ fn another_entropy_gives_other_keys() {
     assert_ne!(a.fingerprint, b.fingerprint);
 }
 
-/// Everything that a run gives, as text.
+/// Formats the complete outcome of a run as text.
 fn everything(outcome: &Outcome) -> String {
     let parts: Vec<_> = outcome
         .parts
@@ -112,7 +112,7 @@ fn a_second_run_writes_nothing_and_gives_the_same_objects() {
         let (store, granted) = (MemoryStore::new("demo"), BTreeMap::new());
         let first = run_inputs(words);
         let formed = form(words, 3, &store, &setting(&runtime(), &first, &granted));
-        // Another time and other entropy: what is there counts.
+        // A different time and seed change nothing, because the stored state takes precedence.
         let later = RunInputs {
             now_ms: NOW + 86_400_000,
             seed: [9; 32],
@@ -131,7 +131,7 @@ fn what_is_named_otherwise_is_otherwise_the_same() {
         let names: Vec<String> = prepared
             .objects
             .iter()
-            .map(|it| skeleton(&it.object()))
+            .map(|finished| skeleton(&finished.object()))
             .collect();
         names
     });
@@ -143,7 +143,7 @@ fn what_is_named_otherwise_is_otherwise_the_same() {
     assert_eq!(translated, renamed.into_iter().collect());
 }
 
-/// An object without what follows from keys: kind, and the paths of all its fields.
+/// Returns an object's kind and field paths, without the values that depend on keys.
 fn skeleton(object: &Object) -> String {
     fn paths(value: &Value, at: &str, into: &mut BTreeSet<String>) {
         match value {

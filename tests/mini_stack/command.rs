@@ -1,9 +1,9 @@
-//! The command: flags that descriptors bring, and a secret that is not shared.
+//! Tests the command line: the flags that descriptors add, and a secret that is not shared.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// `kubectl chain create demo` with the three plugins as files and a home of its own.
+/// Builds `kubectl chain create demo` with the three plugins as files and a separate home directory.
 fn create(words: SampleNames, home: &std::path::Path, more: &[&str]) -> Command {
     let mut command = Command::cargo_bin("kubectl-chain").unwrap();
     command
@@ -40,13 +40,13 @@ fn the_command_makes_a_chain_of_them_with_flags_that_their_descriptors_bring() {
         let items = list["items"].as_array().unwrap();
         let sets = items
             .iter()
-            .filter(|it| it["kind"] == "StatefulSet")
+            .filter(|item| item["kind"] == "StatefulSet")
             .count();
         assert_eq!(sets, 3);
         let genesis = items
             .iter()
-            .filter(|it| it["kind"] == "ConfigMap")
-            .flat_map(|it| it["data"].as_object().unwrap().values())
+            .filter(|item| item["kind"] == "ConfigMap")
+            .flat_map(|config_map| config_map["data"].as_object().unwrap().values())
             .filter_map(Value::as_str)
             .find(|text| text.contains("good morning"))
             .unwrap();
@@ -60,7 +60,7 @@ fn the_file_of_an_older_tool_is_read_by_the_stack_that_knows_it() {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("old.yaml");
     let text = "beach: {name: shore, circles: [a, b], nodes: [ann, bob]}";
-    // As Windows saves it: the plugin gets plain text all the same.
+    // Save the file as UTF-16, as Windows does. The plugin must still receive plain text.
     let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(&file, [&[0xff, 0xfe], &*wide].concat()).unwrap();
     let output = Command::cargo_bin("kubectl-chain")

@@ -1,4 +1,4 @@
-//! A node that joins: who vouches for it, where it sits, and what of the old objects it changes.
+//! Tests adding a node: which node vouches for it, which seat it gets, and which existing objects change.
 
 use super::operations::join;
 use super::*;
@@ -48,7 +48,7 @@ fn a_new_node_is_vouched_for_by_its_old_circle_and_sits_where_the_first_told_it(
     }
 }
 
-/// What the consensus rendered for a node, as text.
+/// Returns the fragment that the consensus plugin rendered for a node.
 fn seat_args(words: SampleNames, outcome: &Outcome, node: &str) -> String {
     let chorus = outcome
         .services
@@ -80,7 +80,7 @@ fn a_new_node_changes_of_the_old_objects_only_lists_of_peers_and_the_budget() {
                 changed.push(old.display());
             }
         }
-        // One more may be down, or must run.
+        // The disruption budget changes with the number of nodes.
         let budget = changed.pop().unwrap();
         budget.assert_starts_with("poddisruptionbudget");
         let peers = [0, 1, 2].map(|i| format!("configmap/demo-node{i}-live"));

@@ -1,5 +1,5 @@
-//! Roles that are filled several times, and nodes that fill one otherwise than their chain. Nothing of the plugins runs here,
-//! so that a descriptor is all they have.
+//! Tests roles with several instances, and nodes that override the chain's plugin for a role. No plugin code runs here, so the plugins
+//! consist only of descriptors.
 
 use super::guests::with_plugin_sections;
 use super::*;

@@ -1,6 +1,6 @@
-//! A stack that this repository does not know, made of three plugins that were built outside of its workspace: subjects
-//! of a kind of its own, a genesis that goes client -> consensus -> client, a secret shared by consent, and a hook that
-//! remembers what it was told. Every test runs twice: as the plugins are, and with every stack, role and plugin renamed.
+//! Tests a third-party stack of three plugins that are built outside this workspace. The stack has a custom kind of subject, a genesis
+//! that passes from client to consensus and back, a secret that is shared by consent, and a hook that stores its result. Every test
+//! runs twice: with the original names, and with every stack, role and plugin renamed.
 #![allow(deprecated, reason = "these tests also cover the former way to commit")]
 
 mod births;
@@ -44,7 +44,7 @@ use crate::support::guests;
 const BOTH: [SampleNames; 2] = [SampleNames::Pebble, SampleNames::Renamed];
 const NOW: u64 = 1_700_000_000_000;
 
-/// The user's wish for a chain of `nodes` nodes in two circles.
+/// Returns the file of a chain with `nodes` nodes in two circles.
 fn wish(words: SampleNames, nodes: usize) -> Value {
     let path = |name| words.plugin(name).display().to_string();
     json!({
@@ -78,7 +78,7 @@ fn resolved(words: SampleNames, nodes: usize) -> Resolved {
     resolved_from(wish(words, nodes), &mut Catalog::default())
 }
 
-/// Consent of the user to what both descriptors say.
+/// Returns the user's consent to the secret sharing that both descriptors declare.
 fn consent(words: SampleNames) -> BTreeSet<(String, String, String)> {
     BTreeSet::from([(
         words.translate("talker"),
@@ -98,7 +98,7 @@ fn run_inputs(words: SampleNames) -> RunInputs {
     }
 }
 
-/// The stack says which subjects there are, and the pipeline runs about them.
+/// Expands the stack's subjects, and runs the pipeline on them.
 fn run(
     resolved: &Resolved,
     known: &Known,
@@ -120,7 +120,7 @@ fn ran(words: SampleNames, nodes: usize, run_inputs: &RunInputs) -> Outcome {
     .unwrap_or_else(|fault| panic!("{fault}"))
 }
 
-/// The genesis file of an outcome.
+/// Returns the genesis file of an outcome.
 fn genesis(words: SampleNames, outcome: &Outcome) -> Value {
     let talker = words.translate("talker");
     let place = ItemAddress::new("chain", &talker, &talker, "genesis.json");
@@ -154,7 +154,7 @@ fn form(
 
 static NO_CLUSTERS: BTreeMap<String, ClusterRecord> = BTreeMap::new();
 
-/// A chain of three nodes, formed for the first time, with consent and without grants.
+/// Creates a new chain of three nodes, with consent and without grants.
 fn formed(words: SampleNames) -> Prepared {
     let (store, granted) = (MemoryStore::new("demo"), BTreeMap::new());
     let run_inputs = run_inputs(words);
@@ -180,7 +180,7 @@ fn setting<'a>(
     }
 }
 
-/// The final objects of an outcome.
+/// Assembles the final objects of an outcome.
 fn objects(
     resolved: &Resolved,
     mut outcome: Outcome,
@@ -201,7 +201,7 @@ fn service<'a>(resolved: &'a Resolved, role: &str) -> &'a ResolvedService {
     all.find(|service| service.role == role).unwrap()
 }
 
-/// A head that remembers the subjects of an outcome and nothing else.
+/// Returns a chain state that records only the subjects of an outcome.
 fn head(words: SampleNames, outcome: &Outcome) -> Head {
     let mut head: Head = serde_json::from_value(json!({
         "schema": 1, "minimumHost": "0.1.0", "uid": "u", "chain": "demo", "stack": words.translate("pebble"),
@@ -221,7 +221,7 @@ fn head(words: SampleNames, outcome: &Outcome) -> Head {
     head
 }
 
-/// Secrets as the vaults of earlier runs hold them.
+/// The secrets that earlier runs stored in key Secrets.
 struct Vaults(BTreeMap<ItemAddress, Vec<u8>>);
 
 impl Vaults {
@@ -242,7 +242,7 @@ impl SecretReader for Vaults {
     }
 }
 
-/// What is known of a chain after a run.
+/// Returns the stored state of a chain after a run.
 fn known(words: SampleNames, outcome: &Outcome) -> Known {
     Known {
         head: Some(head(words, outcome)),

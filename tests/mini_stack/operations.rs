@@ -1,10 +1,10 @@
-//! Operations and hooks in pods that are played: what they ask, and what they remember.
+//! Tests operations and hooks against mock pods: the requests that they send, and the state that they store.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Pods of a chain: those that live answer `seat 17`, and what is remembered is written down. The one that hangs gives no
-/// answer before that.
+/// The mock pods of a chain. Pods in `living` answer `seat 17`, and stored state is recorded in `remembered`. The `hanging` pod does
+/// not answer until state has been stored.
 struct Pods {
     words: SampleNames,
     living: BTreeSet<String>,
@@ -101,7 +101,7 @@ impl StepExecutor for Pods {
     fn says(&self, _on: &Subject, _text: &str) {}
 }
 
-/// Calls the hook `before-add` for `node` while the nodes of `living` answer; returns what is remembered.
+/// Calls the `before-add` hook for `node` while the nodes in `living` answer. Returns the state that the hook stores.
 pub(super) fn join(
     words: SampleNames,
     node: &str,
@@ -166,7 +166,7 @@ fn an_operation_speaks_as_a_node_by_a_key_that_no_guest_sees() {
             .outcome
             .subjects
             .iter()
-            .find(|it| it.kind == "node")
+            .find(|subject| subject.kind == "node")
             .unwrap();
         let topology = expand::topology(&resolved, prepared.outcome.subjects.clone());
         let consents = consent(words);
@@ -220,7 +220,7 @@ fn an_operation_speaks_as_a_node_by_a_key_that_no_guest_sees() {
             .descriptor
             .operations
             .iter()
-            .find(|it| it.name == "greet");
+            .find(|operation| operation.name == "greet");
         let operation = operation.unwrap().clone();
         let (report, spoke) = greet(&operation);
         assert_eq!(report.unwrap().text, "hello");
@@ -236,7 +236,7 @@ fn an_operation_speaks_as_a_node_by_a_key_that_no_guest_sees() {
         let identity = spoke.unwrap().identity.unwrap();
         assert_eq!(identity.key, vault.items[&key].bytes);
 
-        // One that its descriptor does not name is not to be had.
+        // An operation cannot use a secret that its descriptor does not declare.
         let (report, spoke) = greet(&Operation {
             secrets: Vec::new(),
             ..operation

@@ -1,4 +1,4 @@
-//! A secret that is shared by consent: who may read it, and where it lies.
+//! Tests a secret that is shared by consent: who may read it, and where it is stored.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -85,7 +85,10 @@ fn without_consent_the_secret_is_neither_read_nor_bound_and_the_message_says_who
             ))
         );
         let granted = asks_for_seed(words, &resolved, &outcome, &consent(words));
-        assert_eq!(granted.map(|bytes| bytes.map(|it| it.len())), Ok(Some(32)));
+        assert_eq!(
+            granted.map(|bytes| bytes.map(|seed| seed.len())),
+            Ok(Some(32))
+        );
         let problems = objects(&resolved, outcome, &refused.consents).unwrap_err();
         let texts: Vec<String> = problems.iter().map(ToString::to_string).collect();
         let expected = words.translate(
@@ -95,7 +98,7 @@ fn without_consent_the_secret_is_neither_read_nor_bound_and_the_message_says_who
     }
 }
 
-/// What the consensus gets when it asks for the seed of a node that is being born.
+/// Returns what the consensus plugin receives when it requests the seed of a new node.
 fn asks_for_seed(
     words: SampleNames,
     resolved: &Resolved,

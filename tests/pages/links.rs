@@ -21,13 +21,13 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
 /// Returns the anchors that GitHub generates for the headings.
 fn anchors(text: &str) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
-    for line in prose(text).filter(|it| it.starts_with('#')) {
+    for line in prose(text).filter(|line| line.starts_with('#')) {
         let mut slug = line
             .trim_start_matches('#')
             .trim()
             .to_lowercase()
             .replace(' ', "-");
-        slug.retain(|it| it.is_alphanumeric() || "-_".contains(it));
+        slug.retain(|character| character.is_alphanumeric() || "-_".contains(character));
         let (mut anchor, mut repeats) = (slug.clone(), 0);
         while !all.insert(anchor) {
             repeats += 1;
@@ -45,8 +45,8 @@ fn targets(text: &str) -> Vec<String> {
     // A code span matches without a target, which skips the text inside it.
     let matches = prose(text).flat_map(|line| LINK.captures_iter(line));
     matches
-        .filter_map(|it| Some(it.get(1)?.as_str().to_owned()))
-        .filter(|it| !it.contains(':'))
+        .filter_map(|captures| Some(captures.get(1)?.as_str().to_owned()))
+        .filter(|target| !target.contains(':'))
         .collect()
 }
 
@@ -69,10 +69,10 @@ fn broken(from: &Path, target: &str) -> Option<String> {
 #[test]
 fn relative_links_and_anchors_resolve() {
     let (mut checked, mut problems) = (0, Vec::new());
-    for page in text_files().iter().filter(|it| is_markdown(&it.path)) {
+    for page in text_files().iter().filter(|file| is_markdown(&file.path)) {
         for target in targets(&page.text) {
             let problem = broken(&Path::new(ROOT).join(&page.path), &target);
-            problems.extend(problem.map(|it| format!("{}: {it}", page.path)));
+            problems.extend(problem.map(|problem| format!("{}: {problem}", page.path)));
             checked += 1;
         }
     }
@@ -87,10 +87,10 @@ fn documentation_paths_in_the_code_exist() {
     let top_level = Path::new(ROOT).join("README.md");
     let (mut checked, mut problems) = (0, Vec::new());
     for file in text_files() {
-        for line in file.text.lines().filter(|it| it.contains("docs/")) {
+        for line in file.text.lines().filter(|line| line.contains("docs/")) {
             for found in mention.captures_iter(line) {
                 let problem = broken(&top_level, &found[1]);
-                problems.extend(problem.map(|it| format!("{}: {it}", file.path)));
+                problems.extend(problem.map(|problem| format!("{}: {problem}", file.path)));
                 checked += 1;
             }
         }
@@ -121,13 +121,17 @@ fn the_index_links_to_every_page() {
     let read = |path: &str| std::fs::read_to_string(Path::new(ROOT).join(path)).unwrap();
     let mut linked = targets(&read("CONTRIBUTING.md"));
     let index = "docs/README.md";
-    linked.extend(targets(&read(index)).iter().map(|it| format!("docs/{it}")));
-    let paths = pages().into_iter().map(|it| it.path);
+    linked.extend(
+        targets(&read(index))
+            .iter()
+            .map(|target| format!("docs/{target}")),
+    );
+    let paths = pages().into_iter().map(|page| page.path);
     let unlisted =
-        paths.filter(|it| it.starts_with("docs/") && it != index && !linked.contains(it));
+        paths.filter(|path| path.starts_with("docs/") && path != index && !linked.contains(path));
     assert_none(
         &unlisted
-            .map(|it| format!("{index} does not link to {it}"))
+            .map(|path| format!("{index} does not link to {path}"))
             .collect::<Vec<_>>(),
     );
 }
@@ -142,7 +146,7 @@ fn missing_files_and_headings_are_detected() {
     std::fs::write(&page, text).unwrap();
     let problems: Vec<_> = targets(text)
         .iter()
-        .filter_map(|it| broken(&page, it))
+        .filter_map(|target| broken(&page, target))
         .collect();
     assert_eq!(
         problems,

@@ -26,13 +26,15 @@ static OPERATIONS: LazyLock<Vec<Operation>> = LazyLock::new(|| {
             &owned(&["plugin", "info", plugin, "-o", "json"]),
         );
         let info: Value = serde_json::from_slice(&info.stdout).unwrap();
-        for it in info["operations"].as_array().into_iter().flatten() {
-            if it.get("hook").is_none_or(|hook| hook == "") {
+        for operation in info["operations"].as_array().into_iter().flatten() {
+            if operation.get("hook").is_none_or(|hook| hook == "") {
                 all.push(Operation {
-                    name: it["name"].as_str().unwrap().to_owned(),
+                    name: operation["name"].as_str().unwrap().to_owned(),
                     stack: info["stack"].as_str().unwrap().to_owned(),
-                    has_subject: it["kind"].as_str().is_some_and(|kind| !kind.is_empty()),
-                    args: it["args"].clone(),
+                    has_subject: operation["kind"]
+                        .as_str()
+                        .is_some_and(|kind| !kind.is_empty()),
+                    args: operation["args"].clone(),
                 });
             }
         }
@@ -62,7 +64,7 @@ impl Operation {
         // The name of an argument is optional if it is marked as positional or is the only required argument.
         let one_required = self.args["required"]
             .as_array()
-            .is_some_and(|it| it.len() == 1);
+            .is_some_and(|required| required.len() == 1);
         let takes_value = self.args.get("x-chain-positional").is_some() || (one_required && !named);
         let subjects = usize::from(self.has_subject);
         if positional == subjects || (takes_value && positional == subjects + 1) {
@@ -78,7 +80,7 @@ impl Operation {
 
 /// Returns the operations of the stack that a page is about, or all operations for a general page.
 fn operations_of(page: &Page) -> impl Iterator<Item = &'static Operation> {
-    let is_about = |names: &[&str]| names.iter().any(|it| page.path.contains(it));
+    let is_about = |names: &[&str]| names.iter().any(|name| page.path.contains(name));
     let stacks: &[&str] = if is_about(&["fabric"]) {
         &["fabric"]
     } else if is_about(&["cita-cloud", "runner-k8s"]) {
@@ -90,16 +92,19 @@ fn operations_of(page: &Page) -> impl Iterator<Item = &'static Operation> {
     };
     OPERATIONS
         .iter()
-        .filter(move |it| stacks.is_empty() || stacks.contains(&it.stack.as_str()))
+        .filter(move |operation| stacks.is_empty() || stacks.contains(&operation.stack.as_str()))
 }
 
 /// Checks the words after `run`. One of the page's operations must accept them.
 pub fn check(page: &Page, words: &[String]) -> Result<(), String> {
-    let Some((name, rest)) = words.split_first().filter(|(it, _)| !it.starts_with('-')) else {
+    let Some((name, rest)) = words
+        .split_first()
+        .filter(|(name, _)| !name.starts_with('-'))
+    else {
         return Ok(());
     };
     let mut result = Err(format!("there is no operation {name}"));
-    for operation in operations_of(page).filter(|it| it.name == *name) {
+    for operation in operations_of(page).filter(|operation| operation.name == *name) {
         if result.is_err() {
             result = if rest == ["--help"] {
                 Ok(())
@@ -113,8 +118,11 @@ pub fn check(page: &Page, words: &[String]) -> Result<(), String> {
 
 /// Returns the words of each table row's first cell, if that cell is one code span.
 fn first_cells(page: &Page) -> Vec<Vec<String>> {
-    let rows = page.text.lines().filter_map(|it| it.strip_prefix("| `"));
-    rows.filter_map(|it| it.split_once("` |"))
+    let rows = page
+        .text
+        .lines()
+        .filter_map(|line| line.strip_prefix("| `"));
+    rows.filter_map(|row| row.split_once("` |"))
         .filter(|(code, _)| !code.contains('`'))
         .map(|(code, _)| code.split_whitespace().map(str::to_owned).collect())
         .collect()
@@ -125,10 +133,11 @@ fn tables_of_operations_are_correct() {
     let (mut checked, mut problems) = (0, Vec::new());
     for page in pages() {
         for cell in first_cells(&page) {
-            if operations_of(&page).any(|it| it.name == cell[0]) {
+            if operations_of(&page).any(|operation| operation.name == cell[0]) {
                 let problem = check(&page, &cell).err();
-                problems
-                    .extend(problem.map(|it| format!("{}: {}: {it}", page.path, cell.join(" "))));
+                problems.extend(
+                    problem.map(|problem| format!("{}: {}: {problem}", page.path, cell.join(" "))),
+                );
                 checked += 1;
             }
         }
@@ -143,11 +152,13 @@ fn the_reference_of_each_stack_lists_all_its_operations() {
     let mut problems = Vec::new();
     for name in ["fabric", "evm", "cita-cloud"] {
         let path = format!("docs/reference/{name}.md");
-        let page = pages.iter().find(|it| it.path == path).unwrap();
+        let page = pages.iter().find(|page| page.path == path).unwrap();
         let cells = first_cells(page);
         assert!(operations_of(page).count() > 0, "{name} has no operations");
-        let missing = operations_of(page).filter(|it| !cells.iter().any(|cell| cell[0] == it.name));
-        problems.extend(missing.map(|it| format!("{path} has no row for {}", it.name)));
+        let missing = operations_of(page)
+            .filter(|operation| !cells.iter().any(|cell| cell[0] == operation.name));
+        problems
+            .extend(missing.map(|operation| format!("{path} has no row for {}", operation.name)));
     }
     assert_none(&problems);
 }

@@ -19,14 +19,14 @@ impl User {
         self.0.path().join(name)
     }
 
-    /// A command that compiles the plugin and calls it.
+    /// Returns a command that compiles the plugin and calls it.
     fn command(&self) -> Command {
         let mut command = command(&["plugin", "check", "good.wasm"], self.0.path());
         command.env_remove("KUBECTL_CHAIN_CACHE");
         command
     }
 
-    /// The names in the cache of this user.
+    /// Lists the files in this user's cache.
     fn cached(&self) -> Vec<PathBuf> {
         std::fs::read_dir(self.path(".cache/kubectl-chain/plugins"))
             .unwrap()
@@ -35,7 +35,7 @@ impl User {
     }
 }
 
-/// Runs a command, whose plugin must have worked, and returns what it said about the cache. The check itself fails: the plugin's
+/// Runs a command, asserts that the plugin worked, and returns the note about the cache. The check itself fails, because the plugin's
 /// stack is missing.
 fn note(command: &mut Command) -> String {
     let output = command.output().unwrap();
@@ -94,7 +94,7 @@ fn who_has_no_cache_is_told_why_unless_none_is_wanted() {
     assert_eq!(note(user.command().env("KUBECTL_CHAIN_CACHE", &own)), "");
     assert_eq!(std::fs::read_dir(own.join("plugins")).unwrap().count(), 1);
     assert_eq!(note(user.command().env("KUBECTL_CHAIN_CACHE", "")), "");
-    // Users of containers often have no home.
+    // A user in a container often has no home directory.
     assert_eq!(note(user.command().env_remove("HOME")), "");
     assert_eq!(note(user.command().env("HOME", "/no/such/home")), "");
 }

@@ -21,20 +21,20 @@ fn kind(schema: &Value) -> String {
     let words = |all: &[Value], word: &dyn Fn(&Value) -> String| {
         let mut seen = BTreeSet::new();
         let mut all: Vec<String> = all.iter().map(word).collect();
-        all.retain(|it| seen.insert(it.clone()));
+        all.retain(|text| seen.insert(text.clone()));
         all.join(" or ")
     };
     if let Some(one) = schema.get("const") {
         return format!("`{}`", flow(one));
     }
     if let Some(all) = schema["enum"].as_array() {
-        return words(all, &|it| format!("`{}`", flow(it)));
+        return words(all, &|value| format!("`{}`", flow(value)));
     }
     if let Some(all) = schema["anyOf"].as_array().or(schema["oneOf"].as_array()) {
         return words(all, &kind);
     }
     if let Some(all) = schema["type"].as_array() {
-        return words(all, &|it| kind(&json!({ "type": it })));
+        return words(all, &|name| kind(&json!({ "type": name })));
     }
     let word = match schema["type"].as_str() {
         Some("string") => "string",
@@ -157,7 +157,9 @@ fn example(key: &str, schema: &Value) -> String {
         "the example of {key} is invalid: {value}"
     );
     let text = flow(value);
-    let has_placeholder = ["NAME", "ROLE", "…"].iter().any(|it| text.contains(it));
+    let has_placeholder = ["NAME", "ROLE", "…"]
+        .iter()
+        .any(|placeholder| text.contains(placeholder));
     if has_placeholder || schema.get("default") == Some(value) {
         return String::new();
     }
@@ -215,8 +217,10 @@ fn the_page_has_every_option_of_the_built_in_plugins() {
         let name = &stack.descriptor.stack;
         let mut rows = BTreeMap::new();
         options("spec.options", stack, &mut rows);
-        let services = catalog.all().filter(|it| it.descriptor.stack == *name);
-        for plugin in services.filter(|it| !it.descriptor.role.is_empty()) {
+        let services = catalog
+            .all()
+            .filter(|plugin| plugin.descriptor.stack == *name);
+        for plugin in services.filter(|plugin| !plugin.descriptor.role.is_empty()) {
             let at = format!("spec.services.{}.options", plugin.descriptor.role);
             options(&at, plugin, &mut rows);
         }
@@ -229,7 +233,7 @@ fn the_page_has_every_option_of_the_built_in_plugins() {
             .unwrap();
         }
         let kinds = stack.descriptor.kinds.iter();
-        for kind in kinds.filter(|it| !it.key.is_empty() && !it.summary.is_empty()) {
+        for kind in kinds.filter(|kind| !kind.key.is_empty() && !kind.summary.is_empty()) {
             writeln!(text, "- `spec.{}`: {}", kind.key, kind.summary).unwrap();
         }
         if !text.ends_with("\n\n") {

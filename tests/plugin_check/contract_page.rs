@@ -8,16 +8,22 @@ use super::*;
 #[test]
 fn the_page_has_the_facts_of_each_role() {
     let catalog = Catalog::built_in().unwrap();
-    // By stack, role and kind of subject: each fact, and whether it is always there. Releases differ little.
+    // Maps stack, role and kind of subject to each fact and whether it is required. Releases are merged, because they differ little.
     let mut all: BTreeMap<[&str; 3], BTreeMap<&str, bool>> = BTreeMap::new();
     for plugin in catalog.all() {
-        let it = &plugin.descriptor;
-        for role in it.releases.values().flat_map(|release| &release.roles) {
+        let descriptor = &plugin.descriptor;
+        for role in descriptor
+            .releases
+            .values()
+            .flat_map(|release| &release.roles)
+        {
             for (kind, schema) in &role.facts {
-                let facts = all.entry([&it.stack, &role.name, kind]).or_default();
+                let facts = all
+                    .entry([&descriptor.stack, &role.name, kind])
+                    .or_default();
                 let required = schema["required"].as_array();
                 for (name, _) in schema["properties"].as_object().into_iter().flatten() {
-                    let is_required = required.is_some_and(|all| all.iter().any(|it| it == name));
+                    let is_required = required.is_some_and(|all| all.iter().any(|key| key == name));
                     *facts.entry(name).or_default() |= is_required;
                 }
             }

@@ -8,7 +8,7 @@ use super::guests::project_target;
 use super::oci_registry::OciRegistry;
 use super::*;
 
-/// A program `kubectl` that knows `kubectl chain` alone.
+/// Writes a fake `kubectl` that supports only `kubectl chain`.
 fn write_kubectl(folder: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
     let path = folder.join("kubectl");
@@ -18,7 +18,7 @@ fn write_kubectl(folder: &Path) {
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-/// A shell command of a reader whose home is `home`.
+/// Builds a shell command as a reader of the guide would run it, with `home` as the home directory.
 fn shell(line: &str, folder: &Path, home: &Path) -> Process {
     let mut shell = Process::new("bash");
     let path = std::env::var("PATH").unwrap_or_default();
@@ -28,10 +28,10 @@ fn shell(line: &str, folder: &Path, home: &Path) -> Process {
         .env("PATH", format!("{}:{path}", home.display()))
         .env("HOME", home)
         .env("KUBECONFIG", home.join("none"))
-        // What one run has compiled, the next need not compile again.
+        // Share the target folder, so that later runs reuse the compiled dependencies.
         .env("CARGO_TARGET_DIR", project_target())
         .stdin(Stdio::null());
-    // Rust stays where it is installed, though the home is another.
+    // Keep using the installed Rust toolchain, although HOME has changed.
     let real_home = std::env::var_os("HOME").map(PathBuf::from);
     for (name, usual) in [("CARGO_HOME", ".cargo"), ("RUSTUP_HOME", ".rustup")] {
         if let (None, Some(home)) = (std::env::var_os(name), &real_home) {
@@ -79,7 +79,7 @@ fn follow(page: &str, prebuilt: Option<&Path>) -> (tempfile::TempDir, usize) {
             };
             if let Some(below) = command.strip_prefix("cd ") {
                 folder = folder.join(below);
-                // The sample plugins have the same dependencies, so nothing else is downloaded.
+                // Reuse the lock file of the sample plugins, which have the same dependencies, so that nothing new is downloaded.
                 let lock = checkout.join("sample-plugins/Cargo.lock");
                 std::fs::copy(lock, folder.join("Cargo.lock")).unwrap();
                 continue;

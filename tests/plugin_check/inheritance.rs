@@ -1,4 +1,4 @@
-//! What the sample Ethereum client gets from its stack, and what a chain loses with it.
+//! Tests what the sample Ethereum client inherits from its stack, and which features a chain loses with that client.
 
 use super::installed::User;
 use super::*;

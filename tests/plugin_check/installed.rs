@@ -1,4 +1,4 @@
-//! Installed plugins: every command finds them by name, and a chain keeps the builds that it was made with.
+//! Tests installed plugins: every command finds them by name, and a chain keeps the builds that it was created with.
 
 use std::path::PathBuf;
 
@@ -13,7 +13,7 @@ impl User {
         Self(tempfile::tempdir().unwrap())
     }
 
-    /// A user who has the plugins of the stack `pebble` as files.
+    /// Creates a user who has the plugins of the `pebble` stack as files.
     fn with_files() -> Self {
         let user = Self::new();
         for name in ["pebble", "pebble_talker", "pebble_chorus"] {
@@ -23,7 +23,7 @@ impl User {
         user
     }
 
-    /// A user who has installed them.
+    /// Creates a user who has installed the plugins of the `pebble` stack.
     fn with_plugins() -> Self {
         let user = Self::with_files();
         user.run("plugin install pebble.wasm");
@@ -44,7 +44,7 @@ impl User {
         let words: Vec<&str> = line.split_whitespace().collect();
         let mut command = command(&words, self.0.path());
         let path = std::env::var("PATH").unwrap_or_default();
-        // What one test has compiled, the others need not compile again.
+        // Share the cache between tests, so that each plugin is compiled only once.
         let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("installed");
         command
             .env("PATH", format!("{}:{path}", self.0.path().display()))
@@ -54,7 +54,7 @@ impl User {
         command
     }
 
-    /// What a command prints; it must not fail.
+    /// Runs a command that must succeed, and returns its stdout.
     pub fn run(&self, line: &str) -> String {
         let output = self.command(line).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -62,7 +62,7 @@ impl User {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// What a command says when it fails with `code`.
+    /// Runs a command that must exit with `code`, and returns its stderr.
     pub fn fails(&self, line: &str, code: i32) -> String {
         let output = self.command(line).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -70,7 +70,7 @@ impl User {
         said
     }
 
-    /// Changes a file of a plugin to another build of it, and returns its digest.
+    /// Turns a plugin's file into a different build, and returns the new digest.
     fn rebuild(&self, name: &str) -> String {
         let file = format!("{name}.wasm");
         let mut component = std::fs::read(self.path(&file)).unwrap();
@@ -99,7 +99,7 @@ fn a_plugin_is_installed_with_what_the_user_grants() {
         said,
         "plugin/pebble_chorus granted take:talker/seed\nplugin/pebble_chorus installed\n"
     );
-    // The question is answered for this build.
+    // The grant is stored for this build, so the command does not ask again.
     assert_eq!(
         user.run("plugin install pebble_chorus.wasm"),
         "plugin/pebble_chorus unchanged\n"
@@ -123,7 +123,7 @@ fn a_chain_of_installed_plugins_goes_round_by_its_files() {
     help.assert_contains("--talker-greeting");
     let completed = user.run("__complete create --stack pebble --talker pe");
     completed.assert_starts_with("pebble_talker\t");
-    // Without --stack a chain is of the stack that it was of before.
+    // Installed plugins do not change the default stack.
     let spec = user.run("create --dry-run=client -o spec");
     assert!(!spec.contains("pebble") && !spec.contains("plugins:"));
 
@@ -191,19 +191,19 @@ fn another_build_of_a_plugin_is_refused_until_the_user_accepts_it() {
             assert!(said.contains(part), "{line}: {said}");
         }
     }
-    // The name of the role accepts nothing.
+    // `--accept-plugin` needs the plugin's name. The role's name has no effect.
     let said = user.fails("apply demo --accept-plugin talker --output-dir out", 1);
     assert!(said.contains("have not accepted"), "{said}");
     user.run("apply demo --accept-plugin pebble_talker --output-dir out");
-    // From then on it is the chain's.
+    // The chain now uses the accepted build.
     user.run("apply demo --nodes 3 --output-dir out");
 }
 
-/// The digest that a chain's file has for a plugin.
+/// Returns the digest that a chain file pins for a plugin.
 fn digest_in(spec: &str, plugin: &str) -> String {
     let file: Value = plugin_yaml::Node::parse(spec).unwrap().read().unwrap();
     let mut plugins = file["spec"]["plugins"].as_array().unwrap().iter();
-    let found = plugins.find(|it| it["name"] == plugin).unwrap();
+    let found = plugins.find(|entry| entry["name"] == plugin).unwrap();
     found["digest"].as_str().unwrap().to_owned()
 }
 
@@ -248,7 +248,7 @@ fn a_damaged_list_is_told_and_mended() {
 fn an_installed_plugin_takes_the_place_of_a_built_in_one_in_sight_of_the_user() {
     let user = User::new();
     user.run("create old --nodes 1 --output-dir old");
-    // The next version of the same plugin, by its descriptor.
+    // Build a newer version of a built-in plugin from its descriptor.
     let shown = user.run("plugin info kms_sm -o json");
     let mut descriptor: Value = serde_json::from_str(&shown).unwrap();
     descriptor["version"] = json!("9.9.9");
@@ -259,7 +259,7 @@ fn an_installed_plugin_takes_the_place_of_a_built_in_one_in_sight_of_the_user() 
     let listed = user.run("plugin list");
     let lines: Vec<&str> = listed
         .lines()
-        .filter(|it| it.starts_with("kms_sm "))
+        .filter(|line| line.starts_with("kms_sm "))
         .collect();
     assert_eq!(lines.len(), 2, "{listed}");
     assert!(lines[0].ends_with(" installed") && lines[0].contains("9.9.9"));

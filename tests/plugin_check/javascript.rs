@@ -8,7 +8,7 @@ use super::installed::User;
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Runs a program in the folder of the project; it must not fail.
+/// Runs a program in the project's folder, and asserts that it succeeds.
 fn run(program: &str, args: &[&str], folder: &Path) {
     let mut process = Process::new(program);
     let output = process.args(args).current_dir(folder).output().unwrap();
@@ -36,10 +36,10 @@ fn the_plugin_in_javascript_works() {
     let contract = chain_plugin_toolchain::CONTRACT;
     put(&copy.join("wit/contract.wit"), contract.as_bytes());
 
-    // Packages are installed again when the list of them has changed.
+    // Reinstall the packages if the lock file has changed.
     let lock = files["package-lock.json"].as_bytes();
     let installed = project.join("installed.json");
-    if !std::fs::read(&installed).is_ok_and(|it| it == lock) {
+    if !std::fs::read(&installed).is_ok_and(|previous| previous == lock) {
         run("npm", &["ci", "--no-audit", "--no-fund"], &project);
         put(&installed, lock);
     }
@@ -50,7 +50,10 @@ fn the_plugin_in_javascript_works() {
     user.write("victoria_metrics.wasm", &component);
     user.run("plugin build victoria_metrics.wasm");
     let checks = user.run("plugin check victoria_metrics.wasm");
-    assert!(checks.lines().all(|it| it.contains(" passed")), "{checks}");
+    assert!(
+        checks.lines().all(|line| line.contains(" passed")),
+        "{checks}"
+    );
     let create = "create demo --stack quorum --nodes 4 --monitor ./victoria_metrics.wasm";
     let flags = "--monitor-retention 10d --dry-run=client -o yaml";
     let rendered = user.run(&format!("{create} {flags}"));

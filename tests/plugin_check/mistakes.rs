@@ -5,7 +5,7 @@ use chain_rehearsal::TextAssertions as _;
 
 use super::*;
 
-/// What is found in a chain whose file gives the plugin of mistakes these options.
+/// Checks the `mistakes` plugin with these options, and returns the findings.
 async fn found_with(options: Value) -> Vec<String> {
     let mut catalog = Catalog::default();
     for name in ["pebble", "pebble_talker", "pebble_chorus"] {
@@ -71,7 +71,7 @@ async fn a_panic_is_told_with_its_line() {
     let source = include_str!("../fixtures/mistakes/src/lib.rs");
     let line = source
         .lines()
-        .position(|it| it.contains("panic!("))
+        .position(|line| line.contains("panic!("))
         .unwrap()
         + 1;
     let said = found_with(json!({"mistake": "panic"})).await;
@@ -100,7 +100,7 @@ fn the_name_of_a_built_in_plugin_is_taken() {
         "error: qbft: /name: `qbft` is the name of a built-in plugin of stack quorum\nhint: ";
     said.assert_contains(taken);
 
-    // Its next version may have it.
+    // A newer version of a plugin may use the same name.
     let words = ["plugin", "check", &path, "--against", "qbft"];
     let (_, out, said) = run(&words, home.path());
     assert!(out.contains("plugin/qbft identity passed"), "{out}\n{said}");

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-/// A registry, and the web server that it is at the same time.
+/// A mock OCI registry that also serves static files.
 pub struct OciRegistry {
     /// `127.0.0.1:PORT`.
     pub address: String,
@@ -23,13 +23,13 @@ pub struct State {
     pub blobs: BTreeMap<String, Vec<u8>>,
     /// Manifests by `REPOSITORY:TAG` or `REPOSITORY:DIGEST`.
     pub manifests: BTreeMap<String, Vec<u8>>,
-    /// Files of the web server, by path.
+    /// The static files, by URL path.
     pub files: BTreeMap<String, Vec<u8>>,
-    /// Only `ann` with the password `secret` may read and write.
+    /// If set, only the user `ann` with the password `secret` may read and write.
     pub is_closed: bool,
-    /// Blobs end in the middle.
+    /// If set, blob downloads are truncated.
     pub is_cut: bool,
-    /// `METHOD PATH` of all requests.
+    /// The `METHOD PATH` of each request so far.
     pub requests: Vec<String>,
     /// The `Authorization` headers of all requests that had one.
     pub authorizations: Vec<String>,
@@ -63,7 +63,7 @@ impl OciRegistry {
         let address = listener.local_addr().unwrap().to_string();
         let state: Arc<Mutex<State>> = Arc::default();
         let (shared, host) = (Arc::clone(&state), address.clone());
-        // It ends with the process.
+        // The thread runs until the process exits.
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let (shared, host) = (Arc::clone(&shared), host.clone());
@@ -86,15 +86,17 @@ impl OciRegistry {
         self.set(|state| state.scripted.push((request.to_owned(), reply)));
     }
 
-    /// How many requests began so.
+    /// Counts the requests whose `METHOD PATH` starts with `begin`.
     pub fn count(&self, begin: &str) -> usize {
         let state = self.state.lock().unwrap();
         let requests = state.requests.iter();
-        requests.filter(|it| it.starts_with(begin)).count()
+        requests
+            .filter(|request| request.starts_with(begin))
+            .count()
     }
 }
 
-/// Answers one request; the client opens another connection for the next.
+/// Answers one request. The client opens a new connection for the next request.
 fn serve(stream: &TcpStream, state: &Mutex<State>, host: &str) -> Option<()> {
     let request = read(stream)?;
     let mut state = state.lock().unwrap();
@@ -234,7 +236,7 @@ impl State {
             );
         }
         let Some((_, blob)) = path.split_once("/blobs/") else {
-            // Such as the list of what refers to an artefact, which older registries do not have.
+            // This includes the referrers API, which older registries lack.
             return reply(404, b"{}");
         };
         match method {

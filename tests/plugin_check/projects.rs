@@ -1,5 +1,5 @@
-//! The loop of a plugin's author: what `plugin new` writes builds and passes, `plugin run` and `plugin test` show what it does, and
-//! `plugin build` takes components from other tools.
+//! Tests a plugin author's workflow: a project from `plugin new` builds and passes the checks, `plugin run` and `plugin test` show its
+//! behavior, and `plugin build` accepts components from other toolchains.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ const PROJECTS: [(&str, &str, &str); 5] = [
     ("my_monitor", "evm", "monitor"),
 ];
 
-/// The workspace of the projects, with their components in it. Cargo compiles only what changed.
+/// Builds the projects once, and returns the workspace that contains their components. Cargo recompiles only what changed.
 fn built() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
@@ -40,7 +40,7 @@ fn built() -> &'static Path {
         let names = PROJECTS.map(|(name, ..)| name);
         let manifest = format!("[workspace]\nresolver = \"3\"\nmembers = {names:?}\n");
         put(&workspace.join("Cargo.toml"), manifest.as_bytes());
-        // The sample plugins have the same dependencies.
+        // Reuse the lock file of the sample plugins, which have the same dependencies.
         let lock = std::fs::read(checkout.join("sample-plugins/Cargo.lock")).unwrap();
         put(&workspace.join("Cargo.lock"), &lock);
         build_plugins(&names.map(|name| workspace.join(name)), &workspace);
@@ -48,7 +48,7 @@ fn built() -> &'static Path {
     })
 }
 
-/// The component of a project.
+/// Returns the path of a project's component.
 fn plugin(name: &str) -> String {
     built().join(format!("{name}.wasm")).display().to_string()
 }

@@ -1,4 +1,5 @@
-//! Plugins come from registries, web servers and indexes, whole and as they were meant, or not at all.
+//! Tests fetching plugins from registries, web servers and indexes. A plugin is installed only if it is complete and matches its
+//! digest.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::{Duration, Instant};
@@ -10,26 +11,26 @@ use super::installed::User;
 use super::oci_registry::{OciRegistry, digest};
 use super::*;
 
-/// A user with a small plugin called `hostile`, and a registry that contains the plugin.
+/// Returns a user with a small plugin called `hostile`, and a registry that contains the plugin.
 fn pushed() -> (User, OciRegistry, String) {
     let (user, registry) = (User::new(), OciRegistry::start());
     user.write("good.wasm", &hostile_component("good"));
-    let artefact = format!("oci://{}/team/hostile:1", registry.address);
-    let said = user.run(&format!("plugin push good.wasm {artefact}"));
-    said.assert_starts_with(&format!("{artefact}@sha256:"));
-    (user, registry, artefact)
+    let artifact = format!("oci://{}/team/hostile:1", registry.address);
+    let said = user.run(&format!("plugin push good.wasm {artifact}"));
+    said.assert_starts_with(&format!("{artifact}@sha256:"));
+    (user, registry, artifact)
 }
 
 #[test]
 fn what_is_pushed_is_installed_elsewhere_and_updated() {
-    let (user, registry, artefact) = pushed();
+    let (user, registry, artifact) = pushed();
     let uploads = registry.count("POST");
     assert_eq!(uploads, 2);
-    user.run(&format!("plugin push good.wasm {artefact}"));
+    user.run(&format!("plugin push good.wasm {artifact}"));
     assert_eq!(registry.count("POST"), uploads, "the registry has it");
 
     let other = User::new();
-    let said = other.run(&format!("plugin install {artefact}"));
+    let said = other.run(&format!("plugin install {artifact}"));
     assert_eq!(said, "plugin/hostile installed\n");
     let shown = other.run("plugin info hostile -o json");
     let shown: Value = serde_json::from_str(&shown).unwrap();
@@ -43,7 +44,7 @@ fn what_is_pushed_is_installed_elsewhere_and_updated() {
     let mut newer = component;
     section::append(&mut newer, "build", b"2");
     user.write("newer.wasm", &newer);
-    user.run(&format!("plugin push newer.wasm {artefact}"));
+    user.run(&format!("plugin push newer.wasm {artifact}"));
     assert_eq!(other.run("plugin update"), "plugin/hostile updated\n");
     let shown = other.run("plugin info hostile -o json");
     shown.assert_contains(&digest(&newer));
@@ -80,7 +81,7 @@ fn update_moves_to_the_highest_version_tag() {
 
 #[test]
 fn what_is_missing_cut_or_changed_is_not_installed() {
-    let (user, registry, artefact) = pushed();
+    let (user, registry, artifact) = pushed();
     let refused = |source: &str, why: &str| {
         let said = user.fails(&format!("plugin install {source}"), 1);
         said.assert_contains(why);
@@ -88,36 +89,36 @@ fn what_is_missing_cut_or_changed_is_not_installed() {
     };
     let other = format!("oci://{}/team/hostile:2", registry.address);
     refused(&other, "`2` not found in repository `team/hostile`");
-    registry.set(|it| it.is_cut = true);
-    refused(&artefact, "was interrupted after");
-    registry.set(|it| {
-        it.is_cut = false;
-        for blob in it.blobs.values_mut() {
+    registry.set(|state| state.is_cut = true);
+    refused(&artifact, "was interrupted after");
+    registry.set(|state| {
+        state.is_cut = false;
+        for blob in state.blobs.values_mut() {
             blob.reverse();
         }
     });
-    refused(&artefact, "digest mismatch for");
-    let pinned = format!("{artefact}@{}", digest(b"another"));
-    registry.set(|it| {
-        let manifest = it.manifests["team/hostile:1"].clone();
+    refused(&artifact, "digest mismatch for");
+    let pinned = format!("{artifact}@{}", digest(b"another"));
+    registry.set(|state| {
+        let manifest = state.manifests["team/hostile:1"].clone();
         let key = format!("team/hostile:{}", digest(b"another"));
-        it.manifests.insert(key, manifest);
+        state.manifests.insert(key, manifest);
     });
     refused(&pinned, "digest mismatch for");
-    registry.set(|it| {
+    registry.set(|state| {
         let large = vec![b' '; 2 << 20];
-        it.manifests.insert("team/hostile:1".to_owned(), large);
+        state.manifests.insert("team/hostile:1".to_owned(), large);
     });
-    refused(&artefact, "is larger than the limit of 1 MiB");
+    refused(&artifact, "is larger than the limit of 1 MiB");
     refused("oci://registry.example/x", "the tag is missing");
     user.run("plugin list").assert_lacks("hostile");
 }
 
 #[test]
 fn a_login_is_that_of_docker() {
-    let (user, registry, artefact) = pushed();
-    registry.set(|it| it.is_closed = true);
-    let install = format!("plugin install {artefact}");
+    let (user, registry, artifact) = pushed();
+    registry.set(|state| state.is_closed = true);
+    let install = format!("plugin install {artifact}");
     let said = user.fails(&install, 1);
     said.assert_contains("who are you");
     let hint = format!("hint: docker login {}", registry.address);
@@ -133,7 +134,7 @@ fn a_login_is_that_of_docker() {
     ));
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
 
-    // A program that asks for the registry's name, and answers as docker's own do.
+    // A mock credential helper that reads the registry's name and answers like Docker's helpers.
     let helper = user.path("docker-credential-mock");
     let script = "#!/bin/sh\nread -r _\necho '{\"Username\": \"ann\", \"Secret\": \"secret\"}'\n";
     std::fs::write(&helper, script).unwrap();
@@ -166,16 +167,16 @@ fn a_login_is_that_of_docker() {
 
 #[test]
 fn rate_limited_requests_are_retried_within_bounds() {
-    let (user, registry, artefact) = pushed();
+    let (user, registry, artifact) = pushed();
     let limit = |request: &str, seconds: u32| {
         let body = br#"{"errors": [{"message": "slow down"}]}"#;
         registry.reply_once(request, 429, &format!("Retry-After: {seconds}"), body);
     };
     limit("PUT /v2/team/hostile/manifests/1", 0);
-    user.run(&format!("plugin push good.wasm {artefact}"));
+    user.run(&format!("plugin push good.wasm {artifact}"));
     assert_eq!(registry.count("PUT /v2/team/hostile/manifests/1"), 3);
 
-    let install = format!("plugin install {artefact}");
+    let install = format!("plugin install {artifact}");
     let manifest = "GET /v2/team/hostile/manifests/1";
     limit(manifest, 1);
     let started = Instant::now();
@@ -199,7 +200,7 @@ fn rate_limited_requests_are_retried_within_bounds() {
 
 #[test]
 fn a_redirect_target_gets_no_credentials() {
-    let (user, registry, artefact) = pushed();
+    let (user, registry, artifact) = pushed();
     registry.set(|state| state.is_closed = true);
     let auths = json!({&registry.address: {"username": "ann", "password": "secret"}});
     std::fs::create_dir(user.path(".docker")).unwrap();
@@ -212,7 +213,7 @@ fn a_redirect_target_gets_no_credentials() {
         let location = format!("Location: http://{}/blob?key=hunter2", storage.address);
         registry.reply_once("GET /v2/team/hostile/blobs/", 307, &location, b"");
     };
-    let install = format!("plugin install {artefact}");
+    let install = format!("plugin install {artifact}");
 
     redirect();
     storage.reply_once(
@@ -314,8 +315,8 @@ fn an_index_leads_to_a_plugin_and_says_which_it_must_be() {
     let (user, registry) = (User::new(), OciRegistry::start());
     let component = hostile_component("good");
     let file = component.clone();
-    registry.set(|it| {
-        it.files.insert("/hostile.wasm".to_owned(), file);
+    registry.set(|state| {
+        state.files.insert("/hostile.wasm".to_owned(), file);
     });
     let entry = |digest: &str| {
         let source = format!("http://{}/hostile.wasm", registry.address);

@@ -138,7 +138,7 @@ fn a_plugin_on_one_node_is_no_consent_for_the_data_of_other_nodes() {
     user.fails(&format!("{APPLY} --storage ./mine"), 1)
         .assert_contains("its data and keys have another format");
     assert_eq!(objects(&user), before);
-    // A removed node returns to its volume.
+    // A node that is removed and added again reuses its volume, so its plugin still cannot be replaced.
     let nodes = |nodes: &str| {
         let file = format!("spec: {{release: '6.7', nodes: {nodes}}}");
         user.write("chain.yaml", file.as_bytes());

@@ -1,4 +1,5 @@
-//! What a plugin gets from the user's computer, and what the user sees before that. `tests/chain/markers.rs` tries all strings.
+//! Tests what a plugin can access on the user's computer, and the review that the user sees first. `tests/chain/markers.rs` covers all
+//! strings that a plugin controls.
 
 use super::installed::User;
 use super::*;

@@ -1,4 +1,4 @@
-//! What a plugin renders: fields as Kubernetes has them, no secret where others read, and permissions that are used.
+//! Tests the checks of a plugin's output: valid Kubernetes fields, no secrets in readable places, and no unused permissions.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -9,7 +9,7 @@ use chain_rehearsal::TextAssertions as _;
 use super::guests::{build_plugins, target};
 use super::*;
 
-/// The component of `tests/fixtures/careless`: its option `mistake` names what it renders wrongly.
+/// Builds `tests/fixtures/careless`, a plugin whose `mistake` option selects what it renders incorrectly.
 fn careless() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
@@ -20,7 +20,7 @@ fn careless() -> &'static Path {
     })
 }
 
-/// All checks of the plugin in a chain of two nodes, with this mistake.
+/// Runs all checks on the plugin with this mistake, in a chain of two nodes.
 async fn checks_with(mistake: &str) -> Vec<Check> {
     let mut catalog = Catalog::default();
     for name in ["pebble", "pebble_talker", "pebble_chorus"] {
@@ -109,7 +109,7 @@ async fn a_permission_that_nothing_used_is_named_and_one_that_is_used_is_not() {
         found(&checks),
         ["rehearsal W /permissions/0 `hostPath` was not used in the rehearsal"]
     );
-    // Nothing is known of the fields of a CRD.
+    // The fields of a custom resource cannot be checked, because its schema is unknown.
     let detail = &checks.last().unwrap().detail;
     let skipped = ", fields of PodMonitor of monitoring.coreos.com/v1 not checked";
     detail.assert_ends_with(skipped);

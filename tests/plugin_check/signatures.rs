@@ -1,4 +1,5 @@
-//! A component is installed only if the key that the user gave has signed it, and updated only by the same maker.
+//! Tests key-based signatures: a plugin is installed only if the user's trusted key signed it, and updated only if the signer is the
+//! same.
 
 #[path = "signatures_keyless.rs"]
 mod keyless;
@@ -61,7 +62,7 @@ impl Cosign {
         Self(EcdsaKeyPair::from_pkcs8(kind, document.as_ref(), &random).unwrap())
     }
 
-    /// The content of `cosign.pub`.
+    /// Returns the content of `cosign.pub`.
     fn key(&self) -> String {
         let begin = hex::decode("3059301306072a8648ce3d020106082a8648ce3d030107034200").unwrap();
         let der = [&begin[..], self.0.public_key().as_ref()].concat();
@@ -76,7 +77,7 @@ impl Cosign {
     }
 }
 
-/// Another build of the same plugin.
+/// Returns a different build of the same plugin.
 fn newer(component: &[u8]) -> Vec<u8> {
     let mut newer = component.to_vec();
     section::append(&mut newer, "build", b"2");
@@ -138,11 +139,13 @@ fn an_index_with_a_key_leads_to_nothing_unsigned() {
     let said = user.fails("plugin install hostile", 1);
     said.assert_contains("is not signed: found no");
 
-    // An entry may say where else the signature is.
+    // An index entry may specify another URL for the signature.
     let server = OciRegistry::start();
     let signature = maker.sign(&component);
-    server.set(|it| {
-        it.files.insert("/signature".to_owned(), signature.clone());
+    server.set(|state| {
+        state
+            .files
+            .insert("/signature".to_owned(), signature.clone());
     });
     let address = &server.address;
     let elsewhere = format!("{entry}signature = \"http://{address}/signature\"\n");
@@ -156,7 +159,7 @@ fn an_index_with_a_key_leads_to_nothing_unsigned() {
     user.write(&format!("{file}.minisig"), &signature);
     user.run("plugin install hostile");
 
-    // The key goes with the index.
+    // Removing the index also removes its key.
     user.run("plugin index remove acme");
     user.run("plugin index add acme index");
     user.run("plugin index list").assert_lacks(&key);
@@ -168,14 +171,14 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     let component = hostile_component("good");
     user.write("good.wasm", &component);
     user.write("cosign.pub", maker.key().as_bytes());
-    let artefact = format!("oci://{}/team/hostile:1", registry.address);
-    let pushed = user.run(&format!("plugin push good.wasm {artefact}"));
-    let artefact_of = pushed.strip_suffix(" pushed\n").unwrap();
-    let (_, manifest) = artefact_of.rsplit_once('@').unwrap();
-    let install = format!("plugin install {artefact} --key cosign.pub");
+    let artifact = format!("oci://{}/team/hostile:1", registry.address);
+    let pushed = user.run(&format!("plugin push good.wasm {artifact}"));
+    let artifact_of = pushed.strip_suffix(" pushed\n").unwrap();
+    let (_, manifest) = artifact_of.rsplit_once('@').unwrap();
+    let install = format!("plugin install {artifact} --key cosign.pub");
     let said = user.fails(&install, 1);
     said.assert_contains("found no cosign signature");
-    // What cosign puts beside an artefact; `about` is the digest that it has signed.
+    // Upload a signature as cosign does. `about` is the signed digest.
     let sign = |about: &str| {
         let text = json!({"critical": {
             "identity": {"docker-reference": ""},
@@ -190,9 +193,10 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
             "annotations": {"dev.cosignproject.cosign/signature": maker.sign(&text)},
         }]});
         let tag = format!("team/hostile:{}.sig", manifest.replace(':', "-"));
-        registry.set(|it| {
-            it.blobs.insert(digest(&text), text);
-            it.manifests
+        registry.set(|state| {
+            state.blobs.insert(digest(&text), text);
+            state
+                .manifests
                 .insert(tag, signatures.to_string().into_bytes());
         });
     };
@@ -210,7 +214,7 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     let said = user.run(&format!("plugin install {other} --unsigned -y"));
     assert_eq!(said, "plugin/hostile updated\n");
 
-    // Of a file cosign signs the bytes.
+    // For a file, cosign signs the raw bytes.
     user.write("good.wasm.sig", maker.sign(&component).as_bytes());
     let said = user.run("plugin install good.wasm --key cosign.pub");
     assert_eq!(said, "plugin/hostile updated\n");

@@ -1,4 +1,5 @@
-//! A component is installed only if its maker has signed it, whom the user names as cosign does; and updated only by the same one.
+//! Tests keyless signatures: a plugin is installed only if the identity in the cosign-style flags signed it, and updated only if the
+//! signer is the same.
 
 use chain_rehearsal::TextAssertions as _;
 use rcgen::KeyPair;
@@ -13,10 +14,10 @@ use crate::plugin_check::oci_registry::{OciRegistry, digest};
 const ANN_SIGNS: &str =
     "--certificate-identity ann@acme.example --certificate-oidc-issuer https://accounts.example";
 const BUNDLE: &str = "good.wasm.sigstore.json";
-/// A hash of nothing that is in the log.
+/// A hash that matches no entry in the transparency log.
 const NO_HASH: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
-/// A user who trusts a Sigstore.
+/// Creates a user who trusts this Sigstore instance.
 fn user_of(sigstore: &Sigstore) -> User {
     let user = User::new();
     std::fs::create_dir_all(user.path(".config/kubectl-chain")).unwrap();
@@ -210,7 +211,7 @@ fn a_trusted_root_is_asked_for_with_the_command_that_writes_it() {
     user.write("root.json", root.to_string().as_bytes());
     assert_eq!(user.run(&named), "plugin/hostile installed\n");
 
-    // Both belong together, and a pattern takes the place of the name.
+    // An identity requires an issuer, and a pattern excludes an exact identity.
     user.fails("plugin install good.wasm --certificate-identity ann", 2);
     let pattern = format!(
         "plugin install good.wasm --certificate-identity-regexp ^ann@ --certificate-oidc-issuer {ISSUER}"
@@ -221,23 +222,23 @@ fn a_trusted_root_is_asked_for_with_the_command_that_writes_it() {
     shown.assert_contains("regexp:^ann@");
 }
 
-/// A plugin in a registry. Returns its reference, and the digest of its manifest.
+/// Pushes a plugin to a registry. Returns its reference and the digest of its manifest.
 pub(super) fn push(user: &User, registry: &OciRegistry) -> (String, String) {
     user.write("good.wasm", &hostile_component("good"));
-    let artefact = format!("oci://{}/team/hostile:1", registry.address);
-    let pushed = user.run(&format!("plugin push good.wasm {artefact}"));
+    let artifact = format!("oci://{}/team/hostile:1", registry.address);
+    let pushed = user.run(&format!("plugin push good.wasm {artifact}"));
     let (_, manifest) = pushed
         .trim_end_matches(" pushed\n")
         .rsplit_once('@')
         .unwrap();
-    (artefact, manifest.to_owned())
+    (artifact, manifest.to_owned())
 }
 
 #[test]
 fn an_artefact_is_signed_by_what_older_versions_of_cosign_write() {
     let (sigstore, registry) = (Sigstore::new(), OciRegistry::start());
     let user = user_of(&sigstore);
-    let (artefact, manifest) = push(&user, &registry);
+    let (artifact, manifest) = push(&user, &registry);
     let sign = |about: &str| {
         let text = json!({"critical": {
             "identity": {"docker-reference": ""},
@@ -273,13 +274,14 @@ fn an_artefact_is_signed_by_what_older_versions_of_cosign_write() {
             },
         }]});
         let tag = format!("team/hostile:{}.sig", manifest.replace(':', "-"));
-        registry.set(|it| {
-            it.blobs.insert(digest(&text), text);
-            it.manifests
+        registry.set(|state| {
+            state.blobs.insert(digest(&text), text);
+            state
+                .manifests
                 .insert(tag, signatures.to_string().into_bytes());
         });
     };
-    let install = format!("plugin install {artefact} {ANN_SIGNS}");
+    let install = format!("plugin install {artifact} {ANN_SIGNS}");
     sign(&digest(b"another"));
     let said = user.fails(&install, 1);
     said.assert_contains("the signature does not match the file");
@@ -291,8 +293,8 @@ fn an_artefact_is_signed_by_what_older_versions_of_cosign_write() {
 fn an_artefact_is_signed_by_a_bundle_that_refers_to_it() {
     let (sigstore, registry) = (Sigstore::new(), OciRegistry::start());
     let user = user_of(&sigstore);
-    let (artefact, manifest) = push(&user, &registry);
-    let install = format!("plugin install {artefact} {ANN_SIGNS}");
+    let (artifact, manifest) = push(&user, &registry);
+    let install = format!("plugin install {artifact} {ANN_SIGNS}");
     let said = user.fails(&install, 1);
     said.assert_contains("found no cosign signature");
     let sign = |about: &[u8]| {
@@ -306,12 +308,14 @@ fn an_artefact_is_signed_by_a_bundle_that_refers_to_it() {
             {"digest": digest(&signature), "artifactType": kind, "size": signature.len()},
         ]});
         let at = |version: &str| format!("team/hostile:{version}");
-        registry.set(|it| {
-            it.blobs.insert(digest(&bundle), bundle);
-            it.manifests.insert(at(&digest(&signature)), signature);
-            // Where registries have it that cannot list what refers to an artefact.
+        registry.set(|state| {
+            state.blobs.insert(digest(&bundle), bundle);
+            state.manifests.insert(at(&digest(&signature)), signature);
+            // Use the fallback tag for registries without the referrers API.
             let index = index.to_string().into_bytes();
-            it.manifests.insert(at(&manifest.replace(':', "-")), index);
+            state
+                .manifests
+                .insert(at(&manifest.replace(':', "-")), index);
         });
     };
     sign(b"another");

@@ -16,31 +16,31 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// The server at which people log in.
+/// The URL of the OIDC issuer.
 pub const ISSUER: &str = "https://accounts.example";
 /// How long a certificate is valid, in seconds.
 pub const LIFETIME: u64 = 600;
 
 pub struct Sigstore {
-    /// The certificates of the authority, from the one that issues to the root.
+    /// The CA's certificate chain, from the issuing certificate to the root.
     authority: [Certificate; 2],
     issuer: Issuer<'static, KeyPair>,
     certificate_log: KeyPair,
     log: KeyPair,
 }
 
-/// Who signs, and how.
+/// The signer's identity and the signing options.
 #[derive(Clone, Copy)]
 pub struct Signing<'s> {
     pub identity: &'s str,
     pub issuer: &'s str,
-    /// Seconds between the certificate and the signature.
+    /// The seconds between issuing the certificate and signing.
     pub after: u64,
-    /// Whether the authority shows the certificate to the log.
+    /// Whether the CA submits the certificate to the certificate transparency log.
     pub is_shown: bool,
 }
 
-/// As Ann does it.
+/// A valid signature by the test user Ann.
 pub const ANN: Signing = Signing {
     identity: "ann@acme.example",
     issuer: ISSUER,
@@ -56,14 +56,14 @@ fn hash(parts: &[&[u8]]) -> [u8; 32] {
     Sha256::digest(parts.concat()).into()
 }
 
-/// An element of DER with less than 128 bytes.
+/// Encodes a DER element whose content is shorter than 128 bytes.
 fn der(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = u8::try_from(content.len()).unwrap();
     assert!(length < 0x80, "{length}");
     [&[tag, length][..], content].concat()
 }
 
-/// When all certificates begin.
+/// Returns the Unix time at which all certificates become valid.
 fn begin() -> u64 {
     u64::try_from(date_time_ymd(2026, 8, 1).unix_timestamp()).unwrap()
 }
@@ -94,7 +94,7 @@ impl Sigstore {
         }
     }
 
-    /// The content of `trusted_root.json`.
+    /// Returns the content of `trusted_root.json`.
     pub fn trusted_root(&self) -> Value {
         let log = |key: &KeyPair| {
             json!([{
@@ -108,7 +108,8 @@ impl Sigstore {
             }])
         };
         let certificates = self.authority.iter();
-        let certificates = certificates.map(|it| json!({"rawBytes": base64(it.der())}));
+        let certificates =
+            certificates.map(|certificate| json!({"rawBytes": base64(certificate.der())}));
         json!({
             "mediaType": "application/vnd.dev.sigstore.trustedroot+json;version=0.1",
             "tlogs": log(&self.log),
@@ -120,12 +121,12 @@ impl Sigstore {
         })
     }
 
-    /// The id of the log of signatures.
+    /// Returns the ID of the signature transparency log.
     pub fn log_id(&self) -> [u8; 32] {
         hash(&[&self.log.subject_public_key_info()])
     }
 
-    /// What `cosign sign-blob --bundle` writes.
+    /// Returns the bundle that `cosign sign-blob --bundle` would write.
     pub fn sign(&self, bytes: &[u8], signing: Signing) -> Value {
         let (certificate, signature) = self.signature(bytes, signing);
         let body = json!({"apiVersion": "0.0.1", "kind": "hashedrekord", "spec": {
@@ -148,7 +149,7 @@ impl Sigstore {
         })
     }
 
-    /// What `cosign sign` puts into a registry for an artefact with this manifest.
+    /// Returns the bundle that `cosign sign` would upload for an artifact with this manifest.
     pub fn sign_artefact(&self, manifest: &[u8], signing: Signing) -> Value {
         let kind = "application/vnd.in-toto+json";
         let statement = json!({
@@ -187,7 +188,7 @@ impl Sigstore {
         })
     }
 
-    /// A certificate for a key that is used once, and the signature by that key.
+    /// Signs `bytes` with an ephemeral key. Returns the key's certificate and the signature.
     fn signature(&self, bytes: &[u8], signing: Signing) -> (Certificate, Vec<u8>) {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::default();
@@ -211,7 +212,7 @@ impl Sigstore {
         (certificate, signature)
     }
 
-    /// The timestamp of the certificate log for a certificate that has none yet.
+    /// Returns the signed certificate timestamp (SCT) for a certificate that has none yet.
     fn certificate_timestamp(&self, certificate: &Certificate) -> Vec<u8> {
         let (_, certificate) = X509Certificate::from_der(certificate.der()).unwrap();
         let logged: &[u8] = certificate.tbs_certificate.as_ref();
@@ -233,12 +234,12 @@ impl Sigstore {
             let length = u16::try_from(bytes.len()).unwrap().to_be_bytes();
             [&length[..], bytes].concat()
         };
-        // ECDSA with SHA-256.
+        // `[4, 3]` means ECDSA with SHA-256.
         let timestamp: [&[u8]; 6] = [&[0], &log, &time, &[0, 0], &[4, 3], &sized(&signature)];
         der(0x04, &sized(&sized(&timestamp.concat())))
     }
 
-    /// The second of three entries in the log.
+    /// Returns a transparency log entry, as the second leaf of a tree with three entries.
     fn entry(&self, body: &Value, signing: Signing) -> Value {
         let (kind, body) = (&body["kind"], body.to_string());
         let (log, time) = (self.log_id(), begin() + signing.after);
@@ -271,7 +272,7 @@ impl Sigstore {
     }
 }
 
-/// The text in which a log signs the root of its tree of three entries.
+/// Returns a checkpoint: the log's signed note with the root hash of its three-entry tree.
 pub fn checkpoint(log: &KeyPair, root: &str) -> String {
     let text = format!("log.example - 1\n3\n{root}\n");
     let signature = log.sign(text.as_bytes()).unwrap();

@@ -9,7 +9,7 @@ use super::installed::User;
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// The folder of the generated stack `brook`, with its component.
+/// Returns the folder of the generated stack `brook`, with its component.
 pub fn built() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
@@ -33,7 +33,7 @@ pub fn built() -> &'static Path {
     })
 }
 
-/// A user who has the stack as the file `brook.wasm`.
+/// Returns a user who has the stack as the file `brook.wasm`.
 fn user() -> User {
     let user = User::new();
     user.write(

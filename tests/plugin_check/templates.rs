@@ -49,9 +49,9 @@ fn container(user: &User, flags: &str) -> Value {
     let objects = user.run(&format!("{CREATE} {flags} --dry-run=client -o json"));
     let objects: Value = serde_json::from_str(&objects).unwrap();
     let pods = objects["items"].as_array().unwrap().iter();
-    pods.filter_map(|it| it.pointer("/spec/template/spec/containers")?.as_array())
+    pods.filter_map(|object| object.pointer("/spec/template/spec/containers")?.as_array())
         .flatten()
-        .find(|it| it["name"] == "storage")
+        .find(|container| container["name"] == "storage")
         .unwrap()
         .clone()
 }
@@ -202,7 +202,9 @@ keys:
     let output: Value = serde_json::from_str(&first).unwrap();
     let secret = |name: &str| {
         let mut pairs = output["secrets"].as_array().unwrap().iter();
-        pairs.find(|it| it[0] == name).unwrap()[1].as_str().unwrap()
+        pairs.find(|pair| pair[0] == name).unwrap()[1]
+            .as_str()
+            .unwrap()
     };
     let public = |name: &str| {
         let key = &output["facts"]["publicKeys"][name];

@@ -61,7 +61,7 @@ async fn a_party_is_known_by_its_id_and_its_bundles_have_an_order() {
         (1, false)
     );
 
-    // A bundle of an earlier release has no time.
+    // A bundle from an earlier release has no timestamp.
     let mut old = serde_yaml::from_str::<Bundle>(&monday).unwrap().spec;
     old.subjects[0].facts.remove("chain.dev/time").unwrap();
     beta.write_file(

@@ -1,4 +1,4 @@
-//! A client of somebody else's, built here as its author would build it, under the built-in consensus plugins.
+//! Tests a third-party client plugin with the built-in consensus plugins. The test builds the client as its author would.
 
 use std::path::{Path, PathBuf};
 
@@ -8,14 +8,14 @@ use serde_json::Value;
 
 use super::guests::build_plugins;
 
-/// The component of `sample-plugins/plain_client`.
+/// Builds `sample-plugins/plain_client`, and returns the path of its component.
 fn plain_client(folder: &Path) -> PathBuf {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("sample-plugins/plain_client");
     build_plugins(&[home], folder);
     folder.join("plain_client.wasm")
 }
 
-/// Every text in objects of a kind; those of Secrets decoded.
+/// Returns all data values in the objects of a kind. Decodes the values of Secrets.
 fn texts(list: &Value, kind: &str) -> Vec<String> {
     let decoded = |text: &str| match kind {
         "Secret" => {
@@ -40,7 +40,7 @@ fn texts(list: &Value, kind: &str) -> Vec<String> {
 fn another_client_is_driven_by_the_same_consensus() {
     let home = tempfile::tempdir().unwrap();
     let client = plain_client(home.path());
-    // A validator is a node by its key in istanbul and qbft, and by its account in clique.
+    // Istanbul and QBFT identify a validator by its node key, and Clique by its account.
     for (consensus, from) in [("qbft", 0), ("istanbul", 0), ("clique", 40)] {
         let output = Command::cargo_bin("kubectl-chain")
             .unwrap()

@@ -1,4 +1,5 @@
-//! Chains of Besu: by the stack `evm` and as a client of `quorum`, with every consensus that it knows and none that it does not.
+//! Tests Besu chains, in the `evm` stack and as a client of `quorum`. Every supported consensus works, and every other consensus is
+//! refused.
 
 use std::path::Path;
 use std::process::Output;
@@ -31,10 +32,12 @@ fn objects(home: &Path, line: &str) -> Vec<Value> {
     list["items"].as_array().unwrap().clone()
 }
 
-/// The text of a file in the ConfigMaps.
+/// Returns the first file in the ConfigMaps that contains `has`.
 fn file(objects: &[Value], has: &str) -> String {
-    let maps = objects.iter().filter(|it| it["kind"] == "ConfigMap");
-    let texts = maps.flat_map(|it| it["data"].as_object().into_iter().flatten());
+    let maps = objects
+        .iter()
+        .filter(|object| object["kind"] == "ConfigMap");
+    let texts = maps.flat_map(|map| map["data"].as_object().into_iter().flatten());
     let mut texts = texts.filter_map(|(_, text)| text.as_str());
     texts.find(|text| text.contains(has)).unwrap().to_owned()
 }
@@ -52,7 +55,7 @@ fn the_stack_evm_is_besu_with_qbft_and_takes_what_the_stack_quorum_has() {
         assert!(genesis["config"][kind].is_object(), "{line}: {genesis}");
         assert!(file(&all, "scrape_configs").contains("metrics_path: /metrics"));
         assert!(!file(&all, "enode://").contains("raftport"));
-        let sets = all.iter().filter(|it| it["kind"] == "StatefulSet");
+        let sets = all.iter().filter(|object| object["kind"] == "StatefulSet");
         assert_eq!(sets.count(), 4, "{line}");
     }
     let other = objects(home.path(), "--stack evm --client goquorum");
@@ -101,7 +104,7 @@ fn timed_a_hundred_nodes_are_there_at_once() {
     let home = tempfile::tempdir().unwrap();
     let begun = Instant::now();
     objects(home.path(), "--stack evm --nodes 100");
-    // A tenth of a second in a release build on an idle machine.
+    // A release build takes about 100 ms on an idle machine.
     crate::support::timing::assert_within(begun.elapsed(), Duration::from_secs(10));
 }
 

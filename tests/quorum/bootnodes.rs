@@ -27,7 +27,7 @@ fn write_genesis(folder: &Path, stack: &str) {
     fs::write(folder.join("genesis.json"), genesis.to_string()).unwrap();
 }
 
-/// The objects of a dry run in `folder`, or its error.
+/// Returns the objects of a dry run in `folder`, or its error.
 fn render(folder: &Path, line: &str) -> Result<Vec<Value>, String> {
     let output = Command::cargo_bin("kubectl-chain")
         .unwrap()
@@ -68,7 +68,9 @@ fn an_observer_reaches_its_bootnode_through_the_policy() {
             let objects = render(folder, &line).unwrap();
             let peer = format!("{KEY}@boot.example:30304?discport=0");
             assert!(of_kind(&objects, "ConfigMap").contains(&peer), "{line}");
-            let policy = objects.iter().find(|it| it["kind"] == "NetworkPolicy");
+            let policy = objects
+                .iter()
+                .find(|object| object["kind"] == "NetworkPolicy");
             let policy = &policy.unwrap()["spec"];
             assert_eq!(policy["egress"][2], json!({}), "{line}");
             for text in [

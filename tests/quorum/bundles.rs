@@ -1,4 +1,4 @@
-//! What bundles promise: a digest, shared rules, and addresses that stay valid.
+//! Tests the guarantees of bundles: a digest, shared rules, and addresses that stay valid.
 
 use chain_model::state::bundle::Bundle;
 use chain_rehearsal::TextAssertions as _;
@@ -67,7 +67,7 @@ async fn a_bundle_has_a_digest_and_the_shared_rules() {
     let bundle: Bundle = serde_yaml::from_str(&text).unwrap();
     assert_eq!(alpha.run("export"), text, "the flags are remembered");
 
-    // The new party gets the rules that it does not set.
+    // The new party inherits the rules that it does not set itself.
     beta.write_file("alpha.yaml", &text);
     beta.run("join -f alpha.yaml --nodes 1 -o spec")
         .assert_contains("minGasPrice: 1000");

@@ -1,4 +1,5 @@
-//! Each consensus with each privacy manager and each Ingress: the server takes every object, strictly.
+//! Tests that the API server accepts all objects under strict validation, for each combination of consensus, privacy manager and
+//! Ingress.
 
 use super::Operator;
 use super::plane::plane;

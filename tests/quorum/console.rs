@@ -1,4 +1,4 @@
-//! The user's terminal at a node's console; in a pipe, what is piped.
+//! Tests attaching to a node's console, from a terminal or from a pipe.
 
 use std::os::unix::fs::PermissionsExt as _;
 

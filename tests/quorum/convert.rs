@@ -1,4 +1,4 @@
-//! A file of qubernetes makes a chain, and parties that still use it are told and heard in its own form.
+//! Tests creating a chain from a qubernetes file, and exchanging node lists in that format with parties that still use qubernetes.
 
 use super::Operator;
 use super::plane::plane;
@@ -50,7 +50,7 @@ async fn a_file_of_qubernetes_is_a_chain_and_external_nodes_are_a_party() {
     assert_eq!(genesis["config"]["chainId"], 1235);
     // The accounts of the two nodes, and the ten funded accounts.
     assert_eq!(genesis["alloc"].as_object().unwrap().len(), 12);
-    // The same file again changes nothing.
+    // Applying the same file again changes nothing.
     let again = one.run("apply net -f qubernetes.yaml");
     again.assert_lines_end_with(" unchanged");
 
@@ -67,7 +67,7 @@ async fn a_file_of_qubernetes_is_a_chain_and_external_nodes_are_a_party() {
     assert_eq!(two.file("genesis.json").await, before);
 }
 
-/// Folders of keys as the original made them, by the published demo keys; `account` is what the account's file is called.
+/// Key folders in the qubernetes layout, filled with the published demo keys. `account` is the name of the account's key file.
 struct Keys {
     home: tempfile::TempDir,
     vectors: serde_json::Value,
@@ -107,7 +107,7 @@ impl Keys {
         write("password.txt", String::new());
     }
 
-    /// All objects, and what was said.
+    /// Renders the chain. Returns the objects as JSON, and stderr.
     fn create(&self, file: &str) -> (String, String) {
         let output = self.command(&format!("create net -f {file} --dry-run=client -o json"));
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -126,7 +126,7 @@ impl Keys {
             .unwrap()
     }
 
-    /// Which of the first two nodes are who their folders say, by enode and account.
+    /// Returns, for each of the first two nodes, whether it kept the enode and account from its key folder.
     fn kept(&self, made: &str) -> Vec<bool> {
         let enodes = self.vectors["enode_urls_qubernetes"]["computed"].as_array();
         let urls = enodes.unwrap().iter().take(2).enumerate();
@@ -189,7 +189,7 @@ fn nodes_without_a_folder_of_keys_are_new_and_told() {
     said.assert_contains("quorum-node2 gets new keys: none found in out/config/key2");
 }
 
-/// A chain whose keys were born before the folder was made, or looked at, is the same when it is made again.
+/// Key folders that appear after the chain was created do not change its identities.
 #[test]
 fn keys_that_come_later_change_nobody() {
     let keys = Keys::new(&plain(), &[], "");

@@ -1,4 +1,4 @@
-//! No command takes a chain below its quorum, and evictions do not either.
+//! Tests that neither commands nor evictions take a chain below its quorum.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -11,12 +11,12 @@ use super::Operator;
 use super::plane::plane;
 use crate::backup::nodes::{Node, Results};
 
-/// What is said of the budget of a chain.
+/// Returns the spec of a chain's `PodDisruptionBudget`.
 async fn budget(one: &Operator, name: &str) -> Value {
     one.of_chain("policy", "PodDisruptionBudget").await[name]["spec"].clone()
 }
 
-/// Waits until the server would let so many pods of a budget be evicted.
+/// Waits until a disruption budget allows `wanted` evictions.
 async fn may_go(one: &Operator, name: &str, wanted: u64) {
     let mut seen = Value::Null;
     for _ in 0..100 {
@@ -54,23 +54,23 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
         before.len()
     );
 
-    // One may be down, and who is stopped is.
+    // The chain tolerates one node being down, and a stopped node counts as down.
     one.run("stop node3");
     assert_eq!(budget(&one, "r-validators").await, spec);
     may_go(&one, "r-validators", 0).await;
     let said = one.fails("stop node0");
     said.assert_contains("this leaves 2: node1, node2; node3 is already down");
     said.assert_contains("kubectl chain start node3 --chain r");
-    // Restarts count it too.
+    // Restarts also count the stopped node.
     let said = one.fails("apply r --client-verbosity 4");
     said.assert_contains("3 must run, and node3 is stopped");
     one.run("apply r --client-verbosity 3");
-    // It is missed all the same when it is removed, and nothing more may go.
+    // Removing the stopped node still counts as losing it, so no further node can be removed.
     one.run("apply r --nodes 3 --allow-quorum-loss");
     let said = one.fails("apply r --nodes 2");
     said.assert_contains("this leaves 2: node0, node1\n");
     one.run("apply r --nodes 2 --allow-quorum-loss");
-    // What stands still may be stopped, and brought back.
+    // Nodes of a halted chain may be stopped and started.
     one.run("stop node0");
     one.run("start node0");
     one.run("apply r --nodes 4");
@@ -78,7 +78,7 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     one.run("stop --all");
 }
 
-/// Answers each JSON-RPC request with the next result.
+/// Starts a server that answers each JSON-RPC request with the next result. Returns its port.
 pub(super) fn serve(result: impl Fn() -> Value + Send + 'static) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -104,7 +104,7 @@ pub(super) fn serve(result: impl Fn() -> Value + Send + 'static) -> u16 {
     port
 }
 
-/// Leads the port of a pod's JSON-RPC here.
+/// Routes a pod's JSON-RPC port to a local port.
 pub(super) fn lead(pods: &Path, namespace: &str, pod: &str, port: u16) {
     let ports = pods.join(namespace).join(pod).join("ports");
     std::fs::create_dir_all(&ports).unwrap();
@@ -116,12 +116,15 @@ async fn the_chain_itself_says_who_votes() {
     let pods = plane().pods_folder();
     let one = Operator::new(plane(), "votes").await;
     one.run("create v --stack quorum --consensus qbft --nodes 4 --wait");
-    // Two were voted out since: those that are left may not go, and those two may.
+    // Simulate that two validators were voted out. Those two may stop, but the remaining validators may not.
     let told = one.run("export v --party here --reach cluster");
     let told: Value = serde_yaml::from_str(&told).unwrap();
     let subjects = told["spec"]["subjects"].as_array().unwrap();
     let address = |node: &str| {
-        let found = subjects.iter().find(|it| it["name"] == node).unwrap();
+        let found = subjects
+            .iter()
+            .find(|subject| subject["name"] == node)
+            .unwrap();
         let address = found["facts"]["client"]["nodeAddress"].as_str();
         address.unwrap().to_owned()
     };

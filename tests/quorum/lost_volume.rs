@@ -10,7 +10,7 @@ async fn lose_volumes(operator: &Operator, workload: &str) {
     for claim in claims.keys().filter(|name| name.starts_with(workload)) {
         operator.kubectl(&["delete", "pvc", "--wait=false"], claim);
     }
-    // kubectl may wait forever for a pod that its StatefulSet recreates. The PVCs go only after the old pod.
+    // kubectl may wait forever for a pod that its StatefulSet recreates. The PVCs are deleted only after the old pod is gone.
     operator.kubectl(&["delete", "pod", "--wait=false"], &format!("{workload}-0"));
     for claim in claims.keys().filter(|name| name.starts_with(workload)) {
         operator.kubectl(&["delete", "pvc", "--ignore-not-found"], claim);

@@ -1,5 +1,5 @@
-//! The stack `quorum` by the command, on real control planes: what the server takes, what an update leaves alone, and how
-//! parties with clusters of their own become one chain.
+//! End-to-end tests of the `quorum` stack on real control planes: API validation, what an update leaves unchanged, and how parties in
+//! separate clusters form one chain.
 
 mod addresses;
 mod another_client;

@@ -1,4 +1,4 @@
-//! Two parties with a cluster, a home and a kubeconfig each: nothing is carried but one file each way.
+//! Tests two parties with separate clusters, home directories and kubeconfigs. They exchange only one file in each direction.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::Operator;
 use super::plane::{plane, second_plane};
 
-/// The `NodePort` that the server gave to a port of a node, by the Service that faces outside.
+/// Returns the `NodePort` that the API server assigned to a node's port in its external Service.
 pub(super) async fn node_port(of: &Operator, node: &str, port: &str) -> u64 {
     let services = of.of_chain("", "Service").await;
     let ports = |service: &Value| service["spec"]["ports"].as_array().cloned().unwrap();
@@ -14,8 +14,8 @@ pub(super) async fn node_port(of: &Operator, node: &str, port: &str) -> u64 {
         .iter()
         .filter(|(name, service)| name.contains(node) && service["spec"]["type"] == "NodePort")
         .flat_map(|(_, service)| ports(service))
-        .find(|it| it["name"] == port)
-        .and_then(|it| it["nodePort"].as_u64())
+        .find(|entry| entry["name"] == port)
+        .and_then(|entry| entry["nodePort"].as_u64())
         .unwrap_or_else(|| panic!("{node} has no NodePort {port}"))
 }
 
@@ -39,7 +39,7 @@ async fn parties_join_each_other_by_one_file_each_way() {
     let from_alpha = alpha.run("export demo --party alpha --host alpha.example");
     from_alpha.assert_lacks("PRIVATE");
 
-    // The second party's chain has the first one's genesis, and keys of its own.
+    // The second party's chain has the first party's genesis, but its own keys.
     beta.write_file("alpha.yaml", &from_alpha);
     beta.run(&format!("join -f alpha.yaml {flags} --nodes 2"));
     let genesis = alpha.file("genesis.json").await;
@@ -52,7 +52,7 @@ async fn parties_join_each_other_by_one_file_each_way() {
         list.assert_contains(&format!("@alpha.example:{port}?"));
     }
 
-    // The first one learns the second's nodes; its pods stay as they are.
+    // The first party imports the second party's nodes. Its own pods do not change.
     alpha.write_file("beta.yaml", &from_beta);
     let before = alpha.file("permissioned-nodes.json").await;
     for dry in ["client", "server"] {
@@ -73,13 +73,14 @@ async fn parties_join_each_other_by_one_file_each_way() {
     let again = alpha.run("join -f beta.yaml");
     again.assert_lines_end_with(" unchanged");
 
-    // A third party needs no more than the second's file.
+    // A third party needs only the second party's file.
     let gamma = Operator::new(plane(), "gamma").await;
     gamma.write_file("beta.yaml", &from_beta);
     gamma.run(&format!("join -f beta.yaml {flags} --nodes 1"));
     assert_eq!(gamma.file("genesis.json").await, genesis);
 
-    // An edit is told by its path, another chain by its fingerprint, one's own file by what it is.
+    // Errors name the path of an edited field, the fingerprint of a different chain, or the fact that the file is the chain's own
+    // export.
     let port = node_port(&beta, "node0", "p2p").await;
     let edited = from_beta.replacen(&format!(":{port}"), ":30000", 1);
     assert_ne!(edited, from_beta);
@@ -107,7 +108,7 @@ async fn addresses_are_those_that_balancers_gave() {
     );
     let flags = "--stack quorum --consensus istanbul --privacy tessera --nodes 2";
     one.run(&format!("create scale {flags} --expose-type LoadBalancer"));
-    // Its controller has not come round yet; node ports are there, but nobody said so.
+    // The load balancer has no address yet. Node ports exist, but the user did not ask to use them.
     let said = one.fails("export scale --party one");
     said.assert_contains("port p2p of node/node0");
     said.assert_contains("balancer");
@@ -187,7 +188,7 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
     one.run("create -f chain.yaml");
     let ingresses = one.of_chain("networking.k8s.io", "Ingress").await;
     assert_eq!(ingresses.len(), 2);
-    // A plain host has the port inside.
+    // With a plain host, the external port is the same as the internal port.
     let told = one.run("export front --party one");
     for address in [
         "plain.example:30303",
@@ -209,7 +210,7 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
     let p2p = node_port(&one, "node1", "p2p").await;
     told.assert_contains(&format!("nodes.example:{p2p}"));
 
-    // Without Services outside, Ingresses are all there is.
+    // Without external Services, the Ingresses are the only external endpoints.
     chain(plain, "ClusterIP");
     one.run("apply -f chain.yaml");
     let shown = one.run("run endpoints --chain front");
@@ -224,7 +225,7 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
     said.assert_contains("port p2p of node/node0");
     said.assert_lacks("port tm");
 
-    // Peers come by a Service that somebody put beside ours, and to the privacy manager by TLS, where the Ingress ends it.
+    // Peers connect through a user-created Service, and reach the privacy manager over TLS that the Ingress terminates.
     for node in ["node0", "node1"] {
         let service = one.of_chain("", "Service").await[&format!("front-{node}")].clone();
         let beside = json!({
@@ -302,7 +303,7 @@ async fn a_party_that_leaves_is_no_longer_named_as_a_peer() {
         .assert_lacks(&two.admin.namespace);
     let again = one.fails("join --remove two --chain parting");
     again.assert_contains("this chain has no other parties");
-    // Who left may come back.
+    // A removed party can join again.
     one.run("join -f two.yaml");
     assert_eq!(one.file("permissioned-nodes.json").await, together);
     let usage = one.output("join --remove two");
@@ -327,7 +328,7 @@ async fn a_chain_in_another_namespace_is_reached_inside_the_cluster() {
     list.assert_contains(&format!(".{}.svc:30303?", one.admin.namespace));
 }
 
-/// A file of a chain whose three nodes are reached at one host.
+/// Returns the file of a chain whose three nodes share one external host.
 fn hosted(consensus: &str, host: &str, more: &str) -> String {
     let node = |index| format!("  - {{name: node{index}, host: {host}}}\n");
     let nodes: String = (0..3).map(node).collect();
@@ -420,7 +421,7 @@ async fn a_party_of_raft_waits_for_its_number_and_knows_the_founders_by_their_ad
     list.assert_contains("@beta.example:");
     list.assert_contains(&format!("raftport={port}"));
 
-    // The number that alpha's members gave, by `raft-add`.
+    // Set the Raft ID that `raft-add` returned on alpha's side.
     beta.run("run raft-number member=node0 number=4");
     let pod = pod().await;
     pod.assert_contains("\"--raftjoinexisting\",\"4\"");

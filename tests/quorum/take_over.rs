@@ -1,4 +1,4 @@
-//! A running network of Qubernetes, or of the Helm charts for Besu, becomes a chain: node by node, on its volumes, and back.
+//! Tests taking over a running Qubernetes or Besu Helm network, node by node and on its existing volumes, and handing it back.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -11,7 +11,7 @@ use super::Operator;
 use super::enough::{lead, serve};
 use super::plane::plane;
 
-/// The file of the network whose objects are among the fixtures.
+/// Returns the qubernetes file of the network whose objects are in the fixtures.
 fn network() -> String {
     let mut text = "genesis: {consensus: istanbul, Quorum_Version: 21.10.2, Tm_Version: 21.10.2, Chain_Id: 1234}\nnodes:\n"
         .to_owned();
@@ -24,7 +24,7 @@ fn network() -> String {
     text
 }
 
-/// The pods that the Service of a node leads to.
+/// Returns the pods that a node's Service selects.
 fn reached(one: &Operator, node: &str) -> String {
     let labels = format!("app=qubernetes,tier=backend,name={node}-deployment");
     one.kubectl(&["get", "pods", "-o", "name", "-l"], &labels)
@@ -48,7 +48,7 @@ async fn a_network_moves_node_by_node_and_back() {
     let chain = one.run("convert qubernetes.yaml live.yaml");
     one.write_file("chain.yaml", &chain);
 
-    // The chain is made beside the network, and touches none of it.
+    // Creating the chain next to the network does not change the network.
     one.run("create demo -f chain.yaml --dry-run=server");
     one.run("create demo -f chain.yaml");
     let sets = one.of_chain("apps", "StatefulSet").await;
@@ -59,14 +59,14 @@ async fn a_network_moves_node_by_node_and_back() {
     assert!(
         volumes
             .iter()
-            .any(|it| it["persistentVolumeClaim"] == claim)
+            .any(|volume| volume["persistentVolumeClaim"] == claim)
     );
     let mounted = |path: &str| -> Vec<&Value> {
         let containers = spec["containers"].as_array().unwrap().iter();
-        let mounts = containers.flat_map(|it| it["volumeMounts"].as_array().unwrap());
-        mounts.filter(|it| it["mountPath"] == path).collect()
+        let mounts = containers.flat_map(|container| container["volumeMounts"].as_array().unwrap());
+        mounts.filter(|mount| mount["mountPath"] == path).collect()
     };
-    // The plugins have their data where the patches say: else there would be a second mount without a volume.
+    // The plugins must keep their data at the patched paths. Otherwise there would be a second mount without a volume.
     for (path, folder) in [
         ("/etc/quorum/qdata/dd", "node1/dd"),
         ("/etc/quorum/qdata/tm", "node1-tm"),
@@ -80,7 +80,7 @@ async fn a_network_moves_node_by_node_and_back() {
     assert_eq!(genesis["gasLimit"], "0xE0000000", "it is the one there was");
     assert!(reached(&one, "node1").starts_with("pod/node1-deployment-"));
 
-    // Each node answers with a higher block every time.
+    // Each response reports a higher block.
     let height = AtomicU64::new(1);
     let port = serve(move || json!(format!("{:#x}", height.fetch_add(1, Ordering::Relaxed))));
     for node in 1..=4 {

@@ -1,4 +1,5 @@
-//! Rules that change at a later block of a chain that lives: one edit, a restart of each node, and the same genesis block.
+//! Tests transitions, which change the rules of a running chain at a future block. An edit restarts each node and keeps the genesis
+//! block.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
@@ -7,14 +8,14 @@ use super::Operator;
 use super::enough::{lead, serve};
 use super::plane::plane;
 
-/// A genesis file in two parts: the transitions, and all that makes the block.
+/// Splits a genesis file into the transitions and the fields that determine the genesis block.
 fn parts(text: &str) -> (Value, Value) {
     let mut file: Value = serde_json::from_str(text).unwrap();
     let config = file.as_object_mut().unwrap().remove("config").unwrap();
     (config["transitions"].clone(), file)
 }
 
-/// The parts of the file that nodes read while there are transitions.
+/// Reads and splits the genesis file that nodes use while transitions exist.
 async fn read(one: &Operator) -> (Value, Value) {
     parts(&one.file("genesis-with-transitions.json").await)
 }
@@ -33,13 +34,13 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
     let (_, block) = parts(&one.file("genesis.json").await);
     let before = one.of_chain("apps", "StatefulSet").await;
 
-    // Nobody says how far the chain is.
+    // No node reports the block height yet.
     let ahead = chain("transitions: [{block: 5000, blockPeriod: 2}]");
     one.write_file("chain.yaml", &ahead);
     let said = one.fails("apply -f chain.yaml");
     said.assert_contains("cannot get the block height from any node");
 
-    // It is at block 1000. What leads there goes with the pod.
+    // The chain is at block 1000. The port route disappears with the pod, so `tell` must run again after a restart.
     let port = serve(|| json!("0x3e8"));
     let tell = || lead(&pods, &one.admin.namespace, "later-node0-0", port);
     tell();
@@ -72,12 +73,12 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
         assert_ne!(template(set), template(&before[name]), "{name}");
     }
 
-    // Once more: nothing changes, and nobody is asked.
+    // A second apply changes nothing and queries no node.
     let (code, _, told) = one.output("apply -f chain.yaml");
     assert_eq!(code, Some(0), "{told}");
     told.assert_lacks("from block 5000: ");
 
-    // What is still to come is taken back by an empty list, and not by silence.
+    // Canceling a future transition requires an explicit empty list. Omitting the field is refused.
     one.write_file("chain.yaml", &chain(""));
     let said = one.fails("apply -f chain.yaml");
     said.assert_contains("`transitions: []`");

@@ -1,4 +1,4 @@
-//! A node more, a node less: what is there already stays as it is, to the byte.
+//! Tests that adding or removing a node leaves the existing objects byte-for-byte unchanged.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::Operator;
 use super::plane::{plane, wait_until_gone};
 
-/// Everything of an object but what a server counts.
+/// Returns an object without its status and the metadata that the server maintains.
 fn content(object: &Value) -> Value {
     let mut object = object.clone();
     let metadata = object["metadata"].as_object_mut().unwrap();
@@ -79,16 +79,20 @@ async fn a_node_more_changes_nothing_but_the_lists_that_name_peers() {
     assert!(pods.iter().all(|(name, pod)| uid(&grown[name]) == uid(pod)));
     assert!(one.file("permissioned-nodes.json").await.contains("node3"));
 
-    // What only the genesis reads cannot change, and says so.
+    // An option that only the genesis uses cannot change, and the error says so.
     let said = one.fails(&format!("apply {flags} --nodes 4 --client-chain-id 77"));
     said.assert_contains("chainId");
     said.assert_contains("cannot be changed to");
 
-    // A node less: its objects go, its vault and its volume stay.
+    // Removing a node deletes its objects, but keeps its key Secret and its volume.
     let said = one.run(&format!("apply {flags} --nodes 3"));
     said.assert_contains("pruned");
     let less = all(&one).await;
-    let kept = |kind: &str| less.keys().filter(|(it, _)| it == kind).count();
+    let kept = |kind: &str| {
+        less.keys()
+            .filter(|(stored_kind, _)| stored_kind == kind)
+            .count()
+    };
     assert_eq!(kept("StatefulSet"), 3);
     assert_eq!(kept("PersistentVolumeClaim"), 4);
     assert_eq!(
@@ -118,7 +122,7 @@ async fn a_node_that_was_stopped_stays_so_until_it_is_started() {
     assert_eq!(replicas("halts-node0").await, 1);
     one.run("stop node1")
         .assert_contains("unchanged (already stopped)");
-    // Who adds a node does not start another by the way.
+    // Adding a node does not start a stopped node.
     one.run(&format!("apply halts {flags} --nodes 4"));
     assert_eq!(replicas("halts-node1").await, 0);
     assert_eq!(replicas("halts-node3").await, 1);
@@ -127,7 +131,7 @@ async fn a_node_that_was_stopped_stays_so_until_it_is_started() {
     assert_eq!(replicas("halts-node0").await, 0);
     wait_until_gone(&one.admin, "halts-node0-0").await;
     one.run("status halts").assert_contains("Stopped");
-    // One of a chain that is stopped as a whole.
+    // Start a single node of a fully stopped chain.
     one.run("start node2");
     assert_eq!(replicas("halts-node2").await, 1);
     assert_eq!(replicas("halts-node0").await, 0);
@@ -135,7 +139,7 @@ async fn a_node_that_was_stopped_stays_so_until_it_is_started() {
     for node in 0..4 {
         assert_eq!(replicas(&format!("halts-node{node}")).await, 1);
     }
-    // The file has the last word.
+    // The `stopped` list in a file takes precedence.
     one.write_file(
         "chain.yaml",
         "metadata: {name: halts}\nspec: {stack: quorum, nodes: 4, stopped: [node0], services: {consensus: istanbul}}\n",

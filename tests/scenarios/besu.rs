@@ -1,4 +1,4 @@
-//! What a simulated Besu node reports about its version, and which validators understand each other.
+//! Simulates the version that a Besu node reports, and which validator versions are compatible.
 
 use serde_json::Value;
 
@@ -42,13 +42,13 @@ impl Besu {
         numbers.take(2).ge(release)
     }
 
-    /// Besu exits because of an unknown flag.
+    /// Returns `false` if Besu would exit because of an unknown flag.
     pub fn starts(&self) -> bool {
         !self.has_flag || self.is_from([26, 6])
     }
 
-    /// Whether the node is in each of the groups that can produce blocks: the nodes that read both encodings, those that write the
-    /// legacy encoding, and those that write the current one.
+    /// Returns whether the node is in each of the groups that can produce blocks: the nodes that read both encodings, those that write
+    /// the legacy encoding, and those that write the current one.
     pub fn groups(&self) -> [bool; 3] {
         let writes_legacy = self.has_flag || !self.is_from([26, 1]);
         [self.is_from([26, 6]), writes_legacy, !writes_legacy]

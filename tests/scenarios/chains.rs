@@ -138,7 +138,7 @@ impl Chain {
         found.unwrap_or_else(|| panic!("unknown chain `{id}`"))
     }
 
-    /// The chains of the parties that join this chain.
+    /// Returns the chains of the parties that join this chain.
     pub fn partners(&self) -> &'static [Self] {
         let network = NETWORKS
             .into_iter()
@@ -158,7 +158,7 @@ impl Chain {
         self.party() != "alpha" || !self.partners().is_empty()
     }
 
-    /// The name of a node in the whole network: `node0` for alpha, and `beta/node0` for beta.
+    /// Returns the name of a node in the whole network: `node0` for alpha, and `beta/node0` for beta.
     pub fn member(&self, node: &str) -> String {
         match self.party() {
             "alpha" => node.to_owned(),
@@ -185,12 +185,12 @@ impl Chain {
         matches!(self.origin, Origin::Created(_))
     }
 
-    /// Whether the current plugins render other pods than the release that created the chain.
+    /// Returns whether the current plugins render different pods than the release that created the chain.
     pub fn renders_differently(&self) -> bool {
         matches!(self.origin, Origin::Released(_))
     }
 
-    /// The text of `chain.yaml`. The schedules never fire; the step `run-schedule` plays their pods.
+    /// Returns the text of `chain.yaml`. The schedules never fire, so the `run-schedule` step simulates their pods.
     pub fn file(&self, name: &str, spec: &str) -> String {
         let schedule = |task: &str, settings| json!({"cron": "0 0 29 2 *", "image": "chain:1", task: settings});
         let mut schedules = json!({});

@@ -1,17 +1,17 @@
-//! What a command line promises: the settings that it changes, and the pods that it may touch.
+//! Defines the allowed effects of a command line: the settings that it changes, and the pods that it may touch.
 
 use super::snapshot::{BAD_IMAGE, Snapshot};
 
 /// How much of a chain a command may change, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scope {
-    /// Nothing. It takes no lock.
+    /// The command changes nothing and takes no lock.
     Query,
-    /// No pod template and no plugin pin.
+    /// The command may affect pods, but changes no pod template or plugin pin.
     Pods,
-    /// Its own part of the spec.
+    /// The command changes only its own part of the spec.
     Amendment,
-    /// Everything, including a failed revision and the output of a new binary.
+    /// The command may change anything. It can also roll out a failed revision or the output of a new binary.
     Rollout,
 }
 
@@ -57,7 +57,7 @@ impl Command {
         }
     }
 
-    /// The entries of [`Snapshot::settings`] after a success. An empty value stands for no entry.
+    /// Returns the entries of [`Snapshot::settings`] that a successful run sets. An empty value means that the entry is absent.
     pub fn sets(&self, chain: &Snapshot) -> Vec<(String, &str)> {
         match self.words()[..] {
             _ if self.scope() == Scope::Query => Vec::new(),
@@ -80,7 +80,7 @@ impl Command {
         }
     }
 
-    /// Whether the command's own change may reach the pod template of a node.
+    /// Returns whether the command's own change may reach the pod template of a node.
     pub fn configures(&self, node: &str) -> bool {
         match self.words()[..] {
             _ if self.scope() == Scope::Query => false,
@@ -96,7 +96,7 @@ impl Command {
         }
     }
 
-    /// Whether the command may delete the pod of a node whose template stays the same.
+    /// Returns whether the command may delete the pod of a node whose template stays the same.
     pub fn interrupts(&self, node: &str) -> bool {
         match self.verb() {
             "stop" | "restart" | "repair" | "rotate" => self.names(node) || self.has("--rebalance"),
@@ -104,13 +104,13 @@ impl Command {
         }
     }
 
-    /// Whether the user asks for an outage. On a network with other parties, only a flag does.
+    /// Returns whether the user explicitly accepts an outage. On a network with other parties, that requires a flag.
     pub fn may_break_quorum(&self, is_shared: bool) -> bool {
         let stops_all = self.verb() == "delete" || (self.verb() == "stop" && self.has("--all"));
         (stops_all && !is_shared) || self.has("--allow-quorum-loss") || self.has("--consistent")
     }
 
-    /// Whether the command may fail although the chain is healthy, current and completely running.
+    /// Returns whether the command may fail although the chain is healthy, current and completely running.
     pub fn may_fail(&self, chain: &Snapshot) -> bool {
         let nodes = chain.revision["spec"]["nodes"].as_u64();
         let removes_voter =

@@ -230,7 +230,7 @@ impl Generator {
                 "apply --accept-plugin gateway",
             ]),
             "takeover" => self.one_of(&["apply", "doctor --fix", "restart {node}", "stop {node}"]),
-            // Most commands pass few points, and some pass many.
+            // Most commands have few crash points, but some have many.
             "point" => self.one_of(&["{1-6}", "{2-10}", "{4-20}", "{8-50}"]),
             "node" => {
                 self.last_node = nodes[self.below(nodes.len())];
@@ -276,7 +276,7 @@ struct Report {
 impl Scenario {
     fn generate(seed: usize, length: usize) -> Self {
         let mut chain = &CHAINS[seed % CHAINS.len()];
-        // The health check of a BFT orderer has a long fixed pause, so that chain takes only every third of its turns.
+        // The health check of a BFT orderer has a long fixed pause, so use that chain for only a third of its seeds.
         if chain.is_fabric() && chain.is_bft() && !(seed / CHAINS.len()).is_multiple_of(3) {
             chain = Chain::find("fabric");
         }
@@ -344,7 +344,7 @@ impl Scenario {
         }
     }
 
-    /// Removes ever smaller runs of steps, as long as the rest breaks the same rule. The failing step stays.
+    /// Shrinks the sequence by removing ever smaller runs of steps, as long as the rest breaks the same rule. Keeps the failing step.
     fn reduce(&mut self, rule: &str) {
         let mut size = self.steps.len().saturating_sub(1);
         while size > 0 {
@@ -372,7 +372,7 @@ fn setting(name: &str) -> Option<String> {
     std::env::var(format!("CHAIN_TEST_{name}")).ok()
 }
 
-/// Prints at once, also when the test passes.
+/// Prints immediately, even if the test passes.
 #[allow(
     clippy::disallowed_methods,
     reason = "the test runner would capture `eprintln!`"
@@ -381,7 +381,7 @@ fn print(text: &str) {
     writeln!(std::io::stderr().lock(), "{text}").unwrap();
 }
 
-/// The scenarios that the environment selects, with their titles.
+/// Returns the scenarios that the environment selects, with their titles.
 fn selected() -> Vec<(String, Scenario)> {
     if let Some(lines) = setting("REPLAY") {
         return lines

@@ -35,7 +35,7 @@ pub struct Transition<'a> {
     pub outcomes: &'a [Outcome],
     /// Earlier commands that did not finish. A later command may complete or undo them.
     pub unfinished: &'a [Command],
-    /// Whether the binary renders other pods than those that run, and the user has not asked for them.
+    /// Whether the binary renders pods that differ from the running pods, although the user has not requested a rollout.
     pub is_outdated: bool,
 }
 
@@ -47,7 +47,7 @@ impl Transition<'_> {
         self.effects()
     }
 
-    /// Whether a command that has written something meets the condition.
+    /// Returns whether a command that has written something meets the condition.
     fn any(&self, condition: impl Fn(&Command) -> bool) -> bool {
         let mut outcomes = self.outcomes.iter();
         outcomes.any(|outcome| !outcome.points.is_empty() && condition(&outcome.command))
@@ -57,7 +57,7 @@ impl Transition<'_> {
         self.any(&condition) || self.unfinished.iter().any(condition)
     }
 
-    /// Key Secrets never change, and only a renewal adds one to a subject.
+    /// Checks that key Secrets never change, and that only a renewal adds a key Secret to a subject.
     fn keys(&self) -> Checked {
         let may_add =
             self.any_unfinished(|command| command.has("cert-renew") || command.has("rotate"));
@@ -88,7 +88,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// Each setting has the value of the last successful command, or of a command that did not finish.
+    /// Checks that each setting has the value of the last successful command, or of a command that did not finish.
     fn settings(&self) -> Checked {
         let (old, new) = (self.before.settings(), self.after.settings());
         let named = self
@@ -145,7 +145,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// The last command of a step, if it succeeded, has also changed the workloads.
+    /// Checks that the last command of a step also changed the workloads, if it succeeded.
     fn effects(&self) -> Checked {
         let Some(Outcome { command, .. }) =
             self.outcomes.last().filter(|outcome| outcome.succeeded())
@@ -188,7 +188,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// No command has changed a pod, a volume or a plugin pin outside its scope.
+    /// Checks that no command has changed a pod, a volume or a plugin pin outside its scope.
     fn scope(&self) -> Checked {
         let (before, after) = (self.before, self.after);
         if self.any(|command| command.verb() == "delete") {

@@ -15,7 +15,7 @@ use super::chains::{Chain, Stack};
 use super::snapshot::{Snapshot, entries, name_in, text};
 use crate::fabric::front::now_ms;
 
-/// The party of a node that is named by [`Chain::member`].
+/// Returns the party of a node that is named by [`Chain::member`].
 pub fn party_of(node: &str) -> &str {
     node.split_once('/').map_or("alpha", |(party, _)| party)
 }
@@ -108,7 +108,8 @@ impl Network {
         }
     }
 
-    /// Nodes of two parties connect only if one dials the current address of the other, and each party has the other node's key.
+    /// Returns whether two nodes can connect. Across parties, one node must dial the other's current address, and each party must have
+    /// the other node's key.
     fn can_connect(&self, one: &str, other: &str) -> bool {
         let has = |node: &str, text: &str| {
             let bundles = self.bundles.get(party_of(node));
@@ -140,7 +141,7 @@ impl Network {
             .collect()
     }
 
-    /// Whether every voter runs.
+    /// Returns whether every voter runs.
     pub fn is_complete(&self) -> bool {
         self.running_voters().len() == self.voters.members.len()
     }
@@ -173,13 +174,13 @@ impl Network {
         }
     }
 
-    /// Whether blocks can be produced without the node `absent`.
+    /// Returns whether blocks can be produced without the node `absent`.
     pub fn has_quorum_without(&self, absent: &str) -> bool {
         let voters = self.running_voters();
         voters.iter().filter(|(node, _)| node != absent).count() >= self.needed()
     }
 
-    /// Whether a key that no node has can vote.
+    /// Returns whether the voters include a key that no node has.
     pub fn has_orphaned_vote(&self) -> bool {
         self.voters
             .members
@@ -244,7 +245,7 @@ impl Network {
         }
     }
 
-    /// Leaves a running node at its block, while the others gain two million.
+    /// Freezes a running node at its current block, while the other nodes advance by two million blocks.
     pub fn hold_back(&mut self, node: &str) {
         self.held_back.insert(node.to_owned());
         self.ledger
@@ -253,12 +254,12 @@ impl Network {
         self.ledger.height += 2_000_000;
     }
 
-    /// The running nodes that take no part.
+    /// Returns the running nodes that take no part.
     pub fn broken(&self) -> BTreeSet<String> {
         &self.isolated | &self.held_back
     }
 
-    /// How many more voters may fail.
+    /// Returns how many more voters may fail.
     pub fn spare_voters(&self) -> usize {
         self.running_voters().len().saturating_sub(self.needed())
     }
@@ -269,7 +270,7 @@ impl Network {
         }
     }
 
-    /// Whether Besu rejects its arguments, or a Raft member has lost its log and its pod does not have a new Raft ID yet.
+    /// Returns whether Besu rejects its arguments, or a Raft member has lost its log and its pod does not have a new Raft ID yet.
     pub fn crashes(&self, node: &str, pod: &Value) -> bool {
         if let Some(besu) = Besu::of(pod) {
             return !besu.starts();
@@ -284,7 +285,7 @@ impl Network {
         })
     }
 
-    /// The response of a node to a request, or `None` if the node is down.
+    /// Returns the response of a node to a request, or `None` if the node is down.
     pub fn answer(&mut self, node: &str, path: &str, body: &[u8]) -> Option<Vec<u8>> {
         self.running.get(node)?;
         if self.chain.stack == Stack::Cita {

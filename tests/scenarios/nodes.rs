@@ -33,7 +33,7 @@ pub struct Nodes {
     servers: BTreeMap<String, Server>,
 }
 
-/// A node starts when its pod is scheduled, so that it listens by the time the pod is ready.
+/// Returns whether a pod's node runs. A node starts when its pod is scheduled, so that it listens by the time the pod is ready.
 fn runs(pod: &Value) -> bool {
     pod["spec"]["nodeName"].is_string() && !is_terminating(pod) && !has_image(pod, BAD_IMAGE)
 }
@@ -102,7 +102,7 @@ impl Nodes {
         }
     }
 
-    /// The nodes of another party in the same network.
+    /// Returns the nodes of another party in the same network.
     pub fn of_other_party(&self, chain: &'static Chain) -> Self {
         Self {
             network: Arc::clone(&self.network),
@@ -111,7 +111,7 @@ impl Nodes {
         }
     }
 
-    /// Whether the simulation has seen the pods of this snapshot.
+    /// Returns whether the simulation has seen the pods of this snapshot.
     pub fn has_seen(&self, snapshot: &Snapshot) -> bool {
         let running = snapshot.pods.values().filter(|pod| runs(pod));
         running.map(uid).eq(self.pods.values().map(uid))

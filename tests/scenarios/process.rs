@@ -41,7 +41,7 @@ pub struct Process {
     input: Option<File>,
 }
 
-/// The flags that a step leaves out. A remedy runs as `doctor` printed it, with only a confirmation and a timeout added.
+/// Returns the flags that a step implies. A remedy runs as `doctor` printed it, with only a confirmation and a timeout added.
 fn implied_flags(world: &World, command: &Command, timeout: &str) -> String {
     let is_remedy = command.has("-n");
     let (name, namespace) = (&world.name, &world.user.admin.namespace);

@@ -26,22 +26,22 @@ pub fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
-/// The name in a subject's ID, such as `node0` in `node/node0`.
+/// Returns the name in a subject's ID, such as `node0` in `node/node0`.
 pub fn name_in(id: &str) -> &str {
     id.rsplit('/').next().unwrap()
 }
 
-/// The label `chain.dev/NAME`.
+/// Returns the label `chain.dev/NAME`.
 pub fn label<'a>(object: &'a Value, name: &str) -> &'a str {
     text(&object["metadata"]["labels"][format!("chain.dev/{name}")])
 }
 
-/// Whether a pod or a pod template has an image whose name contains `image`.
+/// Returns whether a pod or a pod template has an image whose name contains `image`.
 pub fn has_image(pod: &Value, image: &str) -> bool {
     items(&pod["spec"]["containers"]).any(|container| text(&container["image"]).contains(image))
 }
 
-/// The PVCs of a pod, as `NAMESPACE/NAME`.
+/// Returns the PVCs of a pod, as `NAMESPACE/NAME`.
 pub fn claims_of(pod: &Value) -> impl Iterator<Item = String> {
     items(&pod["spec"]["volumes"]).filter_map(|volume| {
         let claim = volume["persistentVolumeClaim"]["claimName"].as_str()?;
@@ -49,7 +49,7 @@ pub fn claims_of(pod: &Value) -> impl Iterator<Item = String> {
     })
 }
 
-/// `NAMESPACE/NAME` of an object.
+/// Returns an object's `NAMESPACE/NAME`.
 pub fn path_of(object: &Value) -> String {
     ["namespace", "name"]
         .map(|key| text(&object["metadata"][key]))
@@ -76,9 +76,9 @@ pub struct Snapshot {
     pub parties: Value,
     /// StatefulSets and Deployments by node.
     pub workloads: Objects,
-    /// Their pods by node.
+    /// The workloads' pods, by node.
     pub pods: Objects,
-    /// These pods, the PVCs and the Secrets are indexed by [`path_of`].
+    /// Temporary pods. This map and the maps of PVCs and Secrets are indexed by [`path_of`].
     pub temporary_pods: Objects,
     pub claims: Objects,
     pub secrets: Objects,
@@ -122,7 +122,7 @@ impl Snapshot {
         let mut public = public.unwrap_or_default();
         pods.retain(|pod| label(pod, "record").is_empty());
         temporary_pods.retain(|pod| head["uid"] == label(pod, "uid"));
-        // Of two pods of a Deployment, the index keeps the pod that is not settled.
+        // If a Deployment has two pods, keep the pod that is not ready.
         pods.sort_by_key(|pod| !is_ready(pod));
 
         Self {
@@ -140,7 +140,7 @@ impl Snapshot {
         }
     }
 
-    /// Whether the Kubernetes controllers have nothing left to do.
+    /// Returns whether the Kubernetes controllers have nothing left to do.
     pub fn is_settled(&self) -> bool {
         let is_settled = |(node, set): (&String, &Value)| {
             let Some(pod) = self.pods.get(node) else {
@@ -179,12 +179,12 @@ impl Snapshot {
         &self.head["subjects"]["chain"]["state"]["chain.dev/journal"]
     }
 
-    /// The subjects that the spec has now.
+    /// Returns the subjects that the spec has now.
     pub fn subjects(&self) -> impl Iterator<Item = (&String, &Value)> {
         entries(&self.head["subjects"]).filter(|(_, subject)| subject["retired"] != true)
     }
 
-    /// The names of the subjects with pods.
+    /// Returns the names of the subjects with pods.
     pub fn nodes(&self) -> impl Iterator<Item = &str> {
         let nodes = self
             .subjects()
@@ -192,7 +192,7 @@ impl Snapshot {
         nodes.map(|(id, _)| name_in(id))
     }
 
-    /// Whether the spec stops a node.
+    /// Returns whether the spec stops a node.
     pub fn is_stopped(&self, node: &str) -> bool {
         let stopped = &self.revision["spec"]["stopped"];
         *stopped == true || items(stopped).any(|id| name_in(text(id)) == node)
@@ -208,7 +208,7 @@ impl Snapshot {
         Some(&self.pods.get(node)?["metadata"]["uid"])
     }
 
-    /// The pod template of a node without the time of its last restart, or null.
+    /// Returns the pod template of a node without the time of its last restart, or null.
     pub fn template(&self, node: &str) -> Value {
         let Some(set) = self.workloads.get(node) else {
             return Value::Null;
@@ -220,7 +220,7 @@ impl Snapshot {
         template
     }
 
-    /// The stored values that commands change, with the keys of [`super::command::Command::sets`].
+    /// Returns the stored values that commands change, with the keys of [`super::command::Command::sets`].
     pub fn settings(&self) -> BTreeMap<String, String> {
         let spec = &self.revision["spec"];
         let mut settings = BTreeMap::new();
@@ -251,7 +251,7 @@ impl Snapshot {
         self.head["applied"] != self.head["revision"]
     }
 
-    /// What is incomplete or left over while no command runs.
+    /// Lists the objects that are incomplete or left over while no command runs.
     pub fn defects(&self) -> Vec<String> {
         let mut defects = Vec::new();
         let mut note =

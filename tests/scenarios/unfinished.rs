@@ -1,4 +1,4 @@
-//! Rotations and restores beside other commands.
+//! Tests how unfinished rotations and restores interact with other commands.
 
 use chain_rehearsal::TextAssertions as _;
 

@@ -1,4 +1,4 @@
-//! Changes of images that a node cannot follow back.
+//! Tests image changes that a node cannot roll back.
 
 use chain_rehearsal::TextAssertions as _;
 
@@ -23,7 +23,7 @@ fn a_besu_upgrade_warns_and_its_rollback_is_refused_with_a_remedy() {
         .output
         .assert_contains("this upgrade cannot be undone");
     world.settle();
-    // A tag that is no version does not hide the upgrade.
+    // A tag that is not a version does not hide the upgrade.
     world
         .succeed("set image client=hyperledger/besu:latest --wait")
         .unwrap();
@@ -73,7 +73,7 @@ fn a_failed_besu_upgrade_is_rolled_back_only_if_it_has_not_started() {
     world
         .succeed(&format!("{} --wait", remedy.unwrap()))
         .unwrap();
-    // The failed upgrade is no target of a later rollback.
+    // A later rollback never selects the failed upgrade.
     world.run("rollback");
     assert!(!has_image(&world.read().template("node0"), "crashloop"));
 }

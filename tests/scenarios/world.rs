@@ -232,7 +232,7 @@ impl World {
         self.nodes.blocking_lock().advance();
     }
 
-    /// Why `doctor` must not be clean.
+    /// Returns the defects that `doctor` must report.
     pub fn defects(&self) -> Vec<String> {
         let (mut defects, nodes) = (self.now.defects(), self.nodes.blocking_lock());
         defects.extend(
@@ -254,7 +254,7 @@ impl World {
         defects
     }
 
-    /// Whether all nodes run, and nothing gives a command a reason to fail.
+    /// Returns whether all nodes run, and nothing gives a command a reason to fail.
     fn is_intact(&self) -> bool {
         self.defects().is_empty()
             && self.lost.is_empty()
@@ -272,7 +272,7 @@ impl World {
                 || line.contains("--rebalance"))
     }
 
-    /// Whether a command may wait for a node that will not come.
+    /// Returns whether a command may time out while waiting for a node that will never be ready.
     pub fn expects_timeouts(&self) -> bool {
         !self.now.pods.values().all(is_ready)
             || self.now.revision["spec"].to_string().contains(BAD_IMAGE)
@@ -280,7 +280,7 @@ impl World {
             || !self.network().lock().unwrap().broken().is_empty()
     }
 
-    /// How long one command may run. The health check of each BFT orderer has a fixed pause.
+    /// Returns how long one command may run. The health check of each BFT orderer has a fixed pause.
     pub fn time_limit(&self) -> Duration {
         let has_pauses = self.chain.is_fabric() && self.chain.is_bft();
         TIMEOUT * if has_pauses { 3 } else { 1 }

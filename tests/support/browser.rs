@@ -1,4 +1,4 @@
-//! A real browser without a window: Chromium from PATH, driven by its `DevTools` protocol over a pipe.
+//! Drives a headless Chromium from PATH with the `DevTools` protocol over a pipe.
 
 #![allow(clippy::print_stderr)]
 
@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use base64::Engine as _;
 use serde_json::{Value, json};
 
-/// How long the browser may take for an answer, and a page for what a test waits for.
+/// The timeout for a browser response, and for a condition on the page.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
-/// The names of the program.
+/// The possible names of the browser's executable.
 const NAMES: [&str; 4] = [
     "chromium",
     "chromium-browser",
@@ -29,7 +29,7 @@ pub struct Browser {
     messages: Receiver<Value>,
     asked: u64,
     session: Value,
-    /// The new, empty profile.
+    /// The temporary browser profile.
     _profile: tempfile::TempDir,
 }
 
@@ -40,18 +40,18 @@ impl Drop for Browser {
     }
 }
 
-/// The program, if it is installed.
+/// Finds the browser on PATH.
 fn program() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     let folders: Vec<PathBuf> = std::env::split_paths(&path).collect();
     let all = NAMES
         .iter()
         .flat_map(|name| folders.iter().map(move |folder| folder.join(name)));
-    all.into_iter().find(|it| it.is_file())
+    all.into_iter().find(|candidate| candidate.is_file())
 }
 
 impl Browser {
-    /// A browser with an empty page.
+    /// Starts a browser with an empty page.
     pub fn start() -> Self {
         let program = program().expect("this test needs Chromium or Google Chrome on PATH");
         let profile = tempfile::tempdir().unwrap();
@@ -68,10 +68,10 @@ impl Browser {
             format!("--user-data-dir={}", profile.path().display()),
         ];
         if rustix::process::geteuid().is_root() {
-            // It does not start otherwise.
+            // Chromium refuses to run as root with its sandbox enabled.
             flags.push("--no-sandbox".to_owned());
         }
-        // The protocol is spoken on the descriptors 3 and 4.
+        // The protocol uses file descriptors 3 and 4.
         let mut process = Command::new("sh")
             .args(["-c", "exec \"$@\" 3<&0 4>&1 </dev/null >/dev/null", "sh"])
             .arg(program)
@@ -86,7 +86,10 @@ impl Browser {
         let (send, messages) = channel();
         std::thread::spawn(move || {
             let mut message = Vec::new();
-            while output.read_until(0, &mut message).is_ok_and(|it| it > 0) {
+            while output
+                .read_until(0, &mut message)
+                .is_ok_and(|length| length > 0)
+            {
                 message.pop();
                 let read = serde_json::from_slice(&message).unwrap_or_default();
                 if send.send(read).is_err() {
@@ -110,7 +113,7 @@ impl Browser {
         browser
     }
 
-    /// Calls a method of the protocol. Panics if it fails.
+    /// Calls a protocol method. Panics if the call fails.
     pub fn ask(&mut self, method: &str, params: Value) -> Value {
         self.asked += 1;
         let mut message = json!({"id": self.asked, "method": method, "params": params});
@@ -130,7 +133,7 @@ impl Browser {
         }
     }
 
-    /// Sets the size of the window, and whether the user likes it dark.
+    /// Sets the window size and the preferred color scheme.
     pub fn look(&mut self, width: u32, height: u32, dark: bool) {
         let size = json!({"width": width, "height": height, "deviceScaleFactor": 2, "mobile": width < 600});
         self.ask("Emulation.setDeviceMetricsOverride", size);
@@ -139,13 +142,13 @@ impl Browser {
         self.ask("Emulation.setEmulatedMedia", features);
     }
 
-    /// Opens an address.
+    /// Navigates to a URL.
     pub fn open(&mut self, url: &str) {
         let opened = self.ask("Page.navigate", json!({"url": url}));
         assert!(opened.get("errorText").is_none(), "{url}: {opened}");
     }
 
-    /// The value of an expression on the page.
+    /// Evaluates a JavaScript expression on the page.
     pub fn evaluate(&mut self, expression: &str) -> Value {
         let asked = json!({"expression": expression, "returnByValue": true, "awaitPromise": true});
         let mut answer = self.ask("Runtime.evaluate", asked);
@@ -185,7 +188,7 @@ impl Browser {
         }
     }
 
-    /// The page as PNG: what the window shows, or all of it.
+    /// Takes a PNG screenshot of the viewport, or of the whole page.
     pub fn screenshot(&mut self, whole: bool) -> Vec<u8> {
         let how = json!({"format": "png", "captureBeyondViewport": whole});
         let shot = self.ask("Page.captureScreenshot", how);

@@ -1,4 +1,4 @@
-//! The command `dashboard` while it runs, and what every stack has to show on its page.
+//! Runs the `dashboard` command, and checks what the page must show for every stack.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
@@ -12,10 +12,10 @@ const WRAPPED_NAMES: &str = "[...document.querySelectorAll('#nodes .name')].filt
     name.offsetHeight > 40 || name.offsetLeft < name.previousElementSibling.offsetLeft + 11) \
     .map((name) => name.textContent).join()";
 
-/// The command; it ends with the test.
+/// A running `dashboard` process, which is killed on drop.
 pub struct Dashboard {
     process: Child,
-    /// The address that it printed.
+    /// The URL that the command printed.
     pub url: String,
 }
 
@@ -27,7 +27,7 @@ impl Drop for Dashboard {
 }
 
 impl Dashboard {
-    /// Starts it, and reads the address.
+    /// Starts the command and reads its URL.
     pub fn start(one: &Operator) -> Self {
         let mut command = one.program();
         command.args(one.command("dashboard").get_args());
@@ -44,7 +44,7 @@ impl Dashboard {
     }
 }
 
-/// The folder for screenshots: `CHAIN_SCREENSHOTS`, else one below the target folder.
+/// Returns the folder for screenshots: `CHAIN_SCREENSHOTS`, or else a subfolder of the target folder.
 fn screenshots() -> PathBuf {
     let folder = std::env::var_os("CHAIN_SCREENSHOTS").map(PathBuf::from);
     let folder = folder
@@ -53,8 +53,8 @@ fn screenshots() -> PathBuf {
     folder
 }
 
-/// Opens the page of a chain whose nodes are connected, waits until it shows them, and takes pictures of it: light and dark, and as on
-/// a phone.
+/// Opens the page of a chain with connected nodes, and waits until it shows them. Takes screenshots in the light, dark and phone
+/// layouts.
 pub fn show(page: &Dashboard, stack: &str) -> Browser {
     let mut browser = Browser::start();
     browser.look(1280, 800, false);

@@ -1,19 +1,19 @@
-//! Parts of the pages below `docs/` that tests write: each stands between `<!-- NAME: generated -->` and `<!-- end -->`.
+//! Generated sections of the pages in `docs/`. Each section is between `<!-- NAME: generated -->` and `<!-- end -->`.
 
 #![allow(clippy::expect_used)]
 
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-/// Tests of one program may write the same page.
+/// Serializes the tests of one program, which may write to the same page.
 static WRITING: Mutex<()> = Mutex::new(());
 
-/// Compares a part of `docs/PAGE` with `text`. With `BLESS=1` in the environment it writes the part.
+/// Compares a generated section of `docs/PAGE` with `text`. With `BLESS=1` in the environment, rewrites the section instead.
 pub fn compare(page: &str, name: &str, text: &str) {
     let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
     let folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
-    let mut paths = folders.map(|it| it.join("docs").join(page));
-    let path = paths.find(|it| it.exists()).unwrap();
+    let mut paths = folders.map(|folder| folder.join("docs").join(page));
+    let path = paths.find(|path| path.exists()).unwrap();
     let whole = std::fs::read_to_string(&path).unwrap();
     let mark = format!("<!-- {name}: generated -->\n");
     let (before, rest) = whole.split_once(&mark).expect("the page has the mark");

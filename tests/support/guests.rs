@@ -9,16 +9,16 @@ use chain_plugin_toolchain::{CONTRACT_VERSION, component, guest, index, section}
 use chain_runtime::{Plugin, Runtime};
 use sha2::{Digest as _, Sha256};
 
-/// The sample plugins, or their sources as they were written for version 1.0 of the SDK, with other names for stack, roles,
-/// plugins, containers and kinds. Tests that pass with both show that the host does not depend on these names, and that what
-/// third parties wrote still builds and runs.
+/// Selects a variant of the sample plugins: the current sources, or the SDK 1.0 sources with renamed stack, roles, plugins, containers
+/// and kinds. A test that passes with both shows that the host does not depend on these names, and that existing third-party code still
+/// builds and runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SampleNames {
-    /// As they lie in `sample-plugins`.
+    /// The current sources in `sample-plugins`.
     Pebble,
-    /// The older ones, renamed: `tests/fixtures/sdk-1.0`.
+    /// The SDK 1.0 sources in `tests/fixtures/sdk-1.0`, renamed.
     Renamed,
-    /// The older ones, with names that later hosts use too.
+    /// The SDK 1.0 sources, renamed to names that later hosts use too.
     Colliding,
 }
 
@@ -32,7 +32,7 @@ const RENAMES: [(&str, &str); 5] = [
 ];
 
 impl SampleNames {
-    /// A text with the names of the sample plugins replaced by those of this copy.
+    /// Replaces the sample plugins' names in `text` with this variant's names.
     pub fn translate(self, text: &str) -> String {
         let renames: &[_] = match self {
             Self::Pebble => &[],
@@ -49,13 +49,13 @@ impl SampleNames {
             .fold(text.to_owned(), |text, (from, to)| text.replace(from, to))
     }
 
-    /// The component of a sample plugin, by its name in `sample-plugins`.
+    /// Returns the path of a sample plugin's component, given its name in `sample-plugins`.
     pub fn plugin(self, name: &str) -> PathBuf {
         built(self).join(format!("{}.wasm", self.translate(name)))
     }
 }
 
-/// The runtime of a test binary. Its cache of compiled code is below `target`, and not the user's own.
+/// Returns the runtime that a test binary shares. It caches compiled code under `target`, not in the user's cache.
 pub fn runtime() -> Runtime {
     static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
         Runtime::new()
@@ -65,18 +65,18 @@ pub fn runtime() -> Runtime {
     RUNTIME.clone()
 }
 
-/// The same runtime, but each call may take only one second.
+/// Returns the shared runtime with a one-second timeout per call.
 pub fn runtime_with_short_timeout() -> Runtime {
     runtime().with_max_call_time(Duration::from_secs(1))
 }
 
-/// A hostile plugin of `tests/fixtures/hostile`, loaded.
+/// Loads a hostile plugin from `tests/fixtures/hostile`.
 pub fn hostile(name: &str) -> Arc<Plugin> {
     Arc::new(Plugin::from_component(&format!("{name}.wasm"), hostile_component(name)).unwrap())
 }
 
-/// The component of a hostile plugin of `tests/fixtures/hostile`. A core module is wrapped as `plugin build` does; a component only
-/// gets the custom sections of a plugin.
+/// Builds the component of a hostile plugin from `tests/fixtures/hostile`. Wraps a core module as `plugin build` does, and only adds
+/// the plugin sections to a component.
 pub fn hostile_component(name: &str) -> Vec<u8> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/hostile");
     let read = |name: &str| std::fs::read_to_string(folder.join(name)).unwrap();
@@ -89,8 +89,7 @@ pub fn hostile_component(name: &str) -> Vec<u8> {
     }
 }
 
-/// The component of `tests/fixtures/mistakes`: a plugin for the stack of the sample plugins that makes the mistake which its
-/// option `mistake` names.
+/// Builds `tests/fixtures/mistakes`, a plugin for the sample stack whose `mistake` option selects the mistake that it makes.
 pub fn mistakes() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
@@ -116,7 +115,7 @@ pub fn with_plugin_sections(
     component
 }
 
-/// The folder with the built sample plugins. They are built once in each test binary; cargo compiles only what changed.
+/// Builds the sample plugins once per test binary, and returns their folder. Cargo recompiles only what changed.
 fn built(words: SampleNames) -> &'static Path {
     static BUILT: [OnceLock<PathBuf>; 3] = [const { OnceLock::new() }; 3];
     BUILT[words as usize].get_or_init(|| {
@@ -190,12 +189,12 @@ fn componentize_once(name: &str, module: &[u8]) -> Vec<u8> {
     })
 }
 
-/// The `CARGO_TARGET_DIR` for tests that run cargo in a plugin project, so that they share compiled dependencies.
+/// Returns the `CARGO_TARGET_DIR` for tests that run cargo in a plugin project, so that they share compiled dependencies.
 pub fn project_target() -> PathBuf {
     target().join("sample-plugins/target")
 }
 
-/// The build folder of the tests.
+/// Returns Cargo's target folder.
 pub fn target() -> &'static Path {
     Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap()
 }
@@ -214,7 +213,7 @@ fn rename(from: &Path, to: &Path, words: SampleNames) {
     }
 }
 
-/// The texts of all files below a folder, by their paths in it, without hidden ones and what cargo built.
+/// Collects the text of all files under a folder, by relative path. Skips hidden files and `target`.
 pub fn collect(root: &Path, below: &Path, into: &mut BTreeMap<String, String>) {
     for entry in std::fs::read_dir(root.join(below)).unwrap() {
         let entry = entry.unwrap();

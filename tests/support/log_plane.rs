@@ -1,4 +1,4 @@
-//! A control plane for the tests of logs: one per test binary, in a temporary folder, stopped when the process ends.
+//! The control plane for the log tests. Each test binary starts one in a temporary folder, and it stops when the process exits.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -17,7 +17,7 @@ pub struct ControlPlane {
     folder: PathBuf,
 }
 
-/// The plane of this test binary.
+/// Returns this test binary's control plane, and starts it on first use.
 pub async fn plane() -> &'static ControlPlane {
     PLANE.get_or_init(|| async { ControlPlane::start() }).await
 }
@@ -40,7 +40,7 @@ impl ControlPlane {
         self.folder.join("kubeconfig")
     }
 
-    /// A client as the admin, or as the user `impersonate`.
+    /// Returns a client for the admin, or for the user `impersonate`.
     pub async fn client(&self, impersonate: Option<&str>) -> kube::Client {
         let kubeconfig = Kubeconfig::read_from(self.kubeconfig()).unwrap();
         let options = KubeConfigOptions::default();
@@ -51,7 +51,7 @@ impl ControlPlane {
         kube::Client::try_from(config).unwrap()
     }
 
-    /// The folder of a pod.
+    /// Returns the folder that holds a simulated pod's files.
     pub fn pod_folder(&self, namespace: &str, pod: &str) -> PathBuf {
         self.folder.join("pods").join(namespace).join(pod)
     }
@@ -72,7 +72,7 @@ impl ControlPlane {
     }
 }
 
-/// Posts an object of a built-in kind by its path.
+/// Creates an object by posting it to an API path.
 pub async fn post(client: &kube::Client, path: &str, body: &Value) -> Value {
     let request = http::Request::post(path).header("content-type", "application/json");
     client
@@ -81,7 +81,7 @@ pub async fn post(client: &kube::Client, path: &str, body: &Value) -> Value {
         .unwrap()
 }
 
-/// Makes a namespace.
+/// Creates a namespace.
 pub async fn namespace(client: &kube::Client, name: &str) {
     post(
         client,
@@ -91,7 +91,7 @@ pub async fn namespace(client: &kube::Client, name: &str) {
     .await;
 }
 
-/// Makes a node of a chain as the host would: a StatefulSet of one pod.
+/// Creates a chain's node as the host would: a StatefulSet with one pod.
 pub async fn node(client: &kube::Client, namespace: &str, chain: &str, name: &str, image: &str) {
     let workload = format!("{chain}-{name}");
     let selector = json!({"chain.dev/chain": chain, "chain.dev/workload": workload});
@@ -115,7 +115,7 @@ pub async fn node(client: &kube::Client, namespace: &str, chain: &str, name: &st
     .await;
 }
 
-/// Waits until a pod with another UID than `before` runs, and its log is there; returns its UID.
+/// Waits until a pod whose UID differs from `before` is running and has a log. Returns its UID.
 pub async fn wait_until_running(
     plane: &ControlPlane,
     client: &kube::Client,

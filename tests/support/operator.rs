@@ -1,4 +1,4 @@
-//! Runs `kubectl chain` as one user: in a namespace of a test control plane, and with a home folder of its own.
+//! Runs `kubectl chain` as one user, in a namespace of a test control plane and with a separate home folder.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -20,14 +20,14 @@ use super::plane::ControlPlane;
 pub struct Operator {
     /// A connection to the namespace, as admin.
     pub admin: Connection,
-    /// The kubeconfig that it uses.
+    /// The kubeconfig that commands use.
     pub kubeconfig: PathBuf,
     /// The home folder, which is also the working folder of commands.
     pub home: tempfile::TempDir,
 }
 
 impl Operator {
-    /// A user with a new namespace, whose name begins with `test`.
+    /// Creates a user with a new namespace whose name starts with `test`.
     pub async fn new(plane: &ControlPlane, test: &str) -> Self {
         Self {
             admin: plane.namespace(test).await,
@@ -57,7 +57,7 @@ impl Operator {
         self
     }
 
-    /// The command `kubectl chain LINE`, ready to run.
+    /// Builds the command `kubectl chain LINE`.
     pub fn command(&self, line: &str) -> Command {
         let (own, nested) = line.split_at(line.find(" -- ").unwrap_or(line.len()));
         let mut command = Command::cargo_bin("kubectl-chain").unwrap();
@@ -69,7 +69,7 @@ impl Operator {
             .env("KUBECONFIG", &self.kubeconfig)
             .env("HOME", self.home.path())
             .env("CHAIN_TEST_TURN_MS", "0")
-            // The hosts of tests are made up: glibc asks no name server for them.
+            // Test host names are fictional, so stop glibc from querying a name server.
             .env("RES_OPTIONS", "attempts:0")
             .env_remove("XDG_CACHE_HOME")
             .env_remove("XDG_CONFIG_HOME")
@@ -77,7 +77,7 @@ impl Operator {
         command
     }
 
-    /// The program without arguments, in the environment of [`Self::command`] but without a timeout.
+    /// Builds the program without arguments, in the environment of [`Self::command`] but without a timeout.
     pub fn program(&self) -> std::process::Command {
         let template = self.command("");
         let mut command = std::process::Command::new(template.get_program());
@@ -213,7 +213,7 @@ impl Operator {
         std::fs::write(self.home.path().join(name), text).unwrap();
     }
 
-    /// All objects of a kind with the label of a chain, by name.
+    /// Returns all objects of a kind that have a chain label, by name.
     pub async fn of_chain(&self, group: &str, kind: &str) -> BTreeMap<String, Value> {
         let kind = ApiKind::known(group, kind).unwrap();
         let query = ListQuery {
@@ -223,11 +223,16 @@ impl Operator {
         let all = self.admin.list(&kind, &self.admin.namespace, query).await;
         all.unwrap()
             .into_iter()
-            .map(|it| (it["metadata"]["name"].as_str().unwrap().to_owned(), it))
+            .map(|object| {
+                (
+                    object["metadata"]["name"].as_str().unwrap().to_owned(),
+                    object,
+                )
+            })
             .collect()
     }
 
-    /// The text of the only file with this name in the chain's `ConfigMap` objects.
+    /// Returns the text of the only file with this name in the chain's `ConfigMap` objects.
     pub async fn file(&self, file: &str) -> String {
         let maps = self.of_chain("", "ConfigMap").await;
         let suffix = format!(".{file}");

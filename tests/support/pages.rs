@@ -13,7 +13,7 @@ pub fn fenced(page: &str) -> Vec<(&str, String)> {
         };
         let indentation = opening.split('`').next().unwrap();
         let mut code = String::new();
-        for line in lines.by_ref().take_while(|it| it.trim() != "```") {
+        for line in lines.by_ref().take_while(|line| line.trim() != "```") {
             code.push_str(line.strip_prefix(indentation).unwrap_or(line));
             code.push('\n');
         }
@@ -41,9 +41,9 @@ pub fn chain_file(block: &str) -> Option<&str> {
 /// Readers have these folders from their own project or from `fabric-samples`.
 pub fn provide_chaincode(folder: &Path, block: &str) {
     let paths = block
-        .split(|it: char| it.is_whitespace() || "=,}".contains(it))
-        .filter(|it| it.starts_with("./") && it.ends_with("chaincode-go"));
-    for source in paths.map(|it| folder.join(it)) {
+        .split(|character: char| character.is_whitespace() || "=,}".contains(character))
+        .filter(|word| word.starts_with("./") && word.ends_with("chaincode-go"));
+    for source in paths.map(|path| folder.join(path)) {
         std::fs::create_dir_all(&source).unwrap();
         std::fs::write(source.join("go.mod"), "module example.com/chaincode\n").unwrap();
         std::fs::write(source.join("main.go"), "package main\n").unwrap();

@@ -19,7 +19,7 @@ pub struct ControlPlane {
     pub kubeconfig: PathBuf,
 }
 
-/// The plane of this test binary.
+/// Returns this test binary's control plane, and starts it on first use.
 pub fn plane() -> &'static ControlPlane {
     static PLANE: OnceLock<ControlPlane> = OnceLock::new();
     PLANE.get_or_init(|| ControlPlane {
@@ -27,7 +27,7 @@ pub fn plane() -> &'static ControlPlane {
     })
 }
 
-/// A second control plane, for tests with two clusters.
+/// Returns a second control plane, for tests with two clusters.
 pub fn second_plane() -> &'static ControlPlane {
     static PLANE: OnceLock<ControlPlane> = OnceLock::new();
     PLANE.get_or_init(|| ControlPlane {
@@ -46,7 +46,7 @@ pub async fn with_own_plane(name: &str, test: impl AsyncFnOnce(&ControlPlane)) {
     Command::new(run).arg("stop").arg(folder).status().unwrap();
 }
 
-/// Starts a control plane in a folder whose name has the id of this process.
+/// Starts a control plane in a folder that is named after this process's ID.
 pub fn start(suffix: &str) -> PathBuf {
     let parent = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let run = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/controlplane/run");
@@ -60,7 +60,7 @@ pub fn start(suffix: &str) -> PathBuf {
             continue;
         };
         if !Path::new("/proc").join(pid).exists() {
-            // Stop it before its folder is removed: the folder has the list of its processes, and some may still run.
+            // Stop the control plane before removing its folder, because the folder lists processes that may still be running.
             let _ = Command::new(&run).arg("stop").arg(entry.path()).status();
             let _ = std::fs::remove_dir_all(entry.path());
         }
@@ -79,17 +79,17 @@ pub fn start(suffix: &str) -> PathBuf {
 }
 
 impl ControlPlane {
-    /// The folder for the programs that `exec` runs in pods.
+    /// Returns the folder for the programs that `exec` runs in pods.
     pub fn exec_folder(&self) -> PathBuf {
         self.kubeconfig.with_file_name("exec")
     }
 
-    /// The folder with one folder for each pod, as the control plane's README describes it.
+    /// Returns the folder with one folder for each pod, as the control plane's README describes it.
     pub fn pods_folder(&self) -> PathBuf {
         self.kubeconfig.with_file_name("pods")
     }
 
-    /// The connection flags of the admin, for a namespace.
+    /// Returns the admin's connection flags for a namespace.
     pub fn flags(&self, namespace: &str) -> ConnectFlags {
         ConnectFlags {
             kubeconfig: Some(self.kubeconfig.clone()),
@@ -98,12 +98,13 @@ impl ControlPlane {
         }
     }
 
-    /// A connection as admin, in a new namespace. Use it only in the test that made it: it belongs to that test's async runtime.
+    /// Creates a namespace, and returns an admin connection to it. The connection is tied to the calling test's async runtime, so do
+    /// not share it.
     pub async fn namespace(&self, test: &str) -> Connection {
         self.namespace_with(test, json!({})).await
     }
 
-    /// The same, with labels on the namespace.
+    /// Like `namespace`, but sets labels on the namespace.
     pub async fn namespace_with(&self, test: &str, labels: Value) -> Connection {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
@@ -115,7 +116,7 @@ impl ControlPlane {
         connection
     }
 
-    /// A connection as `user`, who has the ClusterRole `role` in the namespace of `admin`.
+    /// Binds the `ClusterRole` `role` to `user` in the namespace of `admin`, and returns a connection as that user.
     pub async fn user(&self, admin: &Connection, user: &str, role: &str) -> Connection {
         let binding = json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
@@ -133,7 +134,7 @@ impl ControlPlane {
             ..self.flags(&admin.namespace)
         };
         let connection = Connection::open(&flags).await.unwrap();
-        // The API server learns of the binding a moment later.
+        // The API server's authorizer sees the binding after a short delay.
         for _ in 0..100 {
             let rights = connection.rights(&admin.namespace).await.unwrap();
             let get = chain_cluster::rights::Right::each("", "pods", &["list"]);
@@ -146,7 +147,7 @@ impl ControlPlane {
     }
 }
 
-/// Waits until a pod in the connection's namespace is gone: it outlives the command that stops its node.
+/// Waits until a pod in the connection's namespace is deleted. A pod outlives the command that stops its node.
 pub async fn wait_until_gone(connection: &Connection, pod: &str) {
     let (pod, timeout) = (WaitTarget::Pod(pod.to_owned()), Duration::from_mins(1));
     let namespace = &connection.namespace;

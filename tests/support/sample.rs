@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-/// Three of `points`, or all of them in `make test-all`.
+/// Returns three of `points`, or all of them in `make test-all`.
 pub fn sample(points: impl IntoIterator<Item = usize>) -> Vec<usize> {
     let points = Vec::from_iter(points);
     chain_rehearsal::sample(&points, 3)

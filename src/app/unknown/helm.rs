@@ -1,6 +1,6 @@
 //! Tips for the commands and flags that users know from Helm and kubectl.
 
-/// The tip for an unknown subcommand of `parent`, which is `None` at the top level.
+/// Returns the tip for an unknown subcommand of `parent`, which is `None` at the top level.
 pub(super) fn command_tip(parent: Option<&str>, word: &str) -> Option<&'static str> {
     Some(match (parent, word) {
         (None, "install") => "use 'create' for a chain, or 'plugin install' for a plugin",
@@ -22,7 +22,7 @@ pub(super) fn command_tip(parent: Option<&str>, word: &str) -> Option<&'static s
     })
 }
 
-/// The tip for an unknown flag of a command that takes a chain's spec.
+/// Returns the tip for an unknown flag of a command that takes a chain's spec.
 pub(super) fn flag_tip(flag: &str) -> Option<&'static str> {
     Some(match flag {
         "set" | "set-string" | "set-file" | "set-json" | "set-literal" => {

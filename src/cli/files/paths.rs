@@ -1,4 +1,4 @@
-//! Which files `-f` names: several separated by commas, those in a folder, those that match a pattern.
+//! Expands the values of `-f` into files: comma-separated lists, folders and glob patterns.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -11,19 +11,19 @@ use chain_render::convert::{layout, readers};
 use chain_render::file_kind::endings;
 use chain_runtime::Catalog;
 
-/// Most files of one command.
+/// The maximum number of input files per command.
 const MOST_FILES: usize = 1000;
 
 /// A file to read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
-    /// Where it is, `-` for standard input.
+    /// The path, or `-` for standard input.
     pub(super) path: PathBuf,
-    /// Whether the user named it, alone or by a pattern; else it was found in a folder.
+    /// `true` if the user named the file, directly or with a pattern. `false` if it was found in a folder.
     pub(super) named: bool,
 }
 
-/// The files in the order in which they are named, each once; those of a folder in the order of their names.
+/// Expands `files` in the given order, without duplicates. The files of a folder are sorted by name.
 pub(super) fn places(files: &[PathBuf], catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
     let mut all: Vec<Place> = Vec::new();
     let mut seen = BTreeSet::new();
@@ -40,7 +40,7 @@ pub(super) fn places(files: &[PathBuf], catalog: &Catalog) -> Result<Vec<Place>,
     Ok(all)
 }
 
-/// `a.yaml,b.yaml` as two, unless there is a file of that name.
+/// Splits `a.yaml,b.yaml` into two paths, unless a file with that exact name exists.
 fn split_at_commas(path: &Path) -> Vec<PathBuf> {
     match path.to_str() {
         Some(text) if text.contains(',') && !path.exists() => {
@@ -51,7 +51,7 @@ fn split_at_commas(path: &Path) -> Vec<PathBuf> {
     }
 }
 
-/// The files that one path names: itself, those in a folder, or those that match a pattern.
+/// Expands one path, which may be a file, a folder or a glob pattern.
 fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
     let place = |named: bool| move |path| Place { path, named };
     let text = path.to_string_lossy();
@@ -63,7 +63,7 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
         return Ok(files.into_iter().map(place(false)).collect());
     }
     if path.exists() {
-        // A file at the top of a tool's output folder stands for the folder.
+        // Treat a file at the top of a tool's output folder as the whole folder.
         let is_named = |name: &String| path.file_name().is_some_and(|file| file == name.as_str());
         let folder = path.parent().unwrap_or(Path::new(""));
         let nested = readers(catalog)
@@ -95,7 +95,7 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
         if files.is_empty() {
             return Err(refused(path, "no file matches this pattern"));
         }
-        // As it was typed, without the `.` that was added.
+        // Remove the `./` that was added above, so that the paths match what the user typed.
         let files = files
             .into_iter()
             .map(|file| match (folder, file.file_name()) {
@@ -104,11 +104,11 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
             });
         return Ok(files.map(place(true)).collect());
     }
-    // Reading it fails with the reason.
+    // The path does not exist. Reading it later reports the error.
     Ok(vec![place(true)(path.to_path_buf())])
 }
 
-/// The files of a folder that may describe a chain, including those that a format has in subfolders.
+/// Lists the files of a folder that may describe a chain, including the files that a format keeps in subfolders.
 fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecError> {
     let endings = endings(catalog);
     let known = |name: &str| {
@@ -130,7 +130,9 @@ fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecEr
     // Some tools write each run into a new subfolder.
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let subfolders = entries.map(|entry| entry.path());
-    let runs: BTreeSet<PathBuf> = subfolders.filter(|it| !nested(it).is_empty()).collect();
+    let runs: BTreeSet<PathBuf> = subfolders
+        .filter(|subfolder| !nested(subfolder).is_empty())
+        .collect();
     let cause = match runs.last() {
         Some(run) if runs.len() == 1 => return Ok(nested(run)),
         Some(run) => format!(
@@ -146,7 +148,7 @@ fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecEr
     Err(refused(folder, &cause))
 }
 
-/// The files of a folder whose names are wanted, sorted by name, without hidden ones.
+/// Lists the files in `folder` whose names pass `wanted`, sorted by name. Skips hidden files.
 fn files_in(folder: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>, SpecError> {
     let read = |source| SpecError::Read {
         path: folder.display().to_string(),
@@ -180,7 +182,9 @@ mod tests {
         let names = |given: &str| -> Vec<(String, bool)> {
             let all = places(&[PathBuf::from(given)], &Catalog::default()).unwrap();
             let name = |path: &Path| path.file_name().unwrap().to_string_lossy().into_owned();
-            all.iter().map(|it| (name(&it.path), it.named)).collect()
+            all.iter()
+                .map(|place| (name(&place.path), place.named))
+                .collect()
         };
         let show = |name: &str| path(name).display().to_string();
         let of = |names: &[&str], named| -> Vec<(String, bool)> {

@@ -2,11 +2,11 @@
 //!
 //! This is hand-written because the `glob` crate also gives a meaning to `[` and `**`, which are literal or redundant here.
 
-/// Whether a name matches a pattern with `*` for any characters and `?` for one.
+/// Returns whether `name` matches `pattern`, in which `*` matches any characters and `?` matches exactly one.
 pub fn matches_pattern(pattern: &str, name: &str) -> bool {
     let (pattern, name): (Vec<char>, Vec<char>) =
         (pattern.chars().collect(), name.chars().collect());
-    // Which prefixes of the name match the pattern so far.
+    // `fitting[n]` is true if the first `n` characters of the name match the pattern so far.
     let mut fitting = vec![true];
     fitting.resize(name.len() + 1, false);
     for wanted in pattern {

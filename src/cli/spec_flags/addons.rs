@@ -84,14 +84,17 @@ fn names(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Result<Vec<String>>
 
 fn position(spec: &ChainSpec, name: &str, catalog: &mut Catalog) -> anyhow::Result<usize> {
     let names = names(spec, catalog)?;
-    names.iter().position(|it| it == name).with_context(|| {
-        let hint = if names.is_empty() {
-            "the chain has no add-ons; add one with --addon PLUGIN".to_owned()
-        } else {
-            format!("add-ons of the chain: {}", names.join(", "))
-        };
-        format!("add-on `{}` not found\nhint: {hint}", shorten(name))
-    })
+    names
+        .iter()
+        .position(|addon| addon == name)
+        .with_context(|| {
+            let hint = if names.is_empty() {
+                "the chain has no add-ons; add one with --addon PLUGIN".to_owned()
+            } else {
+                format!("add-ons of the chain: {}", names.join(", "))
+            };
+            format!("add-on `{}` not found\nhint: {hint}", shorten(name))
+        })
 }
 
 fn shorten(name: &str) -> String {
@@ -112,7 +115,9 @@ fn add(spec: &mut ChainSpec, text: &str, catalog: &mut Catalog) -> anyhow::Resul
         ..Addon::default()
     };
     let name = name_of(&new, |plugin| catalog.find(plugin))?;
-    let index = names(spec, catalog)?.iter().position(|it| *it == name);
+    let index = names(spec, catalog)?
+        .iter()
+        .position(|addon| *addon == name);
     if let Some(existing) = index.and_then(|index| spec.addons.get_mut(index)) {
         (existing.name, existing.plugin) = (Some(name), new.plugin);
     } else {

@@ -1,4 +1,4 @@
-//! What a spec names: its stack, the plugin of a role, the service of a role.
+//! Looks up the stack, plugins and services that a spec selects.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,7 @@ use chain_render::resolve::{STACK_ROLE, outside, release_hint};
 use chain_runtime::flags::kebab;
 use chain_runtime::{Catalog, PluginError, is_file_name};
 
-/// The service of a role, added if there is none.
-///
-/// # Errors
-/// The role has several services.
+/// Returns the service of `role`, and adds one if the role has none. Fails if the role has several services.
 pub(crate) fn single_service<'a>(
     services: &'a mut BTreeMap<String, Services>,
     role: &str,
@@ -37,7 +34,7 @@ pub(crate) fn single_service<'a>(
     }
 }
 
-/// The stack that a spec names, else the first one of the catalog.
+/// Returns the stack that the spec names, or else the first stack in the catalog.
 pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Result<Descriptor> {
     let name = match &spec.stack {
         Some(name) => name.clone(),
@@ -61,8 +58,8 @@ pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Resul
     Ok(plugin.descriptor.clone())
 }
 
-/// The stack that a user means by `typed`. The name of a default plugin selects its stack, unless a stack in the catalog or in
-/// an index has that name. Names in files are never translated, because they may refer to a stack that is not installed.
+/// Resolves `typed` to a stack name. The name of a default plugin selects its stack, unless a stack in the catalog or in an index has
+/// that name. Names in files are never translated, because they may refer to a stack that is not installed.
 pub fn stack_name(typed: &str, catalog: &Catalog) -> String {
     catalog
         .stack_with_default(typed)
@@ -86,8 +83,8 @@ pub fn install_hint(name: &str) -> Option<String> {
     }
 }
 
-/// The plugin that fills a role, for the option that `flag` sets. None if it is not in sight: resolving the spec tells so, and who
-/// named it.
+/// Returns the plugin that fills `role`, for the option that `flag` sets. Returns `None` if the plugin is not in the catalog: resolving
+/// the spec later reports the missing plugin and where it was named.
 pub(super) fn plugin_of(
     spec: &ChainSpec,
     stack: &Descriptor,
@@ -116,7 +113,7 @@ pub(super) fn plugin_of(
     )
 }
 
-/// The name of the plugin that fills a role, if one does.
+/// Returns the name of the plugin that fills `role`, if any.
 pub(super) fn plugin_name(
     spec: &ChainSpec,
     stack: &Descriptor,

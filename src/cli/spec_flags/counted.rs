@@ -1,8 +1,7 @@
-//! Flags such as `--orgs 3` or `--orgs a,b`, merged into the entries that the spec lists already.
+//! Merges flags such as `--orgs 3` or `--orgs a,b` into the entries that the spec already lists.
 //!
-//! A number is the total: existing entries stay, missing ones get the next names of the stack, and surplus ones are
-//! removed from the end. A list of names keeps the entries of these names as they are. The caller prints which entries
-//! are removed.
+//! A number is the total: existing entries are kept, new entries get the stack's next default names, and surplus entries are removed
+//! from the end. A list of names keeps the existing entries with those names unchanged. The caller prints the removed entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,13 +12,12 @@ use serde_json::{Map, Value, json};
 use chain_model::spec::{NodeEntry, Nodes};
 use chain_plugin_sdk::folder::KindPaths;
 
-/// Maximum length to which a flag extends a list. A chain's state has room for fewer entries with keys.
+/// The maximum length to which a flag extends a list. A chain's state cannot hold this many entries with keys anyway.
 const MAX_ENTRIES: usize = 20_000;
 
-/// Merges the value of a kind's flag, a number or a list, into the spec. Returns the names of removed entries.
+/// Merges the value of a kind's flag, a number or a list, into the spec. Returns the names of the removed entries.
 ///
-/// # Errors
-/// More are wanted than are listed, and the stack has no pattern for the names of the others.
+/// Fails if entries must be added and the stack has no pattern for their names.
 pub(super) fn merge_into_spec(
     kinds: &mut BTreeMap<String, Value>,
     stack: &Descriptor,
@@ -36,16 +34,16 @@ pub(super) fn merge_into_spec(
             kinds.insert(kind.key.clone(), value.clone());
         }
     }
-    let parent = stack.kinds.iter().find(|it| it.name == kind.within);
-    let above = parent.and_then(|it| kinds.get_mut(&it.key)?.as_array_mut());
+    let parent = stack.kinds.iter().find(|other| other.name == kind.within);
+    let above = parent.and_then(|parent| kinds.get_mut(&parent.key)?.as_array_mut());
     if let (Some(above), true) = (above, value.is_u64()) {
         for entry in above {
             let name = name(entry).to_owned();
-            // An entry without a number of its own follows the flag anyway; one with 0 keeps it on purpose.
+            // An entry without its own count inherits the flag's value. An explicit 0 is deliberate, so keep it.
             match entry.get_mut(&kind.key).filter(|own| !is_nothing(own)) {
                 Some(Value::Array(own)) => {
                     let left = merge(own, kind, &path_key, value)?;
-                    removed.extend(left.into_iter().map(|it| format!("{it} of {name}")));
+                    removed.extend(left.into_iter().map(|child| format!("{child} of {name}")));
                 }
                 Some(own) => *own = value.clone(),
                 None => {}
@@ -55,8 +53,7 @@ pub(super) fn merge_into_spec(
     Ok(removed)
 }
 
-/// Changes a list to the wanted number of entries, or to those with the wanted names. Returns the names of removed
-/// ones.
+/// Changes `entries` to the requested count or the requested names. Returns the names of the removed entries.
 fn merge(
     entries: &mut Vec<Value>,
     kind: &Kind,
@@ -73,7 +70,7 @@ fn merge(
         for entry in &before {
             existing.entry(name(entry)).or_default().push(entry);
         }
-        // `NAME=VALUE` adds or changes an entry, and says nothing about the others.
+        // `NAME=VALUE` adds or changes one entry, and leaves the other entries unchanged.
         let has_value = |given: &Value| given.as_object().is_some_and(|fields| fields.len() > 1);
         if wanted.iter().any(has_value) {
             entries.extend(before.iter().map(|entry| {
@@ -87,20 +84,24 @@ fn merge(
             return Ok(Vec::new());
         }
         let stays = |entry: &&Value| by_name.contains_key(name(entry));
-        let apart = before.iter().filter(|it| !is_counted(it) && !stays(it));
+        let apart = before
+            .iter()
+            .filter(|entry| !is_counted(entry) && !stays(entry));
         entries.extend(apart.cloned());
         for given in wanted {
             match existing.get(name(given)) {
                 Some(listed) => entries.extend(
                     listed
                         .iter()
-                        .map(|it| merged(it, given, [&kind.value, path_key])),
+                        .map(|entry| merged(entry, given, [&kind.value, path_key])),
                 ),
                 None => entries.push(given.clone()),
             }
         }
-        let removed = before.iter().filter(|it| is_counted(it) && !stays(it));
-        return Ok(removed.map(|it| name(it).to_owned()).collect());
+        let removed = before
+            .iter()
+            .filter(|entry| is_counted(entry) && !stays(entry));
+        return Ok(removed.map(|entry| name(entry).to_owned()).collect());
     }
     let wanted = usize::try_from(value.as_u64().unwrap_or(0)).unwrap_or(usize::MAX);
     let mut removed = Vec::new();
@@ -127,7 +128,8 @@ fn merge(
             );
         };
         let plain = entries.iter().any(Value::is_string);
-        let mut taken: BTreeSet<String> = entries.iter().map(|it| name(it).to_owned()).collect();
+        let mut taken: BTreeSet<String> =
+            entries.iter().map(|entry| name(entry).to_owned()).collect();
         let mut next = there;
         for _ in there..wanted {
             let fresh = loop {
@@ -155,7 +157,7 @@ pub(super) struct NamePattern<'a> {
 }
 
 impl<'a> NamePattern<'a> {
-    /// Parses `org{1}`: the number in braces is that of the first entry.
+    /// Parses a pattern such as `org{1}`. The number in braces is the number of the first entry.
     pub(super) fn parse(pattern: &'a str) -> Option<Self> {
         let (before, rest) = pattern.split_once('{')?;
         let (first, after) = rest.split_once('}')?;
@@ -172,13 +174,13 @@ impl<'a> NamePattern<'a> {
     }
 }
 
-/// The name of an entry, which is a string or a map with `name`.
+/// Returns the name of an entry, which is either a string or a map with `name`.
 pub(super) fn name(entry: &Value) -> &str {
     let named = entry.get("name").and_then(Value::as_str);
     named.or(entry.as_str()).unwrap_or("an unnamed entry")
 }
 
-/// An entry of the spec, with the fields of the flag's entry set in it.
+/// Returns the spec's entry `there`, overlaid with the fields of the flag's entry `value`.
 fn merged(there: &Value, value: &Value, exclusive: [&str; 2]) -> Value {
     let Some(value) = value.as_object().filter(|fields| fields.len() > 1) else {
         return there.clone();
@@ -192,9 +194,9 @@ fn merged(there: &Value, value: &Value, exclusive: [&str; 2]) -> Value {
     Value::Object(all)
 }
 
-/// Whether an entry has all fields of a pattern. No entry matches an empty pattern.
+/// Returns whether `entry` has all the field values of `pattern`. An empty pattern matches nothing.
 pub(super) fn matches(pattern: &Value, entry: &Value) -> bool {
-    let Some(pattern) = pattern.as_object().filter(|it| !it.is_empty()) else {
+    let Some(pattern) = pattern.as_object().filter(|fields| !fields.is_empty()) else {
         return false;
     };
     pattern.iter().all(|(key, wanted)| {
@@ -212,7 +214,7 @@ fn is_nothing(value: &Value) -> bool {
     }
 }
 
-/// Changes a list of nodes to this length. New ones get their names from the stack. Returns the names of removed ones.
+/// Resizes a list of nodes. The stack names the new nodes later. Returns the names of the removed nodes.
 pub(super) fn resize(nodes: &mut Vec<NodeEntry>, count: usize) -> Vec<String> {
     let removed = nodes.split_off(count.min(nodes.len()));
     nodes.resize(count, NodeEntry::default());
@@ -227,7 +229,7 @@ pub(super) fn resize(nodes: &mut Vec<NodeEntry>, count: usize) -> Vec<String> {
 pub(super) fn nodes(value: &mut Option<Nodes>, count: u64) -> Vec<String> {
     let most = chain_model::spec::chain_spec::MAX_NODES;
     match (value, usize::try_from(count)) {
-        // A number out of bounds is refused later, with all other values of the spec.
+        // An out-of-range count is rejected later, when the whole spec is validated.
         (Some(Nodes::List(list)), Ok(count)) if (1..=most).contains(&count) => resize(list, count),
         (value, _) => {
             *value = Some(Nodes::Count(count));
@@ -263,10 +265,10 @@ mod tests {
         }
     }
 
-    /// What a spec is after a flag, and who went.
+    /// Applies a flag to a spec. Returns the new spec and the names of the removed entries.
     fn after(spec: Value, flag: &str, said: Value) -> (Value, Vec<String>) {
         let stack = stack();
-        let kind = stack.kinds.iter().find(|it| it.key == flag).unwrap();
+        let kind = stack.kinds.iter().find(|kind| kind.key == flag).unwrap();
         let mut kinds: BTreeMap<String, Value> = serde_json::from_value(spec).unwrap();
         let gone = merge_into_spec(&mut kinds, &stack, kind, &said).unwrap();
         (json!(kinds), gone)

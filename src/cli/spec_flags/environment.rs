@@ -1,4 +1,4 @@
-//! Secret options from environment variables.
+//! Reads secret options from environment variables.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::json;
@@ -9,7 +9,7 @@ use chain_render::options::{is_secret, properties};
 use chain_runtime::Catalog;
 use chain_runtime::flags::kebab;
 
-/// Sets secret options that have an environment variable and no value in the spec.
+/// Sets each secret option that has no value in the spec from its environment variable.
 pub(super) fn from_environment(
     spec: &mut ChainSpec,
     stack: &Descriptor,
@@ -54,7 +54,7 @@ pub(super) fn from_environment(
     Ok(())
 }
 
-/// The environment variable of a secret option: `CHAIN_<ROLE>_<OPTION>`.
+/// Returns the environment variable of a secret option: `CHAIN_<ROLE>_<OPTION>`.
 pub(super) fn variable(role: &str, option: &str) -> String {
     format!("CHAIN_{}_{}", kebab(role), kebab(option))
         .replace('-', "_")

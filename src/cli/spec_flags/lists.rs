@@ -21,7 +21,7 @@ type Kinds = BTreeMap<String, Value>;
 /// and may omit the name while there is only one.
 const REFERS_TO: &str = "x-chain-refers-to";
 
-/// Writes out the references that `stored` entries have omitted, if a flag has made them ambiguous.
+/// Makes the implicit references of `stored` entries explicit, if a flag has made them ambiguous.
 pub(super) fn pin_references(kinds: &mut Kinds, stored: &Kinds, stack: &Descriptor) {
     for (key, before) in stored {
         let target = text(&stack.options, &[REFERS_TO, key]);
@@ -138,7 +138,7 @@ fn listed<'a>(kinds: &'a Kinds, kind: &Kind) -> Option<Vec<&'a Value>> {
     )
 }
 
-/// Returns the names that the stack generates for a stored count or a default, without the subjects that it adds to any list.
+/// Returns the names that the stack generates for a stored count or a default. Excludes the subjects that the stack always adds.
 fn generated_names(
     stored: &Kinds,
     kind: &Kind,

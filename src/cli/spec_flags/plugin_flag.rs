@@ -1,4 +1,4 @@
-//! The flags that the descriptors of plugins add, and what each of them sets.
+//! The flags that plugin descriptors add, and the spec field that each flag sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,48 +12,48 @@ use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
 use chain_runtime::flags::{TAKEN_LATER, has_image, image_flag, kebab, longer};
 
-/// What a flag of a plugin sets.
+/// The part of the spec that a plugin flag sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum FlagEffect {
     /// The plugin of a role.
     Role(String),
     /// The image of the main container of a role.
     RoleImage(String),
-    /// An option of the plugin of a role.
+    /// An option of the plugin that fills a role.
     RoleOption { role: String, option: String },
     /// An option of the stack itself.
     StackOption(String),
-    /// How many subjects of a kind there are, or their names.
+    /// The count or the names of the subjects of a kind.
     Kind(CountedKind),
 }
 
-/// A kind of subjects whose number or names a flag sets.
+/// A kind of subject whose count or names a flag sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct CountedKind {
-    /// Its key in the spec.
+    /// The kind's key in the spec.
     pub(super) key: String,
-    /// The field of an entry that `NAME=VALUE` sets, or "".
+    /// The entry field that `NAME=VALUE` sets. Empty if the kind has no such field.
     pub(super) value: String,
 }
 
-/// A flag that the descriptors of plugins add.
+/// A flag that a plugin descriptor adds.
 #[derive(Clone)]
 pub(super) struct PluginFlag {
     pub(super) effect: FlagEffect,
     pub(super) heading: String,
     help: String,
-    /// The plugins that have it, where several may.
+    /// The plugins that define this flag, if several plugins can share it.
     pub(super) plugins: Vec<String>,
-    /// The kind that shares this flag with a role: a value that is no plugin is for the kind.
+    /// The kind that shares this flag with a role. A value that is not a plugin applies to the kind.
     pub(super) kind: Option<CountedKind>,
-    /// Whether it sets something that is true or false: without a value it is true.
+    /// Whether the flag is a boolean. Passing it without a value means true.
     pub(super) is_switch: bool,
-    /// Whether it sets a list, and so may be repeated.
+    /// Whether the flag sets a list, and may therefore be repeated.
     pub(super) is_list: bool,
 }
 
 impl PluginFlag {
-    /// Its line of help.
+    /// Returns the flag's help text.
     pub(super) fn help(&self) -> String {
         match self.effect {
             FlagEffect::Role(_) if self.kind.is_some() => {
@@ -66,8 +66,8 @@ impl PluginFlag {
     }
 }
 
-/// The flags of plugins by name, without those in `reserved`: of `stack`, or of all stacks in the catalog. Where
-/// several plugins have the same flag, the first one decides what it sets, and the help names them all.
+/// Returns the plugin flags of `stack`, or of all stacks in the catalog, by name. Skips the names in `reserved`. If several plugins
+/// define the same flag, the first plugin decides what it sets, and the help lists all of them.
 pub(super) fn plugin_flags(
     catalog: &Catalog,
     reserved: &BTreeSet<String>,
@@ -86,7 +86,7 @@ pub(super) fn plugin_flags(
                 is_list: false,
             });
             // Each release of a stack lists its roles again.
-            let new = plugins.filter(|it| !flag.plugins.contains(it));
+            let new = plugins.filter(|label| !flag.plugins.contains(label));
             flag.plugins.extend(new);
         };
     let mut kinds = Vec::new();
@@ -181,7 +181,7 @@ pub(super) fn plugin_flags(
             {
                 let option = format!("{option}{suffix}");
                 let flag = format!("{}-{}{}", kebab(role), kebab(spelling), kebab(suffix));
-                // The file of a secret is one path, whatever the secret's type.
+                // A secret's file flag takes a single path, regardless of the secret's type.
                 note(
                     flag.clone(),
                     if suffix.is_empty() {
@@ -203,7 +203,7 @@ pub(super) fn plugin_flags(
             }
         }
     }
-    // Last, so that an existing option of that name keeps its meaning.
+    // Add image flags last, so that an existing option with the same name keeps its meaning.
     for plugin in plugins().filter(|plugin| has_image(&plugin.descriptor)) {
         let Descriptor { role, stack, .. } = &plugin.descriptor;
         let (role, heading) = if role.is_empty() {
@@ -246,7 +246,7 @@ pub(super) fn plugin_flags(
     flags
 }
 
-/// The first sentence of a property's description, and its default.
+/// Returns the first sentence of a property's description, followed by its default.
 pub(super) fn summary(schema: &Value) -> String {
     let first = schema_text::first_sentence(schema_text::description(schema));
     match schema_text::default(schema) {
@@ -270,7 +270,7 @@ mod tests {
         catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
         let flags = |command: clap::Command| -> Vec<String> {
             let command = augment(command, &catalog, None);
-            let ids = command.get_arguments().map(|it| it.get_id().to_string());
+            let ids = command.get_arguments().map(|arg| arg.get_id().to_string());
             ids.collect()
         };
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Flags that both the host and a stack have. The command line is parsed before the chain's stack is known.
+//! Handles flag names that the host shares with a stack. The command line is parsed before the chain's stack is known.
 
 use std::collections::{BTreeMap, BTreeSet};
 

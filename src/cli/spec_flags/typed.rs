@@ -24,7 +24,7 @@ pub(super) struct TypedFlags<'a> {
     pub(super) values: &'a BTreeMap<String, Vec<String>>,
     /// The folder of the chain file.
     pub(super) folder: PathBuf,
-    /// The spec without the flags, unless it comes from a file.
+    /// The stored spec before the flags were applied. `None` if the spec comes from a file.
     pub(super) stored: Option<ChainSpec>,
 }
 
@@ -39,7 +39,7 @@ impl TypedFlags<'_> {
         let flags = plugin_flags(catalog, &BTreeSet::new(), Some(&stack.stack));
         let mut warnings = Vec::new();
         let mut options = Vec::new();
-        // First the plugins of the roles, since options belong to them.
+        // Select each role's plugin first, because the valid options depend on the plugin.
         for (name, values) in self.values {
             let Some(flag) = flags.get(name) else {
                 bail!("{}", wrong_stack(name, stack, catalog));
@@ -54,7 +54,7 @@ impl TypedFlags<'_> {
             if let (Some(CountedKind { key, value: under }), false) = (kind, rest.is_empty()) {
                 let text = rest.join(",");
                 let mut wanted = count_or_names(name, &text, under)?;
-                if let Some(kind) = stack.kinds.iter().find(|it| it.key == *key) {
+                if let Some(kind) = stack.kinds.iter().find(|kind| kind.key == *key) {
                     working_directory::separate_paths(&mut wanted, stack, kind, &self.folder);
                     let removed = counted::merge_into_spec(&mut spec.kinds, stack, kind, &wanted)?;
                     warnings.extend(removal_warning(name, text, &removed));
@@ -123,8 +123,8 @@ impl TypedFlags<'_> {
     }
 }
 
-/// Sets the plugin of a role, if this is a flag for one. Returns the values that name no plugin: a kind of nodes may
-/// share its flag with the role, and they are for the kind.
+/// Sets the plugin of a role if `flag` is a role flag. Returns the values that do not name a plugin. Those values apply to the kind of
+/// node that shares the flag with the role.
 fn choose_plugin(
     spec: &mut ChainSpec,
     flag: &PluginFlag,
@@ -145,8 +145,8 @@ fn choose_plugin(
     Ok(rest)
 }
 
-/// Sets an option of the plugin that fills a role. False if the image of its container was set instead: other plugins
-/// of the role may have an option `image`, and this one has none.
+/// Sets an option of the plugin that fills a role. Returns `false` if it set the container image instead, which happens when only other
+/// plugins for the role have an `image` option.
 fn set_option(
     spec: &mut ChainSpec,
     plugin: &Descriptor,
@@ -196,7 +196,7 @@ fn set_option(
     Ok(true)
 }
 
-/// The error for a flag that only other stacks have.
+/// Returns the error for a flag that only other stacks have.
 fn wrong_stack(name: &str, stack: &Descriptor, catalog: &Catalog) -> String {
     let others = stacks_with(name, catalog);
     let own = plugin_flags(catalog, &BTreeSet::new(), Some(&stack.stack)).into_keys();

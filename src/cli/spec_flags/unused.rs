@@ -1,4 +1,4 @@
-//! Flags and fields that every stack has, but that some stacks do not use.
+//! Checks the common flags and fields that some stacks ignore.
 
 use anyhow::bail;
 use chain_plugin_sdk::descriptor::Descriptor;
@@ -6,14 +6,14 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use super::SpecFlags;
 use chain_model::spec::{Expose, LoadedSpec, Nodes};
 
-/// Refuses flags without effect for the stack, and returns warnings about such fields in a file. In a file they are no
-/// error: that of an existing chain may have them from an earlier version.
+/// Rejects flags that the stack ignores, and returns warnings about ignored fields in a file. Such fields are not errors, because the
+/// file of an existing chain may have them from an earlier version.
 pub(super) fn check(
     flags: &SpecFlags,
     loaded: &LoadedSpec,
     stack: &Descriptor,
 ) -> anyhow::Result<Vec<String>> {
-    let is_unused = |key: &str| stack.unused.iter().any(|it| it == key);
+    let is_unused = |key: &str| stack.unused.iter().any(|unused| unused == key);
     let name = &stack.stack;
     if let Some(count) = flags.nodes.filter(|_| is_unused("nodes")) {
         bail!(
@@ -48,10 +48,10 @@ pub(super) fn check(
     Ok(warnings.collect())
 }
 
-/// The flags of a stack that set how many pods of a kind there are.
+/// Returns the stack's flags that set the number of pods of a kind.
 fn count_flags(stack: &Descriptor) -> Vec<String> {
-    let has_pods = |name: &String| stack.rollout.iter().any(|it| it.kinds.contains(name));
-    let kinds = stack.kinds.iter().filter(|it| !it.flag.is_empty());
-    let pods = kinds.filter(|it| has_pods(&it.name));
-    pods.map(|it| format!("--{}", it.flag)).collect()
+    let has_pods = |name: &String| stack.rollout.iter().any(|group| group.kinds.contains(name));
+    let kinds = stack.kinds.iter().filter(|kind| !kind.flag.is_empty());
+    let pods = kinds.filter(|kind| has_pods(&kind.name));
+    pods.map(|kind| format!("--{}", kind.flag)).collect()
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::working_directory;
 use chain_render::options::{LIST_FILE, from_text, is_file, is_folder, is_secret};
 
-/// The text of a flag as the value of an option. `folder` is that of the chain file.
+/// Parses the text of a flag as the value of an option. `folder` is the chain file's folder.
 pub(super) fn option_value(schema: &Value, text: &str, folder: &Path) -> Value {
     if is_folder(schema) || (is_file(schema) && !is_secret(schema)) {
         working_directory::locate(text, folder)
@@ -19,12 +19,15 @@ pub(super) fn option_value(schema: &Value, text: &str, folder: &Path) -> Value {
     }
 }
 
-/// Parses `3` as a count and `a,b` as a list of names. In `a=x` the value is for the field `key`, if the kind has one.
+/// Parses `3` as a count and `a,b` as a list of names. In `a=x`, `x` sets the field `key`, if the kind has such a field.
 pub(super) fn count_or_names(flag: &str, text: &str, key: &str) -> anyhow::Result<Value> {
     if let Ok(count) = text.parse::<u64>() {
         return Ok(json!(count));
     }
-    let entries = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+    let entries = text
+        .split(',')
+        .map(str::trim)
+        .filter(|entry| !entry.is_empty());
     let entries: Vec<Value> = entries
         .map(|entry| match entry.split_once('=') {
             Some((name, value)) if !key.is_empty() => json!({"name": name, key: value}),

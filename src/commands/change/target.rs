@@ -13,9 +13,8 @@ use crate::ui::{Level, Message, question};
 
 /// Finds the chain called `name`. With `names_stack`, the user means to create the chain if it is missing.
 ///
-/// # Errors
-/// No name is given and none can be assumed; the name is one typo away from an existing chain's name; the chain
-/// was deleted.
+/// Fails if no name is given and none can be inferred, if the name is one typo away from an existing chain's name, or if the chain was
+/// deleted.
 pub(super) async fn find(
     name: Option<&str>,
     names_stack: bool,
@@ -57,7 +56,7 @@ pub(super) async fn find(
     Ok(target)
 }
 
-/// The flag that keeps a suggested command a dry run. Other commands that get here, such as `diff`, have no such flag.
+/// Returns the flag that keeps a suggested command a dry run. Other callers, such as `diff`, have no such flag.
 fn dry_run_flag(command: &str, dry_run: DryRun) -> Option<&'static str> {
     match (command, dry_run) {
         ("apply", DryRun::Client) => Some("--dry-run=client"),
@@ -103,8 +102,8 @@ async fn confirm_new_chain(
     Ok(())
 }
 
-/// Finds the chain for a client dry run, because only the cluster knows what the flags leave out. Continues with a warning if
-/// the cluster does not respond.
+/// Finds the chain for a client dry run, because only the cluster has the settings that the flags omit. Continues with a warning if the
+/// cluster does not respond.
 async fn find_if_reachable(
     name: Option<&str>,
     names_stack: bool,
@@ -130,7 +129,7 @@ async fn find_if_reachable(
     Ok(Target::default())
 }
 
-/// The error of `apply` and `diff` without a name and a file.
+/// Returns the error for `apply` or `diff` with neither a name nor a file.
 fn name_needed(others: &[String], command: &str, preview: Option<&str>) -> anyhow::Error {
     let existing = match others {
         [one] => suggest!(command, one),

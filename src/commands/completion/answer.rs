@@ -1,7 +1,6 @@
-//! Answers kubectl, which asks how a command line that begins with `kubectl chain` goes on.
+//! Answers kubectl's completion requests for command lines that start with `kubectl chain`.
 //!
-//! It is asked for each press of Tab: so it takes a tenth of a second at most, writes nothing, asks the user nothing, and
-//! says nothing of what goes wrong.
+//! This code runs on every press of Tab. It must finish within 100 ms, and never writes files, prompts the user or reports errors.
 
 mod candidates;
 mod chains;
@@ -26,7 +25,7 @@ use crate::commands::explain;
 use crate::ui::Printer;
 use chain_runtime::Catalog;
 
-/// The first argument with which the script asks. It is that of the command that programs like kubectl have for the same.
+/// The first argument of a completion request. Cobra programs such as kubectl use the same hidden command.
 pub const REQUEST: &str = "__complete";
 
 /// Prints the completions of the last of `words`, which may be empty. `root` is the parser of the whole command line.
@@ -47,7 +46,7 @@ pub fn main(
         }
     }
     let answer = candidates.answer(&line.typed);
-    // Nobody is there to read of a fault.
+    // Ignore write errors, because completion cannot display them.
     let _ = printer
         .data(answer.as_bytes())
         .and_then(|()| printer.flush());
@@ -76,10 +75,13 @@ fn offered(line: &CommandLine<'_>, plugins: &Plugins<'_>) -> Candidates {
     }
 }
 
-/// The commands below one.
+/// Returns the visible subcommands of `command`.
 fn commands(command: &Command) -> Candidates {
     let mut names = Candidates::default();
-    for below in command.get_subcommands().filter(|it| !it.is_hide_set()) {
+    for below in command
+        .get_subcommands()
+        .filter(|subcommand| !subcommand.is_hide_set())
+    {
         let about = below.get_about().map(ToString::to_string);
         names.add(below.get_name(), about.unwrap_or_default());
     }
@@ -89,7 +91,7 @@ fn commands(command: &Command) -> Candidates {
     names
 }
 
-/// The flags that can still be given.
+/// Returns the flags that are unused so far or repeatable.
 fn flags(line: &CommandLine<'_>) -> Candidates {
     let mut names = Candidates::default();
     for flag in line.flags() {
@@ -112,7 +114,7 @@ fn flags(line: &CommandLine<'_>) -> Candidates {
 mod tests {
     use super::*;
 
-    /// The answer for a line behind `kubectl chain`. There is no cluster.
+    /// Returns the completion output for the words after `kubectl chain`, without a cluster.
     fn answer(line: &str) -> String {
         let folder = tempfile::tempdir().unwrap();
         let mut words = vec![

@@ -1,6 +1,6 @@
-//! `kubectl chain completion install`: puts the script that kubectl asks where kubectl finds it.
+//! `kubectl chain completion install`: installs the completion script where kubectl finds it.
 //!
-//! A file that this program did not write is never overwritten, and neither is what a link leads to.
+//! The command never overwrites a file that this program did not write, or the target of a symlink.
 
 #[cfg(windows)]
 pub(crate) mod link;
@@ -20,7 +20,7 @@ use super::script::{is_ours, script};
 use crate::ui::{Printer, program};
 use chain_process::suggestion::{Suggestion, suggest};
 
-/// Everybody may run the script, and its owner may change it.
+/// Executable by everyone, and writable only by the owner.
 #[cfg(unix)]
 const MODE: u32 = 0o755;
 
@@ -42,7 +42,7 @@ pub struct Install {
     pub dir: Option<PathBuf>,
 }
 
-/// What was done to the script.
+/// Whether the script had to be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outcome {
     Written,
@@ -50,7 +50,7 @@ enum Outcome {
 }
 
 impl Install {
-    /// Writes the script, and says where.
+    /// Writes the script and prints its path.
     pub fn run(self, printer: &Printer) -> anyhow::Result<()> {
         let binary = program::binary();
         let path = std::env::var_os("PATH").unwrap_or_default();
@@ -88,13 +88,13 @@ impl Install {
     }
 }
 
-/// The first folder of PATH that has the program. A link counts where it lies, not where it leads.
+/// Returns the first folder on PATH that contains the program. For a symlink, this is the link's folder, not the target's.
 fn folder_of(binary: &str, path: &OsStr) -> Option<PathBuf> {
     std::env::split_paths(path).find(|folder| {
         let program = folder.join(format!("{binary}{EXE_SUFFIX}")).metadata().ok();
         #[cfg(unix)]
-        let program = program.filter(|it| it.permissions().mode() & 0o111 != 0);
-        program.is_some_and(|it| it.is_file())
+        let program = program.filter(|metadata| metadata.permissions().mode() & 0o111 != 0);
+        program.is_some_and(|metadata| metadata.is_file())
     })
 }
 
@@ -102,13 +102,14 @@ fn is_on_path(folder: &Path, path: &OsStr) -> bool {
     let Ok(folder) = folder.canonicalize() else {
         return false;
     };
-    std::env::split_paths(path).any(|it| it.canonicalize().is_ok_and(|it| it == folder))
+    std::env::split_paths(path).any(|entry| {
+        entry
+            .canonicalize()
+            .is_ok_and(|resolved| resolved == folder)
+    })
 }
 
-/// Writes the script, unless it is there as it should be.
-///
-/// # Errors
-/// The file is somebody else's, or cannot be written.
+/// Writes the script, unless it is already up to date. Fails if this program did not write the existing file.
 #[cfg(unix)]
 fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
     use std::io::Write as _;
@@ -137,7 +138,7 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
     } else if let Some(folder) = file.parent() {
         std::fs::create_dir_all(folder).with_context(|| cannot_write(file))?;
     }
-    // A file that somebody else has made in the meantime is left alone.
+    // `create_new` preserves a file that another process created in the meantime.
     let mut options = std::fs::OpenOptions::new();
     let mut made = options
         .write(true)
@@ -146,7 +147,7 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
         .open(file)
         .with_context(|| cannot_write(file))?;
     made.write_all(text.as_bytes())
-        // The mode at the opening is less what the user's mask takes away.
+        // The umask may have cleared some bits of the mode passed to `open`.
         .and_then(|()| made.set_permissions(std::fs::Permissions::from_mode(MODE)))
         .with_context(|| cannot_write(file))?;
     Ok(Outcome::Written)

@@ -1,11 +1,12 @@
-//! The script that kubectl runs for what follows `kubectl chain` on a command line.
+//! The script that kubectl runs to complete the arguments of `kubectl chain`.
 
 use super::answer::REQUEST;
 
-/// The comment by which a script of ours is known again, whatever its version and the name of the program.
+/// The comment that identifies a script written by this program, regardless of its version and name.
 const MARK: &str = "# chain.dev/completion";
 
-/// The script for a program of this name, such as `kubectl-chain`. It runs the program beside it, else the one on PATH.
+/// Returns the script for a program named `binary`, such as `kubectl-chain`. The script runs the program in its own folder, and falls
+/// back to PATH.
 pub fn script(binary: &str) -> String {
     format!(
         "#!/bin/sh
@@ -17,12 +18,12 @@ exec \"$program\" {REQUEST} \"$@\"
     )
 }
 
-/// The name under which kubectl looks for the script: `kubectl_complete-chain` for `kubectl-chain`.
+/// Returns the file name that kubectl looks for: `kubectl_complete-chain` for `kubectl-chain`.
 pub fn file_name(binary: &str) -> String {
     binary.replacen('-', "_complete-", 1)
 }
 
-/// Whether a file is a script of ours.
+/// Returns whether this program wrote the script in `content`.
 pub fn is_ours(content: &[u8]) -> bool {
     content
         .split(|byte| *byte == b'\n')

@@ -15,15 +15,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs a command with these additional variables until it ends.
 ///
-/// # Errors
-/// Returns [`Exit`] with the code that a shell would report, unless the code is 0.
+/// If the exit code is not 0, fails with an [`Exit`] that has the code that a shell would report.
 pub(super) async fn run(
     program: &OsStr,
     args: &[OsString],
     variables: &[Variable],
     signals: &mut Signals,
 ) -> anyhow::Result<()> {
-    let variables = variables.iter().map(|it| (&it.name, &it.value));
+    let variables = variables
+        .iter()
+        .map(|variable| (&variable.name, &variable.value));
     // `Command` finds only `.exe` files on PATH, but `npm` and `npx` are `.cmd` files.
     #[cfg(windows)]
     let program = &which::which(program).unwrap_or_else(|_| program.into());
@@ -49,7 +50,8 @@ pub(super) async fn run(
 
 fn exit(status: ExitStatus) -> Exit {
     #[cfg(unix)]
-    let signaled = std::os::unix::process::ExitStatusExt::signal(&status).map(|it| 128 + it);
+    let signaled =
+        std::os::unix::process::ExitStatusExt::signal(&status).map(|signal| 128 + signal);
     #[cfg(not(unix))]
     let signaled = None;
     let code = status.code().or(signaled).unwrap_or(1);
@@ -74,7 +76,8 @@ mod platform {
     impl Signals {
         /// Catches the signals from now on.
         pub fn listen() -> io::Result<Self> {
-            let catch = |it: Signal| Ok((it, unix::signal(SignalKind::from_raw(it.as_raw()))?));
+            let catch =
+                |signal: Signal| Ok((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));
             let signals = [Signal::INT, Signal::QUIT, Signal::TERM, Signal::HUP];
             let caught: io::Result<_> = signals.into_iter().map(catch).collect();
             caught.map(Self)
@@ -95,7 +98,7 @@ mod platform {
     }
 
     pub fn pass_on(signal: Signal, child: &Child) {
-        // A terminal sends Ctrl-C to the whole foreground process group. Many programs take a second one as "quit now".
+        // A terminal already sends Ctrl-C to the whole foreground process group. Many programs treat a second Ctrl-C as "quit now".
         let is_from_keyboard = [Signal::INT, Signal::QUIT].contains(&signal) && is_in_foreground();
         if !is_from_keyboard {
             // The command may have ended already.

@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use crate::ui::{Printer, Table, sanitize};
 
-/// The most identities that the overview lists.
+/// The maximum number of identities in the overview.
 const MAX_USERS: usize = 12;
 
 /// The settings of a chain, with the arguments that produced them.
@@ -42,10 +42,11 @@ impl Settings<'_> {
             })
         });
         let variables = answer.variables.iter();
-        let variables = variables.map(|it| (it.name.clone(), it.value.as_str().into()));
+        let variables =
+            variables.map(|variable| (variable.name.clone(), variable.value.as_str().into()));
         let files = answer.files.iter();
-        let files =
-            files.map(|it| json!({"path": it.path, "text": it.text, "private": it.private}));
+        let files = files
+            .map(|file| json!({"path": file.path, "text": file.text, "private": file.private}));
         let document = json!({
             "chain": self.chain.head.chain,
             "namespace": self.chain.resolved.namespace,
@@ -89,7 +90,7 @@ impl Settings<'_> {
         }
     }
 
-    /// Prints the settings for a person, without credentials.
+    /// Prints a human-readable overview of the settings, without credentials.
     pub fn print_overview(&self, folder: &Folder, printer: &Printer) -> anyhow::Result<()> {
         let answer = self.answer;
         let mut endpoints = Table::new(["endpoint", "local", "cluster", "external"]);

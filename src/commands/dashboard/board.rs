@@ -1,4 +1,4 @@
-//! What the server and the observer share: the state that the page shows, whether somebody looks at it, and requests for logs.
+//! State shared by the server and the observer: the page's data, whether a page is open, and log requests.
 
 use std::time::Duration;
 
@@ -6,35 +6,35 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout};
 
-/// How long a request waits for news.
+/// The timeout of a long-polling request.
 const LONGEST_WAIT: Duration = Duration::from_secs(20);
 
-/// How long after its last request a page counts as open.
+/// How long a page counts as open after its last request.
 const PATIENCE: Duration = Duration::from_secs(45);
 
-/// The state as JSON, and its number.
+/// A versioned JSON snapshot of the page's state.
 #[derive(Debug, Clone, Default)]
 pub struct Snapshot {
-    /// Grows with each change; 0 before there is any.
+    /// Increases with each change. 0 before the first snapshot.
     pub version: u64,
-    /// The document, which has the number, too.
+    /// The JSON document, which also contains the version.
     pub json: Bytes,
 }
 
-/// A request for the end of a log.
+/// A request for the last lines of a log.
 #[derive(Debug)]
 pub struct LogRequest {
-    /// The chain.
+    /// The name of the chain.
     pub chain: String,
-    /// Name of the node.
+    /// The name of the node.
     pub node: String,
-    /// The container; the usual one when empty.
+    /// The name of the container, or empty for the default container.
     pub container: String,
-    /// Takes the answer, as JSON.
+    /// Receives the JSON response.
     pub reply: oneshot::Sender<Bytes>,
 }
 
-/// The place where they meet.
+/// The channels between the HTTP server, the observer and the log reader.
 #[derive(Debug)]
 pub struct Board {
     state: watch::Sender<Snapshot>,
@@ -43,7 +43,7 @@ pub struct Board {
 }
 
 impl Board {
-    /// An empty one, and the requests for logs that will come.
+    /// Creates an empty board and the receiver of its log requests.
     pub fn new() -> (Self, mpsc::Receiver<LogRequest>) {
         let (logs, requests) = mpsc::channel(16);
         let board = Self {
@@ -54,17 +54,17 @@ impl Board {
         (board, requests)
     }
 
-    /// Shows a new state.
+    /// Publishes a new snapshot.
     pub fn show(&self, snapshot: Snapshot) {
         self.state.send_replace(snapshot);
     }
 
-    /// The state once it is newer than `after`; the same one again when nothing changed for long. So a page that looks has a
-    /// request under way all the time.
+    /// Waits for a snapshot newer than version `after`, and returns the current snapshot on timeout. With this long polling, an open
+    /// page always has a request in flight.
     pub async fn newer_than(&self, after: u64) -> Snapshot {
         self.last_look.send_replace(Some(Instant::now()));
         let mut state = self.state.subscribe();
-        let newer = state.wait_for(|it| it.version > after);
+        let newer = state.wait_for(|snapshot| snapshot.version > after);
         let newer = timeout(LONGEST_WAIT, newer).await;
         if let Ok(Ok(found)) = newer {
             return found.clone();
@@ -76,11 +76,11 @@ impl Board {
     pub async fn viewer(&self) {
         let mut looks = self.last_look.subscribe();
         let is_open = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < PATIENCE);
-        // The sender lives as long as this.
+        // This cannot fail, because `self` owns the sender.
         let _ = looks.wait_for(is_open).await;
     }
 
-    /// The end of a log, as JSON; none if nobody answers.
+    /// Returns the last lines of a log as JSON, or `None` if the log reader has stopped.
     pub async fn log(&self, chain: &str, node: &str, container: &str) -> Option<Bytes> {
         let (reply, answer) = oneshot::channel();
         let request = LogRequest {

@@ -1,4 +1,4 @@
-//! The newest events of a namespace, and which chain and node each is about.
+//! Keeps the most recent events of a namespace, and matches each event to a chain and a node.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use serde::Serialize;
 use chain_cluster::changes::RecordedEvent;
 use chain_cluster::status::{ChainStatus, NodeStatus};
 
-/// Events that are remembered.
+/// The maximum number of events to keep.
 const REMEMBERED: usize = 400;
 
-/// Events of one chain that are shown.
+/// The maximum number of events to show per chain.
 const SHOWN: usize = 40;
 
-/// The newest events, by the names of their records.
+/// The most recent events, keyed by the name of the Event object.
 #[derive(Debug, Default)]
 pub struct Events(BTreeMap<String, RecordedEvent>);
 
@@ -25,26 +25,26 @@ pub struct ShownEvent {
     warning: bool,
     reason: String,
     message: String,
-    /// As kubectl writes it: `pod/demo-0-0`.
+    /// The involved object in kubectl's notation, such as `pod/demo-0-0`.
     object: String,
-    /// The node that it is about.
+    /// The node that the event concerns.
     node: Option<String>,
     count: u64,
 }
 
 impl Events {
-    /// Adds an event, or what is new about one.
+    /// Adds or updates an event, and evicts the oldest event if there are too many.
     pub fn add(&mut self, event: RecordedEvent) {
         self.0.insert(event.record.clone(), event);
         if self.0.len() > REMEMBERED {
-            let oldest = self.0.values().min_by_key(|it| it.time_ms);
-            if let Some(record) = oldest.map(|it| it.record.clone()) {
+            let oldest = self.0.values().min_by_key(|event| event.time_ms);
+            if let Some(record) = oldest.map(|event| event.record.clone()) {
                 self.0.remove(&record);
             }
         }
     }
 
-    /// The newest events of a chain, the newest first. `chains` are the names of all.
+    /// Returns the most recent events of `chain`, newest first. `chains` lists the names of all chains.
     pub fn of(&self, chain: &ChainStatus, chains: &[String]) -> Vec<ShownEvent> {
         let own = self.0.values().filter_map(|event| {
             let node = chain.nodes.iter().find(|node| is_about(event, node));
@@ -52,26 +52,26 @@ impl Events {
                 .then(|| shown(event, node))
         });
         let mut own: Vec<ShownEvent> = own.collect();
-        own.sort_by_key(|it| std::cmp::Reverse(it.time_ms));
+        own.sort_by_key(|event| std::cmp::Reverse(event.time_ms));
         own.truncate(SHOWN);
         own
     }
 }
 
-/// Whether an event is about a node: its workload, its pod, or something that is named after them.
+/// Returns whether an event concerns a node's workload or pod, or an object with the same name.
 fn is_about(event: &RecordedEvent, node: &NodeStatus) -> bool {
     let rest = event.name.strip_prefix(&node.workload);
     !node.workload.is_empty() && rest.is_some_and(|rest| rest.is_empty() || rest == "-0")
         || node.pod.as_ref() == Some(&event.name)
 }
 
-/// The chain whose name an object's name begins with; the longest, since one chain may be called `a` and another `a-b`.
+/// Returns the chain whose name is a prefix of the object's name. Picks the longest match, because chains `a` and `a-b` may both exist.
 fn chain_of<'a>(object: &str, chains: &'a [String]) -> Option<&'a String> {
     let begins = |chain: &&String| {
         let rest = object.strip_prefix(chain.as_str());
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
     };
-    chains.iter().filter(begins).max_by_key(|it| it.len())
+    chains.iter().filter(begins).max_by_key(|chain| chain.len())
 }
 
 fn shown(event: &RecordedEvent, node: Option<&NodeStatus>) -> ShownEvent {
@@ -81,7 +81,7 @@ fn shown(event: &RecordedEvent, node: Option<&NodeStatus>) -> ShownEvent {
         reason: event.reason.clone(),
         message: event.message.clone(),
         object: format!("{}/{}", event.kind.to_lowercase(), event.name),
-        node: node.map(|it| it.name.clone()),
+        node: node.map(|node| node.name.clone()),
         count: event.count,
     }
 }
@@ -128,7 +128,7 @@ mod tests {
         let chains = ["a".to_owned(), "a-b".to_owned()];
         let told = |chain: &ChainStatus| -> Vec<(String, Option<String>)> {
             let events = events.of(chain, &chains).into_iter();
-            events.map(|it| (it.object, it.node)).collect()
+            events.map(|event| (event.object, event.node)).collect()
         };
         let of = |object: &str, node: Option<&str>| (object.to_owned(), node.map(str::to_owned));
         assert_eq!(

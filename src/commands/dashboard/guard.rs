@@ -1,28 +1,27 @@
-//! Who may read the page: whoever has the token that is in its URL, and no other site.
+//! Access control for the dashboard: a request needs the token from the URL, and must not come from another site.
 //!
-//! Any site that the user visits can send requests to loopback, and with a name of its own that leads there (DNS rebinding) even read
-//! the answers. So the request must be addressed to loopback by one of its usual names, must not come from another origin, and must
-//! have the token.
+//! Any site that the user visits can send requests to loopback. With DNS rebinding, the site can even read the responses. A request
+//! must therefore use a standard loopback host name, must not come from another origin, and must include the token.
 
 use http::header::{HOST, HeaderName, ORIGIN};
 use http::{HeaderMap, Method, StatusCode};
 
-/// Where a browser says that a request comes from, as seen from the site that it goes to.
+/// The header in which a browser reports how a request's origin relates to the target site.
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// What a browser wants to do with the answer.
+/// The header in which a browser reports the request mode, such as `navigate`.
 const FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 
-/// The rules of one server.
+/// The access rules of one server.
 #[derive(Debug, Clone)]
 pub struct Guard {
     token: String,
-    /// The hosts by which it may be addressed, with the port.
+    /// The accepted values of the `Host` header, including the port.
     hosts: [String; 2],
 }
 
 impl Guard {
-    /// For a server that listens on this port of loopback.
+    /// Creates the guard for a server that listens on this loopback port.
     pub fn new(token: String, port: u16) -> Self {
         Self {
             token,
@@ -30,16 +29,16 @@ impl Guard {
         }
     }
 
-    /// The URL of the page.
+    /// Returns the URL of the page, including the token.
     pub fn url(&self) -> String {
         let [host, _] = &self.hosts;
         format!("http://{host}/{}/", self.token)
     }
 
-    /// The path below the token, or how the request is refused. That says nothing of the token.
+    /// Checks a request and returns the path after the token.
     ///
-    /// # Errors
-    /// The request changes something, is addressed to another host, comes from another site, or has not the token.
+    /// Fails with an HTTP status if the request is not a GET, is addressed to another host, comes from another site, or lacks the
+    /// token. The status reveals nothing about the token.
     pub fn check<'p>(
         &self,
         method: &Method,
@@ -57,8 +56,8 @@ impl Guard {
         let from_elsewhere = if let Some(origin) = text(ORIGIN) {
             origin.strip_prefix("http://") != Some(host)
         } else {
-            // A link to the page may stand anywhere; nothing else of it may be used by others.
-            let site = text(FETCH_SITE).is_some_and(|it| it != "same-origin" && it != "none");
+            // Other sites may link to the page, but may not load its resources.
+            let site = text(FETCH_SITE).is_some_and(|site| site != "same-origin" && site != "none");
             site && text(FETCH_MODE) != Some("navigate")
         };
         if from_elsewhere {
@@ -73,7 +72,7 @@ impl Guard {
     }
 }
 
-/// Compares all bytes, so that the time says nothing about where they differ.
+/// Compares in constant time, so that the timing does not reveal where the inputs differ.
 fn is_equal(one: &[u8], other: &[u8]) -> bool {
     let difference = one.iter().zip(other).fold(0, |all, (a, b)| all | (a ^ b));
     one.len() == other.len() && difference == 0
@@ -83,7 +82,7 @@ fn is_equal(one: &[u8], other: &[u8]) -> bool {
 mod tests {
     use super::*;
 
-    /// The answer to a GET with these headers.
+    /// Checks a GET request with these headers.
     fn checked<'p>(path: &'p str, headers: &[(&'static str, &str)]) -> Result<&'p str, u16> {
         let headers = headers.iter().map(|(name, value)| {
             let name = HeaderName::from_static(name);
@@ -92,7 +91,7 @@ mod tests {
         let guard = Guard::new("secret".to_owned(), 8000);
         guard
             .check(&Method::GET, path, &headers.collect())
-            .map_err(|it| it.as_u16())
+            .map_err(|status| status.as_u16())
     }
 
     const HERE: (&str, &str) = ("host", "127.0.0.1:8000");

@@ -1,4 +1,4 @@
-//! The end of a node's log, for the page. Where a pod is, is looked up once; the page asks again and again.
+//! Reads the last lines of a node's log for the page. The page polls, so each pod's location is cached.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,30 +15,30 @@ use chain_cluster::logs::{Containers, LogEvent, LogOptions, LogTarget, find_node
 use chain_cluster::{ConnectFlags, Connection, list_other_namespaces};
 use chain_model::state::Head;
 
-/// Lines that are shown.
+/// The number of lines to show.
 const LINES: u64 = 300;
 
-/// How long a log may take.
+/// The timeout for reading one log.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Logs that are read at once.
+/// The maximum number of logs to read concurrently.
 const AT_ONCE: usize = 8;
 
-/// The homes of all chains, by name, each with the chain's head.
+/// Maps each chain's name to a connection to its primary namespace, and to its state.
 pub type Homes = Arc<Mutex<BTreeMap<String, (Connection, Head)>>>;
 
-/// Reads logs.
+/// Serves the page's log requests.
 pub struct NodeLogs {
     /// The user's connection flags.
     pub flags: ConnectFlags,
-    /// Where the chains are; kept up to date by the observer.
+    /// The primary namespace of each chain. The observer keeps this map up to date.
     pub homes: Homes,
-    /// Containers that were found, by chain, node and container.
+    /// A cache of resolved containers, keyed by chain, node and container name.
     pub found: Mutex<BTreeMap<[String; 3], (kube::Client, LogTarget)>>,
 }
 
 impl NodeLogs {
-    /// Answers requests until the server is gone.
+    /// Answers requests until the server stops.
     pub async fn run(self, mut requests: mpsc::Receiver<LogRequest>) {
         let requests = stream::poll_fn(|context| requests.poll_recv(context));
         let answers = requests.for_each_concurrent(AT_ONCE, |request| self.answer(request));
@@ -58,7 +58,7 @@ impl NodeLogs {
             self.found().remove(&place);
             json!({"problem": format!("{fault:#}")})
         });
-        // A page that was closed meanwhile is no error.
+        // Ignore the error if the page was closed in the meantime.
         let _ = request.reply.send(answer.to_string().into());
     }
 
@@ -109,7 +109,7 @@ impl NodeLogs {
             .with_context(|| format!("{node} has no pod"))?;
         let which = if container.is_empty() {
             let usual = pod.default_container.as_ref().or(pod.containers.first());
-            usual.map_or(Containers::Default, |it| Containers::Named(it.clone()))
+            usual.map_or(Containers::Default, |name| Containers::Named(name.clone()))
         } else {
             Containers::Named(container.clone())
         };
@@ -117,8 +117,8 @@ impl NodeLogs {
         let target = target.with_context(|| format!("{node} has no container"))?;
         let there = away
             .iter()
-            .find(|it| it.cluster == pod.cluster && it.namespace == pod.namespace);
-        let there = there.and_then(|it| it.reach.as_ref().ok());
+            .find(|other| other.cluster == pod.cluster && other.namespace == pod.namespace);
+        let there = there.and_then(|other| other.reach.as_ref().ok());
         let client = there.unwrap_or(&home).client.clone();
         let found = (client, target);
         self.found().insert(place.clone(), found.clone());

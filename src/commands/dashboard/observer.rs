@@ -1,7 +1,7 @@
-//! Keeps the state of the page up to date, while somebody looks.
+//! Keeps the page's state up to date while a page is open.
 //!
-//! The status of the chains is read when a watch says that something has changed, and the nodes are asked in turns. How often the
-//! status is read depends on how long it takes, so that a large chain that is being rolled is no burden for the API server.
+//! The observer reads the status of the chains when a watch reports a change, and queries the nodes in rotation. The interval between
+//! status reads grows with their duration, so that the rolling restart of a large chain does not overload the API server.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -31,16 +31,16 @@ use chain_engine::stored::ChainContext;
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::suggest;
 
-/// The status of few nodes is read again after this time even if no watch told of a change: other namespaces and clusters have none.
+/// The refresh interval for the status of a small chain when no watch reports a change. Other namespaces and clusters are not watched.
 const LONGEST_AGE: Duration = Duration::from_secs(30);
 
-/// The shortest time from one reading of the status to the next.
+/// The minimum interval between two status reads.
 const SHORTEST_AGE: Duration = Duration::from_secs(1);
 
-/// The same, in times that the last one took.
+/// The minimum interval between two status reads, as a multiple of the last read's duration.
 const SHARE: u32 = 25;
 
-/// Time until nodes are asked again that could not be asked.
+/// The delay before retrying nodes that could not be queried.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
 /// The time between two surveys of a network with few nodes.
@@ -50,29 +50,29 @@ const SURVEY_PAUSE: Duration = Duration::from_secs(10);
 pub struct Observer<'a> {
     context: &'a mut Context,
     connection: Connection,
-    /// One chain by its name; none for all.
+    /// The name of the chain to observe, or `None` for all chains.
     chain: Option<String>,
     board: Arc<Board>,
     homes: Homes,
     silent: chain_engine::Progress,
     status: Option<SeenChains>,
-    /// Why the status could not be read the last time.
+    /// The error of the last status read, if it failed.
     problem: Option<String>,
     chains: BTreeMap<String, Observed>,
     events: Events,
     /// Whether something has changed since the status was read.
     changed: bool,
-    /// When it may be read again.
+    /// The earliest time of the next status read.
     next_status: Instant,
-    /// When it was read.
+    /// The time of the last status read.
     read_at: Instant,
     shown: Snapshot,
 }
 
-/// What belongs to one chain.
+/// The observer's state for one chain.
 #[derive(Default)]
 struct Observed {
-    /// None when the nodes cannot be asked, or were not yet.
+    /// `None` if the nodes cannot be queried or have not been queried yet.
     nodes: Option<ObservedChain>,
     /// The endpoints, or why they are unknown. None until `nodes` is read.
     endpoints: Option<Result<Vec<ShownEndpoint>, String>>,
@@ -81,9 +81,9 @@ struct Observed {
     probes: Probes,
     /// Whether a cluster was unreachable when `nodes` was read.
     is_partial: bool,
-    /// None if the status is newer than the survey.
+    /// When the last survey ran, or `None` if the status is newer than the survey.
     surveyed_at: Option<Instant>,
-    /// Why they cannot be asked, and when to try again.
+    /// When to retry, and why the nodes cannot be queried.
     refused: Option<(Instant, String)>,
 }
 
@@ -116,7 +116,7 @@ struct ShownChain {
 }
 
 impl<'a> Observer<'a> {
-    /// Observes one chain, or all of the connection's namespace.
+    /// Creates an observer for one chain, or for all chains in the connection's namespace.
     pub fn new(
         context: &'a mut Context,
         connection: Connection,
@@ -143,7 +143,7 @@ impl<'a> Observer<'a> {
         }
     }
 
-    /// Goes on for ever.
+    /// Runs the observer. Never returns.
     pub async fn run(self) {
         // The probes are local tasks.
         tokio::task::LocalSet::new()
@@ -157,12 +157,12 @@ impl<'a> Observer<'a> {
             self.board.viewer().await;
             self.take(&mut changes);
             let now = Instant::now();
-            let chains = self.status.iter().flat_map(|it| &it.chains);
-            let nodes = chains.map(|it| it.nodes.len()).sum();
+            let chains = self.status.iter().flat_map(|seen| &seen.chains);
+            let nodes = chains.map(|chain| chain.nodes.len()).sum();
             let is_old = now >= self.read_at + pause_for(nodes, LONGEST_AGE);
             if (self.changed || is_old) && now >= self.next_status {
                 self.read_status().await;
-                // Shown before the nodes answer, which may take some seconds.
+                // Publish the status now, because querying the nodes may take several seconds.
                 self.show();
             }
             self.ask_nodes().await;
@@ -170,7 +170,7 @@ impl<'a> Observer<'a> {
             let next = Instant::now() + PAUSE;
             while let Some(change) = next_change(&mut changes, next).await {
                 self.note(change);
-                // A pod that comes or goes is shown at once, if that is not too soon.
+                // Show a pod change immediately, unless the last status read was too recent.
                 if self.changed && Instant::now() >= self.next_status {
                     break;
                 }
@@ -178,7 +178,7 @@ impl<'a> Observer<'a> {
         }
     }
 
-    /// Takes the changes that have come by now.
+    /// Processes the pending changes without waiting for more.
     fn take(&mut self, changes: &mut BoxStream<'static, Change>) {
         while let Some(Some(change)) = changes.next().now_or_never() {
             self.note(change);
@@ -204,7 +204,7 @@ impl<'a> Observer<'a> {
             Ok(seen) => {
                 let before = self.status.as_ref().map(node_count);
                 if before != Some(node_count(&seen)) {
-                    let turns = self.chains.values_mut().map(|it| &mut it.turns);
+                    let turns = self.chains.values_mut().map(|observed| &mut observed.turns);
                     turns.for_each(Turns::nodes_changed);
                 }
                 let homes = seen.heads.iter();
@@ -217,7 +217,8 @@ impl<'a> Observer<'a> {
                 self.status = Some(seen);
                 self.problem = None;
             }
-            // What was seen before stays on the page, with the reason why it is old. But a namespace without any chain is no failure.
+            // After a cluster error, keep the previous status and show why it is stale. After other errors, such as a namespace without
+            // chains, clear the status.
             Err(fault) => {
                 self.changed = matches!(fault, chain_engine::Error::Cluster(_));
                 if !self.changed {
@@ -235,9 +236,9 @@ impl<'a> Observer<'a> {
     async fn ask_nodes(&mut self) {
         let Some(status) = &self.status else { return };
         for (home, head) in &status.heads {
-            let chain = status.chains.iter().find(|it| it.name == head.chain);
-            let Some(chain) = chain.filter(|it| {
-                it.nodes.iter().any(|node| node.pod.is_some()) && head.phase == Phase::Formed
+            let chain = status.chains.iter().find(|chain| chain.name == head.chain);
+            let Some(chain) = chain.filter(|chain| {
+                chain.nodes.iter().any(|node| node.pod.is_some()) && head.phase == Phase::Formed
             }) else {
                 continue;
             };
@@ -246,22 +247,24 @@ impl<'a> Observer<'a> {
         }
     }
 
-    /// Shows what is known, if that is anything new.
+    /// Publishes the state if it has changed.
     fn show(&mut self) {
         let status = self.status.as_ref();
-        let all = status.map(|it| it.chains.as_slice()).unwrap_or_default();
-        let names: Vec<String> = all.iter().map(|it| it.name.clone()).collect();
+        let all = status
+            .map(|seen| seen.chains.as_slice())
+            .unwrap_or_default();
+        let names: Vec<String> = all.iter().map(|chain| chain.name.clone()).collect();
         let mut chains = Vec::new();
         for chain in all {
             let observed = self.chains.get_mut(&chain.name);
-            let heads = status.map(|it| it.heads.as_slice()).unwrap_or_default();
-            let head = heads.iter().find(|(_, it)| it.chain == chain.name);
+            let heads = status.map(|seen| seen.heads.as_slice()).unwrap_or_default();
+            let head = heads.iter().find(|(_, head)| head.chain == chain.name);
             let known = observed.as_deref();
             let endpoints = known.and_then(|known| known.endpoints.clone()?.ok());
             let transactions =
                 known.and_then(|known| Some(known.nodes.as_ref()?.transactions().to_vec()));
             let mut survey = known.map(|known| known.survey.clone()).unwrap_or_default();
-            // Without a ready node, the last answer is outdated.
+            // If no node is ready, the last survey result is outdated.
             if chain
                 .nodes
                 .iter()
@@ -273,7 +276,7 @@ impl<'a> Observer<'a> {
             let command = suggest!("connect", chain.name).in_namespace(&chain.namespace);
             let node_count = chain.nodes.iter().filter(|node| !node.is_addon).count();
             let mut graph = graph(chain, head.map(|(_, head)| head), observed);
-            // The table of members shows which of them are unknown.
+            // Omit failed checks, because the member table already shows which members are unknown.
             graph.faults.extend(
                 survey
                     .findings
@@ -323,7 +326,7 @@ impl<'a> Observer<'a> {
     }
 }
 
-/// The next change until a time; none at that time.
+/// Waits for the next change. Returns `None` once `until` is reached.
 async fn next_change(changes: &mut BoxStream<'static, Change>, until: Instant) -> Option<Change> {
     tokio::select! {
         Some(change) = changes.next() => Some(change),
@@ -332,11 +335,14 @@ async fn next_change(changes: &mut BoxStream<'static, Change>, until: Instant) -
 }
 
 fn node_count(seen: &SeenChains) -> usize {
-    let ready = seen.chains.iter().map(|it| it.nodes.len() + it.ready);
+    let ready = seen
+        .chains
+        .iter()
+        .map(|chain| chain.nodes.len() + chain.ready);
     ready.sum()
 }
 
-/// The picture of a chain, with the reason when its nodes cannot be asked.
+/// Builds the network graph of a chain. If its nodes cannot be queried, the graph includes the reason.
 fn graph(
     chain: &ChainStatus,
     head: Option<&Head>,
@@ -363,7 +369,7 @@ fn graph(
 }
 
 impl Observed {
-    /// Asks the nodes whose turn it is.
+    /// Queries the nodes that are next in the rotation.
     async fn ask(
         &mut self,
         context: &mut Context,
@@ -378,7 +384,7 @@ impl Observed {
         {
             return;
         }
-        let is_current = |it: &ObservedChain| it.is_current(head);
+        let is_current = |nodes: &ObservedChain| nodes.is_current(head);
         let is_partial = !chain.unreached.is_empty();
         if !self.nodes.as_ref().is_some_and(is_current) || self.is_partial != is_partial {
             let opening = ChainContext::reachable(
@@ -415,7 +421,7 @@ impl Observed {
         }
     }
 
-    /// Remembers why the nodes cannot be asked: a plugin is missing, for one, or the server does not answer.
+    /// Records why the nodes cannot be queried, such as a missing plugin or an unresponsive server.
     fn refuse(&mut self, error: &chain_engine::Error) {
         let words = chain_engine::with_causes(error);
         let first = words.lines().next().unwrap_or_default();

@@ -1,6 +1,6 @@
-//! The files of the page. They are part of the program, and nothing is fetched from elsewhere.
+//! The dashboard's static files. They are embedded in the program, and the page loads nothing from other hosts.
 
-/// A file: its path, its type and its bytes.
+/// A file's path, content type and content.
 type Asset = (&'static str, &'static str, &'static str);
 
 const HTML: &str = "text/html; charset=utf-8";
@@ -13,7 +13,7 @@ macro_rules! assets {
     };
 }
 
-/// All files, by the names that they have below the page.
+/// All files, with paths relative to the page.
 const ASSETS: [Asset; 14] = assets![
     "index.html": HTML,
     "style.css": CSS,
@@ -31,10 +31,10 @@ const ASSETS: [Asset; 14] = assets![
     "words.js": SCRIPT,
 ];
 
-/// What the page may do: run its own scripts, ask this server, and nothing else. No text can become markup.
+/// Allows the page only to load its own files and call this server. Trusted Types prevent text from being parsed as markup.
 pub const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
-/// Type and content of a file, by its path; the page itself has the path "".
+/// Returns the content type and content of a file. The empty path selects `index.html`.
 pub fn asset(path: &str) -> Option<(&'static str, &'static str)> {
     let path = if path.is_empty() { "index.html" } else { path };
     let found = ASSETS.iter().find(|(name, _, _)| *name == path);
@@ -50,7 +50,7 @@ mod tests {
     fn everything_that_the_page_asks_for_is_there() {
         for (name, _, content) in ASSETS {
             let quoted = content.split(['"', '\'']);
-            let own = quoted.filter(|it| it.ends_with(".js") || it.ends_with(".css"));
+            let own = quoted.filter(|text| text.ends_with(".js") || text.ends_with(".css"));
             for path in own {
                 let path = path.trim_start_matches("./");
                 assert!(asset(path).is_some(), "{name} asks for {path}");
@@ -74,7 +74,7 @@ mod tests {
             ] {
                 assert!(!content.contains(word), "{name}: {word}");
             }
-            // Names of XML are no addresses.
+            // XML namespaces look like URLs, but are never fetched.
             let content = content.replace("http://www.w3.org/", "");
             assert!(
                 !content.contains("http://") && !content.contains("https://"),

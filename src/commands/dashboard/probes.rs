@@ -14,7 +14,7 @@ use super::turns::pause_for;
 /// The time between two probes of a small chain whose pods have not changed.
 const PAUSE: Duration = Duration::from_secs(15);
 
-/// The same after a pod has changed.
+/// The time between two probes after a pod has changed.
 const PAUSE_AFTER_CHANGE: Duration = Duration::from_secs(2);
 
 /// The probes of one chain.

@@ -1,5 +1,5 @@
-//! The server of the page, on loopback. It answers GET requests that the [`Guard`] lets through: files of the page, the state of
-//! the chains, and logs.
+//! The dashboard's HTTP server on loopback. It serves static files, chain state and logs for the GET requests that the [`Guard`]
+//! allows.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -23,17 +23,17 @@ use super::board::Board;
 use super::guard::Guard;
 use super::page;
 
-/// How long a browser may take to send the head of a request.
+/// The timeout for reading the headers of a request.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The type of the state and of logs.
+/// The content type of the state and log responses.
 const JSON: &str = "application/json";
 
-/// Headers of every answer: no other site may embed or read it, and nothing of it stays in a cache.
+/// The headers of every response. They disable caching, and prevent other sites from embedding or reading the response.
 const HEADERS: [(HeaderName, &str); 6] = [
     (CONTENT_SECURITY_POLICY, page::CONTENT_SECURITY_POLICY),
     (CACHE_CONTROL, "no-store"),
-    // The URL has the token.
+    // The URL contains the token.
     (REFERRER_POLICY, "no-referrer"),
     (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (
@@ -51,7 +51,7 @@ pub async fn serve(listener: TcpListener, guard: Guard, board: Arc<Board>) {
     let guard = Arc::new(guard);
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            // Too many files are open, for one.
+            // For example, too many files are open.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
@@ -62,7 +62,7 @@ pub async fn serve(listener: TcpListener, guard: Guard, board: Arc<Board>) {
                 let (head, _) = request.into_parts();
                 async move { Ok::<_, Infallible>(answer(&guard, &board, &head).await) }
             });
-            // A browser that goes away is no error.
+            // Ignore errors, such as a browser that disconnects.
             let _ = http1::Builder::new()
                 .timer(TokioTimer::new())
                 .header_read_timeout(HEAD_TIMEOUT)
@@ -85,7 +85,7 @@ async fn answer(guard: &Guard, board: &Board, request: &Parts) -> Response<Full<
     };
     match path {
         "state" => {
-            let after = query("after").and_then(|it| it.parse().ok());
+            let after = query("after").and_then(|version| version.parse().ok());
             let state = board.newer_than(after.unwrap_or_default()).await;
             response(StatusCode::OK, JSON, state.json)
         }
@@ -105,7 +105,7 @@ async fn answer(guard: &Guard, board: &Board, request: &Parts) -> Response<Full<
     }
 }
 
-/// An error, in the standard's words for its code.
+/// Builds an error response with the status code's standard reason phrase as its body.
 fn refusal(code: StatusCode) -> Response<Full<Bytes>> {
     let words = code.canonical_reason().unwrap_or_default();
     let mut refusal = response(code, "text/plain; charset=utf-8", words.into());

@@ -1,40 +1,40 @@
-//! Which nodes are asked when. Each question goes through the API server, so that of many nodes a few are asked at a time; all of
-//! them in turn, and once in a while all together to find out who is connected with whom.
+//! Schedules the queries to nodes. Each query goes through the API server, so a large chain is queried a few nodes at a time, in
+//! rotation. Occasionally all nodes are queried together, to find out which nodes are connected.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Time from one turn to the next.
+/// The interval between turns.
 pub const PAUSE: Duration = Duration::from_secs(2);
 
-/// Nodes that are asked in one turn. Of a large chain fewer are: its rounds of all nodes take their share of the API server.
+/// Returns how many nodes to query per turn. A large chain gets fewer, because its full rounds already load the API server.
 fn at_once(nodes: usize) -> usize {
     (150 / nodes.max(1)).clamp(1, 6).min(nodes)
 }
 
-/// The shortest time between two questions about connections.
+/// The minimum interval between two queries for peer connections.
 const CONNECTIONS_PAUSE: Duration = Duration::from_secs(15);
 
-/// Time between two looks at all of a chain, at least `shortest`. It grows with the chain, so that the load does not: three minutes for
-/// a hundred nodes.
+/// Returns the interval between two passes over a whole chain, at least `shortest`. The interval grows with the chain to keep the load
+/// constant: three minutes for 100 nodes.
 pub fn pause_for(nodes: usize, shortest: Duration) -> Duration {
     let count = u32::try_from(nodes).unwrap_or(u32::MAX);
     let pause = Duration::from_millis(1800).saturating_mul(count);
     pause.max(shortest)
 }
 
-/// The turns of one chain.
+/// The query schedule of one chain.
 #[derive(Debug, Default)]
 pub struct Turns {
-    /// Nodes that were asked so far.
+    /// The position of the next node in the rotation.
     asked: usize,
-    /// When to ask for connections again.
+    /// When to query peer connections again.
     connections_at: Option<Instant>,
 }
 
 impl Turns {
-    /// The nodes to ask now, and whether for their connections, too.
+    /// Returns the nodes to query now, and whether to query their peer connections too.
     pub fn next(&mut self, nodes: &[String], now: Instant) -> (Vec<String>, bool) {
         if self.connections_at.is_none_or(|at| at <= now) {
             self.connections_at = Some(now + pause_for(nodes.len(), CONNECTIONS_PAUSE));
@@ -47,7 +47,7 @@ impl Turns {
         (next, false)
     }
 
-    /// Asks for connections in the next turn: nodes came or went.
+    /// Makes the next turn query peer connections. Call this when nodes were added or removed.
     pub fn nodes_changed(&mut self) {
         self.connections_at = None;
     }

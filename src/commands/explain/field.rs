@@ -18,9 +18,9 @@ pub(super) struct Field {
     pub(super) name: String,
     pub(super) kind: String,
     pub(super) description: String,
-    /// The flag that sets it, with dashes.
+    /// The flag that sets the field, including the dashes.
     pub(super) flag: String,
-    /// Its dotted path in `chain.yaml`.
+    /// The field's dotted path in `chain.yaml`.
     pub(super) key: String,
     pub(super) values: String,
     pub(super) default: String,
@@ -33,7 +33,7 @@ pub(super) struct Field {
 }
 
 impl Field {
-    /// Whether `--NAME` sets this field.
+    /// Returns whether `--NAME` sets this field.
     pub(super) fn has_flag(&self, name: &str) -> bool {
         self.flag.strip_prefix("--") == Some(name)
     }
@@ -73,9 +73,11 @@ fn nested_properties<'a>(schema: &'a Value, found: &mut Vec<(&'a String, &'a Val
     }
 }
 
-/// The stacks, the add-ons, and the top-level keys of `chain.yaml`.
+/// Returns the root fields: the stacks, the add-ons, and the top-level keys of `chain.yaml`.
 pub(super) fn roots(catalog: &Catalog) -> Vec<Field> {
-    let stacks = catalog.stacks().map(|it| stack(&it.descriptor, catalog));
+    let stacks = catalog
+        .stacks()
+        .map(|plugin| stack(&plugin.descriptor, catalog));
     let file = Field::from_schema("", "", &host_schema());
     let plugins = catalog.all().map(|plugin| &plugin.descriptor);
     let addons = plugins.filter(|plugin| catalog.is_addon(plugin)).map(addon);
@@ -122,8 +124,8 @@ fn stack(stack: &Descriptor, catalog: &Catalog) -> Field {
     let releases = default.into_iter().chain(stack.releases.values());
     let mut seen = BTreeSet::new();
     let roles = releases.flat_map(|release| &release.roles);
-    let roles = roles.filter(|it| seen.insert(&it.name));
-    fields.extend(roles.map(|it| role(it, stack, catalog)));
+    let roles = roles.filter(|role| seen.insert(&role.name));
+    fields.extend(roles.map(|declared| role(declared, stack, catalog)));
     let kinds = stack.kinds.iter().filter(|kind| !kind.key.is_empty());
     fields.extend(kinds.map(|kind| Field {
         name: kind.key.clone(),
@@ -157,7 +159,8 @@ fn role(role: &Role, stack: &Descriptor, catalog: &Catalog) -> Field {
         choices.push((plugin.name.clone(), plugin.summary.clone()));
         for (name, schema) in properties(&plugin.options) {
             let mut known = options.iter_mut();
-            if let Some((_, equal)) = known.find(|(it, field)| field.name == *name && *it == schema)
+            if let Some((_, equal)) =
+                known.find(|(known_schema, field)| field.name == *name && *known_schema == schema)
             {
                 equal.plugins.push(plugin.name.clone());
                 continue;
@@ -187,7 +190,7 @@ fn role(role: &Role, stack: &Descriptor, catalog: &Catalog) -> Field {
     }
 }
 
-/// The spelling of a plugin's flag that every command accepts.
+/// Returns the spelling of a plugin's flag that every command accepts.
 fn flag(name: &str) -> String {
     match name {
         "" => String::new(),

@@ -1,11 +1,11 @@
-//! The picture in the language of Graphviz.
+//! Graphviz DOT output.
 
 use std::fmt::Write as _;
 
 use super::{colors, remarks};
 use chain_engine::network_graph::NetworkGraph;
 
-/// The text.
+/// Renders the graph as DOT.
 pub fn render(graph: &NetworkGraph) -> String {
     let mut text = format!("graph \"{}\" {{\n", quoted(&graph.name));
     text.push_str("  layout=circo;\n");
@@ -44,9 +44,12 @@ pub fn render(graph: &NetworkGraph) -> String {
     text
 }
 
-/// Text within quotes.
+/// Escapes text for a quoted DOT string, and removes control characters.
 fn quoted(text: &str) -> String {
-    let text: String = text.chars().filter(|it| !it.is_control()).collect();
+    let text: String = text
+        .chars()
+        .filter(|character| !character.is_control())
+        .collect();
     text.replace('\\', "\\\\").replace('"', "\\\"")
 }
 

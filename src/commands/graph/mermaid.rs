@@ -1,11 +1,11 @@
-//! The picture as a flowchart of Mermaid, which Markdown viewers draw.
+//! Mermaid flowchart output, which Markdown viewers can display.
 
 use std::fmt::Write as _;
 
 use super::{colors, remarks};
 use chain_engine::network_graph::{Health, NetworkGraph};
 
-/// Health by the names that classes have in the text.
+/// The Mermaid class name of each health state.
 const CLASSES: [(Health, &str); 5] = [
     (Health::Ready, "ready"),
     (Health::Starting, "starting"),
@@ -14,7 +14,7 @@ const CLASSES: [(Health, &str); 5] = [
     (Health::Stopped, "stopped"),
 ];
 
-/// The text.
+/// Renders the graph as a Mermaid flowchart.
 pub fn render(graph: &NetworkGraph) -> String {
     let mut text = "graph LR\n".to_owned();
     let is_grouped = graph.groups.len() > 1;
@@ -49,7 +49,7 @@ pub fn render(graph: &NetworkGraph) -> String {
     text
 }
 
-/// Text within quotes: what might be markup is written as its number.
+/// Escapes text for a quoted Mermaid label. Characters that could be markup become numeric entity codes.
 fn quoted(text: &str) -> String {
     let mut quoted = String::new();
     for character in text.chars() {

@@ -1,14 +1,14 @@
-//! The picture as a drawing: the ring that the dashboard shows, in light and dark.
+//! SVG output: the same ring layout as in the dashboard, with light and dark themes.
 
 use std::fmt::Write as _;
 
 use super::remarks;
 use chain_engine::network_graph::{Health, NetworkGraph, Node, Place, SIZE};
 
-/// From how many nodes on names stand like spokes, and remarks are left to the tooltip.
+/// With this many nodes or more, names are drawn radially and details appear only in the tooltip.
 const SPOKES: usize = 25;
 
-/// The look. It follows the viewer's choice of light or dark.
+/// The style sheet. It follows the viewer's light or dark preference.
 const STYLE: &str = "svg{color-scheme:light dark;font:22px system-ui,sans-serif;background:#fff;color:#18211d}\
 text{fill:currentColor}.more{fill:#5a6761;font-size:18px}.spokes text{font-size:15px}\
 path{fill:none;stroke:currentColor;stroke-width:1.6;opacity:.28}.many path{opacity:.1}\
@@ -17,7 +17,7 @@ path{fill:none;stroke:currentColor;stroke-width:1.6;opacity:.28}.many path{opaci
 @media(prefers-color-scheme:dark){svg{background:#111715;color:#e6ece9}.more{fill:#9aa8a2}\
 .ready .body{fill:#45c99c}.halo{stroke:#45c99c}.silent .body,.failed .body{fill:#ff7d70}}";
 
-/// The drawing.
+/// Renders the graph as an SVG document.
 pub fn render(graph: &NetworkGraph) -> String {
     let is_crowded = graph.nodes.len() >= SPOKES;
     let ring = match (is_crowded, graph.links.len() > 80) {
@@ -25,7 +25,7 @@ pub fn render(graph: &NetworkGraph) -> String {
         (false, true) => "many",
         (false, false) => "few",
     };
-    // Names stand beside the ring, or all around it.
+    // Leave room for the names: all around the ring if it is crowded, or else on both sides.
     let view = if is_crowded {
         "-60 -60 1120 1120"
     } else {
@@ -48,7 +48,7 @@ pub fn render(graph: &NetworkGraph) -> String {
     text
 }
 
-/// A chord that is drawn towards the middle, as on the page.
+/// Returns the path of a link that curves toward the center, as in the dashboard.
 fn chord(from: Place, to: Place) -> String {
     let middle = SIZE / 2.0;
     let bend = |a: f64, b: f64| middle + (f64::midpoint(a, b) - middle) * 0.4;
@@ -112,7 +112,7 @@ fn draw(text: &mut String, node: &Node, is_crowded: bool) {
             escaped(&node.name)
         );
     } else {
-        // The lines as a whole stand beside the node, or above or below it.
+        // Position the lines as one block beside, above or below the node.
         let lines = u32::try_from(remarks.len()).unwrap_or_default();
         let height = 22.0 * f64::from(lines);
         let first = y + 8.0 - height / 2.0 + sin * (height / 2.0 + 8.0);
@@ -133,9 +133,9 @@ fn draw(text: &mut String, node: &Node, is_crowded: bool) {
     text.push_str("</g>\n");
 }
 
-/// Text within an element.
+/// Escapes text for use as the content of an XML element.
 fn escaped(text: &str) -> String {
-    let is_text = |it: &char| !it.is_control() || *it == '\n';
+    let is_text = |character: &char| !character.is_control() || *character == '\n';
     let text: String = text.chars().filter(is_text).collect();
     text.replace('&', "&amp;")
         .replace('<', "&lt;")

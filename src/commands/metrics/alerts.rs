@@ -1,4 +1,4 @@
-//! When somebody is told: the alerts of the plugins, and those that hold for every chain on Kubernetes.
+//! Alerting rules: the plugins' alerts, and the generic alerts for every chain on Kubernetes.
 
 use chain_plugin_sdk::metrics::Alert;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use super::{OPERATOR, Scrape, Watched};
 use chain_model::spec::schedule::{Schedule, Schedules, object_name};
 use chain_render::manifest::yaml;
 
-/// The rules: an object of the operator, or a `ConfigMap` with a file of rules.
+/// Returns the rules as a `PrometheusRule`, or as a `ConfigMap` that contains a rule file.
 pub fn object(
     chain: &Watched<'_>,
     scrape: Scrape,
@@ -64,7 +64,7 @@ fn rule(chain: &Watched<'_>, alert: &Alert, query: &str) -> Value {
     })
 }
 
-/// Returns a query for the time before which no certificate expires, because a renewal schedule has succeeded.
+/// Returns a query for the time until which successful renewal schedules guarantee that no certificate expires.
 fn renewed_until(chain: &str, home: &str, schedules: &Schedules) -> String {
     let times = schedules.iter().filter_map(|(name, schedule)| {
         let (days, job) = (schedule.renew.as_ref()?.days_before, object_name(chain, name));
@@ -75,7 +75,7 @@ fn renewed_until(chain: &str, home: &str, schedules: &Schedules) -> String {
     format!("({}vector(0))", times.collect::<String>())
 }
 
-/// The alerts of a schedule, from kube-state-metrics. A `CronJob` that has never succeeded has no series for its last success.
+/// Returns the alerts of a schedule, based on kube-state-metrics. A `CronJob` that has never succeeded has no last-success series.
 fn of_schedule(chain: &str, home: &str, name: &str, schedule: &Schedule) -> [Alert; 2] {
     let selector = format!(
         "namespace=\"{home}\",cronjob=\"{}\"",
@@ -114,7 +114,7 @@ fn of_schedule(chain: &str, home: &str, name: &str, schedule: &Schedule) -> [Ale
     ]
 }
 
-/// What kube-state-metrics and the kubelets tell of any chain.
+/// Returns the generic alerts, which use metrics from kube-state-metrics and the kubelets.
 fn usual(chain: &Watched<'_>) -> [Alert; 4] {
     let pod = chain.pod_matchers();
     let [set, deployment, budget, claim] = [

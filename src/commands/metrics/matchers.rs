@@ -1,6 +1,6 @@
-//! Selects a chain's objects in the metrics of Kubernetes, which have the names of objects but not their labels.
+//! Selects a chain's objects in Kubernetes metrics, which carry object names but not object labels.
 //!
-//! The chain's name alone would also match the pods of schedules and backups, and a chain such as `demo-2` beside `demo`.
+//! Matching only the chain's name would also select the pods of schedules and backups, and would confuse `demo` with `demo-2`.
 
 use std::collections::BTreeSet;
 
@@ -37,8 +37,8 @@ impl Watched<'_> {
     }
 }
 
-/// Returns a regular expression for a name and its future siblings. They differ in the number of the first word after the chain's
-/// name. Unless that word is only a number, they may also differ in the later words.
+/// Returns a regular expression that matches `name` and the names of nodes that are added later. The first word after the chain's name
+/// may end in any number. Unless that word is only a number, any words may follow it.
 fn pattern(chain: &str, name: &str) -> String {
     let (prefix, own) = name.split_at(if name.starts_with(&format!("{chain}-")) {
         chain.len() + 1

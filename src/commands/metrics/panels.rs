@@ -1,4 +1,4 @@
-//! Charts for Grafana, in a `ConfigMap` with the label by which its sidecar finds them.
+//! The Grafana dashboard, in a `ConfigMap` that is labeled for Grafana's sidecar.
 
 use chain_plugin_sdk::metrics::Panel;
 use serde_json::{Value, json};
@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 use super::Watched;
 use super::scraping::set;
 
-/// The label that the sidecar of Grafana's chart looks for.
+/// The label that the sidecar of Grafana's Helm chart looks for.
 const SIDECAR: &str = "grafana_dashboard";
 
-/// Charts in a row, each of 12 of 24 columns.
+/// The number of panels per row. Each panel spans 12 of the 24 grid columns.
 const IN_A_ROW: usize = 2;
 
-/// The charts of the plugins, and the processors, memory and volumes of the pods.
+/// Returns the dashboard with the plugins' panels, plus panels for the pods' CPU, memory and volumes.
 pub fn object(chain: &Watched<'_>, home: &str, panels: &[Panel]) -> Value {
     let own = panels.iter().map(|panel| Panel {
         query: chain.query(&panel.query),
@@ -20,7 +20,7 @@ pub fn object(chain: &Watched<'_>, home: &str, panels: &[Panel]) -> Value {
     });
     let charts: Vec<Value> = own.chain(usual(chain)).enumerate().map(chart).collect();
     let dashboard = json!({
-        // Grafana takes 40 characters.
+        // Grafana allows at most 40 characters.
         "uid": chain.uid,
         "title": format!("Chain {}", chain.name),
         "tags": ["kubectl-chain"],
@@ -37,7 +37,7 @@ pub fn object(chain: &Watched<'_>, home: &str, panels: &[Panel]) -> Value {
     if let Some(labels) = object.pointer_mut("/metadata/labels") {
         set(labels, SIDECAR, "1".into());
     }
-    // The sidecar writes all files into one folder.
+    // The sidecar writes all files into one folder, so the name must include the namespace.
     let file = format!("{home}-{name}.json");
     set(&mut object, "data", json!({file: dashboard.to_string()}));
     object
@@ -110,7 +110,7 @@ mod tests {
         let panels = dashboard["panels"].as_array().unwrap();
         let places = panels
             .iter()
-            .map(|it| (&it["gridPos"]["x"], &it["gridPos"]["y"]));
+            .map(|panel| (&panel["gridPos"]["x"], &panel["gridPos"]["y"]));
         let places: Vec<(u64, u64)> = places
             .map(|(x, y)| (x.as_u64().unwrap(), y.as_u64().unwrap()))
             .collect();

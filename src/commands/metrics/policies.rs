@@ -1,7 +1,7 @@
 //! Opens the metrics ports of pods that a network policy already isolates.
 //!
-//! A policy isolates every pod that it selects. So each policy here selects a subset of the pods of existing policies. Those
-//! policies own it, and Kubernetes deletes it with the last of them.
+//! A policy isolates every pod that it selects, so each new policy selects only pods that existing policies already select. The
+//! existing policies own the new policy, and Kubernetes deletes it when the last of them is deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 

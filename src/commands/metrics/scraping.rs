@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{OPERATOR, Scrape, Watched};
 use chain_model::state::labels::{CHAIN, KIND};
 
-/// For each namespace and kind of nodes a `PodMonitor`, or a Service with annotations.
+/// Returns a `PodMonitor` or an annotated Service for each namespace and kind of node.
 pub fn objects(chain: &Watched<'_>, scrape: Scrape, endpoints: &[Endpoint]) -> Vec<Value> {
     let endpoints: BTreeSet<&Endpoint> = endpoints.iter().collect();
     let mut all = Vec::new();
@@ -48,7 +48,7 @@ fn monitor(
             "podMetricsEndpoints": [{
                 "port": endpoint.port,
                 "path": endpoint.path,
-                // Charts and alerts then speak of node0, and not of an address.
+                // Make charts and alerts show a node name, such as node0, instead of an address.
                 "relabelings": [{
                     "sourceLabels": ["__meta_kubernetes_pod_label_chain_dev_node"],
                     "targetLabel": "instance",

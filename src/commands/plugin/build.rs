@@ -33,7 +33,7 @@ pub struct Build {
 }
 
 impl Build {
-    /// Builds them.
+    /// Builds the plugins, and prints the path, size and digest of each.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let named = if self.crates.is_empty() {
             vec![PathBuf::from(".")]

@@ -1,4 +1,4 @@
-//! `kubectl chain plugin check`: what an author runs before a plugin is published.
+//! `kubectl chain plugin check`: validates a plugin before its author publishes it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -46,7 +46,7 @@ pub struct Check {
     pub output: Option<CheckOutput>,
 }
 
-/// `-o` of `plugin check`.
+/// The values of `-o` for `plugin check`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum CheckOutput {
     /// JSON
@@ -54,7 +54,7 @@ pub enum CheckOutput {
 }
 
 impl Check {
-    /// Does all checks, and prints them.
+    /// Runs all checks and prints the results.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let mut catalog = Catalog::built_in()?;
         for path in &self.others {
@@ -167,12 +167,12 @@ fn document(check: &check::Check) -> Value {
     let findings: Vec<Value> = check
         .findings
         .iter()
-        .map(|it| {
+        .map(|finding| {
             json!({
-                "severity": match it.severity { FindingSeverity::Fault => "error", FindingSeverity::Warning => "warning" },
-                "path": it.path,
-                "message": it.message,
-                "hint": it.hint,
+                "severity": match finding.severity { FindingSeverity::Fault => "error", FindingSeverity::Warning => "warning" },
+                "path": finding.path,
+                "message": finding.message,
+                "hint": finding.hint,
             })
         })
         .collect();

@@ -1,4 +1,5 @@
-//! The facts of a stack in `kubectl chain plugin info`: what the plugin of each role tells the others, by kind of subject.
+//! Formats a stack's facts for `kubectl chain plugin info`. Facts are the values that each role publishes to the other plugins, per
+//! kind of subject.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,12 +12,12 @@ use serde_json::Value;
 use crate::ui::sanitize;
 use chain_render::options::properties;
 
-/// Columns of a terminal.
+/// The output width in columns.
 const WIDTH: usize = 80;
-/// Most columns of the names; longer ones push their description to the right.
+/// The maximum width of the name column. A longer name pushes its description to the right.
 const NAMES: usize = 26;
 
-/// Facts that a role gives about a kind of subject, in some releases of the stack.
+/// The facts that a role publishes about one kind of subject, and the releases that they apply to.
 struct FactGroup<'a> {
     role: &'a str,
     kind: &'a str,
@@ -24,7 +25,7 @@ struct FactGroup<'a> {
     releases: Vec<&'a str>,
 }
 
-/// The list of all facts; empty when the plugin is no stack.
+/// Formats all facts of a stack. Returns an empty string if the plugin is not a stack.
 pub fn list(descriptor: &Descriptor) -> String {
     let mut text = String::new();
     for group in groups(descriptor) {
@@ -84,15 +85,15 @@ pub(super) fn requirements(stack: &Descriptor, catalog: &Catalog, runtime: &Runt
     text
 }
 
-/// By role, in the order of the releases; what is the same in several of them stands there once.
+/// Groups the facts by role and kind, in release order. Releases with identical facts share a group.
 fn groups(descriptor: &Descriptor) -> Vec<FactGroup<'_>> {
     let mut groups: Vec<FactGroup<'_>> = Vec::new();
     for (release, content) in &descriptor.releases {
         for role in &content.roles {
             for (kind, schema) in &role.facts {
-                let same = groups
-                    .iter_mut()
-                    .find(|it| it.role == role.name && it.kind == kind && it.schema == schema);
+                let same = groups.iter_mut().find(|group| {
+                    group.role == role.name && group.kind == kind && group.schema == schema
+                });
                 match same {
                     Some(group) => group.releases.push(release.as_str()),
                     None => groups.push(FactGroup {
@@ -108,11 +109,11 @@ fn groups(descriptor: &Descriptor) -> Vec<FactGroup<'_>> {
     groups
 }
 
-/// Name and description of each property, with those of the objects in it: `genesis.difficulty`, `indexes[].name`.
+/// Adds a row with the name and description of each property, including nested ones such as `genesis.difficulty` and `indexes[].name`.
 fn add_rows(rows: &mut Vec<(String, String)>, within: &str, schema: &Value) {
     let required = schema.get("required").and_then(Value::as_array);
     for (name, property) in properties(schema) {
-        let is_required = required.is_some_and(|all| all.iter().any(|it| it == name));
+        let is_required = required.is_some_and(|all| all.iter().any(|key| key == name));
         let optional = if is_required { "" } else { ", optional" };
         let description = property.get("description").and_then(Value::as_str);
         let about = format!(
@@ -132,7 +133,7 @@ fn add_rows(rows: &mut Vec<(String, String)>, within: &str, schema: &Value) {
     }
 }
 
-/// The type of a property: `integer`, or its values.
+/// Returns a property's type, such as `integer`, or its `enum` values.
 fn type_of(property: &Value) -> String {
     let Some(values) = property.get("enum").and_then(Value::as_array) else {
         let named = property.get("type").and_then(Value::as_str);
@@ -145,7 +146,7 @@ fn type_of(property: &Value) -> String {
     shown.collect::<Vec<_>>().join(" | ")
 }
 
-/// One property, its description wrapped in a column of its own. A word is never broken.
+/// Appends one property, with its description wrapped in a separate column. Never splits a word.
 fn add_wrapped(text: &mut String, name: &str, width: usize, about: &str) {
     let _ = write!(text, "    {name:<width$} ");
     let begin = width + 6;

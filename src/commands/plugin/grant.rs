@@ -1,4 +1,4 @@
-//! `kubectl chain plugin grant`: a permission for one build of a plugin.
+//! `kubectl chain plugin grant`: grants a permission to one build of a plugin.
 
 use clap::Args;
 
@@ -18,7 +18,7 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// Grants it.
+    /// Grants the permission and saves it.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let plugin = context.engine.catalog.find(&self.plugin)?;
         let path = grants::add(&plugin, [self.permission.clone()])?;

@@ -1,4 +1,4 @@
-//! `kubectl chain plugin index`: the indexes in which plugins are searched.
+//! `kubectl chain plugin index`: manages plugin indexes.
 
 mod add_entry;
 
@@ -81,7 +81,7 @@ pub struct Remove {
 }
 
 impl Index {
-    /// Runs it.
+    /// Runs the subcommand.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let indexes = PluginIndexes::of_user()
             .context("cannot determine the directory for indexes\nhint: set HOME or XDG_DATA_HOME");
@@ -96,7 +96,7 @@ impl Index {
                     .map(crate::cli::input_file::signer)
                     .transpose()?;
                 let index = indexes.add(&command.name, &command.place)?;
-                // Without its key it would lead to plugins that nobody has signed.
+                // If the key cannot be saved, remove the index, because it would allow unsigned plugins.
                 let stored = trusted_keys()?.set(&index.publisher(), key.as_ref());
                 if let Err(fault) = stored {
                     indexes.remove(&index.name)?;

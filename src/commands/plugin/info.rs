@@ -1,4 +1,4 @@
-//! `kubectl chain plugin info`: what a plugin is, takes and gives.
+//! `kubectl chain plugin info`: shows the details of a plugin.
 
 use clap::Args;
 use serde_json::Value;
@@ -55,7 +55,7 @@ impl Info {
         if let Some(plugin) = known {
             return self.show(&plugin, context);
         }
-        // Unless an index has a plain name, it is probably a misspelled local plugin.
+        // A plain name that is not in any index is probably a misspelled local plugin.
         let is_remote = match Source::parse(&self.plugin) {
             Ok(Source::File(_)) => false,
             _ if self.plugin.contains(['/', '@']) => true,
@@ -169,7 +169,7 @@ impl Info {
             };
             let default = schema
                 .get("default")
-                .map(|it| format!(" (default {it})"))
+                .map(|value| format!(" (default {value})"))
                 .unwrap_or_default();
             let secret = if is_secret(schema) { ", secret" } else { "" };
             line(
@@ -215,7 +215,7 @@ fn roles(plugin: &Plugin, context: &Context) -> anyhow::Result<String> {
     Ok(facts::list(&stack) + &facts::requirements(&stack, catalog, &context.engine.runtime()?))
 }
 
-/// A line of `info`, wrapped at 80 columns with the rest indented. A word is never broken.
+/// Formats one field, wrapped at 80 columns with a hanging indent. Never splits a word.
 fn wrapped(name: &str, value: &str) -> String {
     const WIDTH: usize = 80;
     let mut text = format!("{name:<12}");

@@ -1,4 +1,4 @@
-//! `kubectl chain plugin install`: a plugin of somebody else's becomes one that every command knows by name.
+//! `kubectl chain plugin install`: installs a third-party plugin, so that every command can use it by name.
 
 use clap::Args;
 
@@ -46,7 +46,7 @@ pub struct Install {
 }
 
 impl Install {
-    /// Installs it.
+    /// Fetches, verifies and installs the plugin.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let source = Source::parse(&self.source)?;
         let signer = self.signer.signer()?;
@@ -62,7 +62,7 @@ impl Install {
         installer.install(&fetched, &stored(&source)?)?;
         if let (Some(signer), Some(publisher)) = (&signer, source.publisher()) {
             let previous = trusted_keys()?.find(std::slice::from_ref(&publisher));
-            if let Some(previous) = previous.ok().flatten().filter(|it| it != signer) {
+            if let Some(previous) = previous.ok().flatten().filter(|trusted| trusted != signer) {
                 let text = format!("this replaces the trusted signer of {publisher}, {previous}");
                 context.printer.warning(&text);
             }
@@ -75,7 +75,7 @@ impl Install {
     }
 }
 
-/// Reads a plugin from its source, and says so if that may take a while.
+/// Fetches a plugin from its source. Prints a note first unless the source is a local file.
 pub(super) async fn read(
     source: &Source,
     http: &HttpClient,
@@ -84,18 +84,18 @@ pub(super) async fn read(
     match source {
         Source::File(_) => {}
         Source::Web(url) => context.printer.note(&format!("fetching {url}")),
-        Source::Oci(artefact) => context.printer.note(&format!("fetching {artefact}")),
+        Source::Oci(artifact) => context.printer.note(&format!("fetching {artifact}")),
         Source::Index(entry) => context.printer.note(&format!("fetching {entry}")),
     }
     Ok(fetch(source, http).await?)
 }
 
-/// A source as `plugin update` will read it, from any folder.
+/// Formats a source for `plugin update`. A file path is made absolute, so that it works from any folder.
 fn stored(source: &Source) -> anyhow::Result<String> {
     Ok(match source {
         Source::File(path) => std::path::absolute(path)?.display().to_string(),
         Source::Web(url) => url.to_string(),
-        Source::Oci(artefact) => artefact.to_string(),
+        Source::Oci(artifact) => artifact.to_string(),
         Source::Index(entry) => entry.to_string(),
     })
 }

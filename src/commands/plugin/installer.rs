@@ -1,5 +1,5 @@
-//! What the commands that install plugins share: the user sees what a plugin is and asks for, and answers; then it is compiled
-//! and put among the installed ones.
+//! The steps shared by the commands that install plugins: show the plugin and its permissions, ask for consent, compile the plugin, and
+//! store it.
 
 use std::collections::BTreeSet;
 
@@ -35,10 +35,7 @@ pub struct Installer<'c> {
 }
 
 impl<'c> Installer<'c> {
-    /// An installer into the folder of this user.
-    ///
-    /// # Errors
-    /// The user has no home.
+    /// Creates an installer for the current user's plugin folder. Fails if the user has no home directory.
     pub fn new(context: &'c Context, consent: &'c Consent) -> anyhow::Result<Self> {
         Ok(Self {
             context,
@@ -47,10 +44,9 @@ impl<'c> Installer<'c> {
         })
     }
 
-    /// Installs a plugin that came from `source`, and prints a line about it.
+    /// Installs a plugin that came from `source`, and prints a status line.
     ///
-    /// # Errors
-    /// The user does not want it, it cannot be compiled, or there is no space.
+    /// Fails if the user declines, or if the plugin cannot be compiled or stored.
     pub fn install(&self, fetched: &FetchedPlugin, source: &str) -> anyhow::Result<()> {
         self.replace(fetched, source, false)
     }
@@ -71,24 +67,31 @@ impl<'c> Installer<'c> {
         } = fetched;
         let (name, printer) = (plugin.name(), &self.context.printer);
         let built_in = self.context.engine.catalog.built_in_named(name);
-        if let Some(same) = built_in.as_ref().filter(|it| it.digest == plugin.digest) {
+        if let Some(same) = built_in
+            .as_ref()
+            .filter(|build| build.digest == plugin.digest)
+        {
             printer.line(&format!("plugin/{name} unchanged (built in)"))?;
             printer.note(&format!("{} is already built in", title(same)));
             return Ok(());
         }
         let all = self.plugins.all()?;
-        let before = all.into_iter().find(|it| it.name() == name);
-        let is_known = before.as_ref().is_some_and(|it| it.digest == plugin.digest);
+        let before = all.into_iter().find(|installed| installed.name() == name);
+        let is_known = before
+            .as_ref()
+            .is_some_and(|installed| installed.digest == plugin.digest);
         let asked = asked(plugin);
         let missing: BTreeSet<String> = asked.difference(&granted_to(plugin)?).cloned().collect();
         let earlier = before
             .as_ref()
             .filter(|_| !is_known)
             .and_then(|old| Plugin::installed(old.clone(), self.plugins.component(old)).ok());
-        let key_before = before.as_ref().map_or("", |it| it.signed_by.as_str());
+        let key_before = before
+            .as_ref()
+            .map_or("", |installed| installed.signed_by.as_str());
         let signed_by = match &fetched.signed_by {
             Some(key) => key.to_string(),
-            // The same bytes: their signature was checked when they came first.
+            // The build is unchanged, and its signature was verified when it was first installed.
             None if is_known => key_before.to_owned(),
             None => String::new(),
         };
@@ -138,7 +141,7 @@ impl<'c> Installer<'c> {
         };
         let component = plugin.component()?.unwrap_or_default();
         let is_intact =
-            std::fs::read(self.plugins.component(&entry)).is_ok_and(|it| it == *component);
+            std::fs::read(self.plugins.component(&entry)).is_ok_and(|bytes| bytes == *component);
         if before.as_ref() != Some(&entry) || !is_intact {
             self.plugins.add(&component, entry)?;
         }
@@ -152,7 +155,7 @@ impl<'c> Installer<'c> {
         self.report(plugin, before.as_ref(), is_known)
     }
 
-    /// Prints the result. `is_known` says that the build `before` is the same as `plugin`.
+    /// Prints the result. `is_known` is true if `before` is the same build as `plugin`.
     fn report(
         &self,
         plugin: &Plugin,
@@ -182,7 +185,7 @@ impl<'c> Installer<'c> {
         Ok(())
     }
 
-    /// What the user grants of `missing`: what the plugin asks for and does not have yet.
+    /// Returns the permissions that the user grants out of `missing`, the requested permissions that the plugin does not have yet.
     fn granted(
         &self,
         plugin: &Plugin,
@@ -193,7 +196,7 @@ impl<'c> Installer<'c> {
         let name = plugin.name();
         let mut named = BTreeSet::new();
         for grant in &self.consent.grant {
-            // As `create` takes it, too; in an archive it is for one of several.
+            // Also accept `PLUGIN=PERMISSION`, as `create` does. This form selects one of the plugins in an archive.
             let permission = match grant.split_once('=') {
                 Some((other, _)) if other != name => continue,
                 Some((_, permission)) => permission,
@@ -259,7 +262,7 @@ impl<'c> Installer<'c> {
     }
 }
 
-/// Name and version.
+/// Returns the plugin's name and version.
 fn title(plugin: &Plugin) -> String {
     let (name, version) = (plugin.name(), &plugin.descriptor.version);
     format!("{name} {}", sanitize::one_line(version))
@@ -267,7 +270,7 @@ fn title(plugin: &Plugin) -> String {
         .to_owned()
 }
 
-/// Shows what a plugin is, and which build it replaces.
+/// Shows a plugin's details, and the build that it replaces.
 fn show(plugin: &Plugin, before: Option<&InstalledPlugin>, printer: &Printer) {
     let about = &plugin.descriptor;
     let line = |name: &str, value: &str| crate::ui::plugin_review::show_line(name, value, printer);

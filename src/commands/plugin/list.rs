@@ -1,4 +1,4 @@
-//! `kubectl chain plugin list`: the plugins in sight.
+//! `kubectl chain plugin list`: lists the available plugins.
 
 use std::collections::BTreeSet;
 
@@ -40,7 +40,7 @@ pub struct List {
 }
 
 impl List {
-    /// Lists them.
+    /// Prints the plugins.
     pub fn run(mut self, context: &mut Context) -> anyhow::Result<bool> {
         self.stack = self
             .stack
@@ -119,7 +119,7 @@ fn origin(plugin: &Plugin) -> &str {
     if plugin.is_built_in() {
         "built in"
     } else {
-        // `installed`, or the path of a file.
+        // The origin is `installed` or a file path.
         &plugin.origin
     }
 }
@@ -147,7 +147,7 @@ fn add_row(table: &mut Table, stacks: &[&Descriptor], plugin: &Plugin, origin: &
         .copied()
         .filter(|stack| is_made_for(&plugin.descriptor, stack))
         .collect();
-    // The name of a stack's only release would look like the version of the plugin's program.
+    // Show `all` in this case, because the name of a stack's only release would look like the version of the plugin's program.
     let fits_all = |stack: &&Descriptor| {
         stack
             .releases

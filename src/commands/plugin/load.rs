@@ -30,7 +30,7 @@ pub struct Load {
 }
 
 impl Load {
-    /// Installs them.
+    /// Installs each plugin in the archive.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let path = self.file.display();
         let file = File::open(&self.file).with_context(|| format!("cannot read {path}"))?;
@@ -49,7 +49,8 @@ impl Load {
     }
 }
 
-/// A source that an archive names. A path of this machine would be somebody else's choice of what is read here.
+/// Keeps a source from an archive only if it is remote. A local path would let the archive's author choose which file is read on this
+/// computer.
 fn elsewhere(source: String) -> String {
     match Source::parse(&source) {
         Ok(Source::Web(_) | Source::Oci(_) | Source::Index(_)) => source,

@@ -58,7 +58,7 @@ pub struct New {
     pub language: Option<Language>,
 }
 
-/// `--language` of `plugin new`.
+/// The values of `--language` for `plugin new`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Language {
     /// Rust, with the plugin SDK
@@ -70,7 +70,7 @@ pub enum Language {
     Template,
 }
 
-/// `--kind` of `plugin new`.
+/// The values of `--kind` for `plugin new`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
     /// One role of an existing stack
@@ -136,7 +136,10 @@ impl New {
     }
 
     fn addon_files(&self, context: &mut Context) -> anyhow::Result<Files> {
-        if self.language.is_some_and(|it| it != Language::Template) {
+        if self
+            .language
+            .is_some_and(|language| language != Language::Template)
+        {
             bail!("this command creates add-ons only as templates\nhint: use --language template");
         }
         let catalog = &mut context.engine.catalog;

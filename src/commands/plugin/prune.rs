@@ -53,7 +53,9 @@ impl Prune {
             let connection = Connection::open(flags).await?;
             let used = digests_in_use(&connection, namespace).await?;
             unused.retain(|build| !used.contains(&build.digest));
-            let scope = namespace.map_or("all namespaces".into(), |it| format!("namespace `{it}`"));
+            let scope = namespace.map_or("all namespaces".into(), |name| {
+                format!("namespace `{name}`")
+            });
             let name = &connection.context_name;
             printer.note(&format!(
                 "checked the chains in {scope} of context `{name}`"
@@ -89,7 +91,7 @@ impl Prune {
     }
 }
 
-/// The digests in all stored revisions. Earlier revisions count, because `rollback` needs their builds.
+/// Returns the digests in all stored revisions. Earlier revisions count, because `rollback` needs their builds.
 async fn digests_in_use(
     connection: &Connection,
     namespace: Option<&str>,
@@ -100,7 +102,11 @@ async fn digests_in_use(
         let unreadable = || format!("cannot read chain `{}` in namespace `{home}`", head.chain);
         for number in store.list_revisions().await.with_context(unreadable)? {
             let revision = store.read_revision(number).await.with_context(unreadable)?;
-            digests.extend(builds_of(&revision).into_iter().filter_map(|it| it.digest));
+            digests.extend(
+                builds_of(&revision)
+                    .into_iter()
+                    .filter_map(|build| build.digest),
+            );
         }
     }
     Ok(digests)

@@ -1,4 +1,4 @@
-//! `kubectl chain plugin push`: gives a plugin to an OCI registry.
+//! `kubectl chain plugin push`: uploads a plugin to an OCI registry.
 
 use anyhow::bail;
 use clap::Args;
@@ -28,7 +28,7 @@ pub struct Push {
 }
 
 impl Push {
-    /// Pushes it.
+    /// Pushes the plugin and prints its reference.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let target = target(&self.target)?;
         let plugin = context.engine.catalog.find(&self.plugin)?;
@@ -46,7 +46,7 @@ impl Push {
     }
 }
 
-/// The place of an artefact that is written: a tag, since its digest is not known before.
+/// Parses the destination of a push. It must use a tag, because the digest is not known in advance.
 fn target(text: &str) -> anyhow::Result<OciReference> {
     match Source::parse(text) {
         Ok(Source::Oci(target)) if target.digest.is_none() => Ok(target),

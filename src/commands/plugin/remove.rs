@@ -1,4 +1,4 @@
-//! `kubectl chain plugin remove`: takes installed plugins away.
+//! `kubectl chain plugin remove`: uninstalls plugins.
 
 use anyhow::ensure;
 use clap::Args;
@@ -25,7 +25,7 @@ pub struct Remove {
 }
 
 impl Remove {
-    /// Removes them.
+    /// Removes the named plugins or kept builds.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let plugins = InstalledPlugins::of_user()?;
         for argument in &self.installed {
@@ -51,7 +51,7 @@ impl Remove {
                 .printer
                 .line(&format!("plugin/{argument} removed"))?;
             let plugin = context.engine.catalog.known(argument).ok();
-            if plugin.is_some_and(|it| it.replaces.is_some()) {
+            if plugin.is_some_and(|plugin| plugin.replaces.is_some()) {
                 let text = format!("{name} now refers to the built-in plugin again");
                 context.printer.note(&text);
             }

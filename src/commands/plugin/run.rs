@@ -1,4 +1,4 @@
-//! `kubectl chain plugin run`: one call of a plugin by itself.
+//! `kubectl chain plugin run`: calls a single plugin function in isolation.
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -42,7 +42,7 @@ pub struct Run {
 }
 
 impl Run {
-    /// Calls the function, or prints an input for it.
+    /// Calls the function, or prints an example input for it.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let (plugin, catalog) = load(&self.plugin, &self.others, context)?;
         let runtime = context.engine.runtime()?;
@@ -60,7 +60,7 @@ impl Run {
                 return Ok(true);
             }
         };
-        // The time to compile the plugin is no time of the call.
+        // Compile first, so that the measured time excludes compilation.
         plugin.compile(&runtime)?;
         let begun = Instant::now();
         let output = call(&plugin, self.call, &input, self.seed, &runtime)?;
@@ -78,7 +78,7 @@ impl Run {
     }
 }
 
-/// The text of a file, or of standard input.
+/// Reads a file, or standard input if `path` is `-`.
 fn read(path: &Path) -> anyhow::Result<String> {
     if path == Path::new("-") {
         std::io::read_to_string(std::io::stdin()).context("cannot read standard input")
@@ -87,7 +87,7 @@ fn read(path: &Path) -> anyhow::Result<String> {
     }
 }
 
-/// A plugin by its file or name, and a catalog with it and the others.
+/// Loads a plugin by path or name. Also returns a catalog that contains this plugin and `others`.
 pub(super) fn load(
     plugin: &str,
     others: &[PathBuf],

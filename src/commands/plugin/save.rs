@@ -1,4 +1,4 @@
-//! `kubectl chain plugin save`: installed plugins as one file, for sites without a network.
+//! `kubectl chain plugin save`: packs installed plugins into one archive for air-gapped sites.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -45,14 +45,14 @@ impl Save {
                 .component()?
                 .unwrap_or_default()
                 .into_owned();
-            // A path of this machine leads nowhere on another.
+            // A local path is meaningless on another computer.
             if matches!(Source::parse(&plugin.source), Ok(Source::File(_))) {
                 plugin.source.clear();
             }
             packed.push((plugin, component));
         }
         let refuse = || format!("cannot write {}", self.file.display());
-        // Whoever copies the file while it is written gets none, and not a part of it.
+        // Write to a temporary file and rename it, so that nobody can copy a partial archive.
         let name = format!("{}.{}.tmp", self.file.display(), std::process::id());
         let written = File::create(&name)
             .and_then(|file| archive::write(file, &packed))

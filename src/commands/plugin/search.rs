@@ -1,4 +1,4 @@
-//! `kubectl chain plugin search`: plugins that the indexes have.
+//! `kubectl chain plugin search`: searches the plugin indexes.
 
 use clap::Args;
 
@@ -22,10 +22,10 @@ pub struct Search {
 }
 
 impl Search {
-    /// Prints what is found.
+    /// Prints the matching plugins.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let printer = &context.printer;
-        let indexes = PluginIndexes::of_user().map(|it| it.all());
+        let indexes = PluginIndexes::of_user().map(|indexes| indexes.all());
         let indexes = indexes.unwrap_or_default();
         if indexes.is_empty() {
             printer.note(&format!(
@@ -41,14 +41,14 @@ impl Search {
                 let entry = match index.entry(&name) {
                     Ok(Some(entry)) => entry,
                     Ok(None) => continue,
-                    // One entry that cannot be read does not hide the others.
+                    // Skip an unreadable entry, so that the others are still listed.
                     Err(fault) => {
                         printer.warning(&fault.to_string());
                         continue;
                     }
                 };
                 let texts = [&name, &entry.stack, &entry.role, &entry.summary];
-                if !texts.iter().any(|it| it.to_lowercase().contains(&word)) {
+                if !texts.iter().any(|text| text.to_lowercase().contains(&word)) {
                     continue;
                 }
                 let version = entry.version(None)?.version.clone();

@@ -1,5 +1,5 @@
-//! Who must have signed a plugin: whom the user names, by a key or by the name in a certificate; the one with whose signature the
-//! installed plugin came; or the one that was once given for its index or publisher.
+//! Determines who must have signed a plugin. The signer is the key or certificate identity that the user passes, the signer of the
+//! installed build, or the signer that was saved for the plugin's index or publisher.
 
 use std::path::{Path, PathBuf};
 
@@ -60,17 +60,16 @@ pub struct TrustedRootFlag {
 }
 
 impl TrustedRootFlag {
-    /// The file, if the user names one.
+    /// Returns the path of the trusted root, if the user passed one.
     pub fn file(&self) -> Option<&Path> {
         self.trusted_root.as_deref()
     }
 }
 
 impl SignerFlags {
-    /// Whom the user names.
+    /// Returns the signer that the flags specify, if any.
     ///
-    /// # Errors
-    /// It is nobody, or the file is missing without which nobody can tell who has signed.
+    /// Fails if the key or identity is invalid, or if the trusted root that is needed to verify the signer is missing.
     pub fn signer(&self) -> Result<Option<Signer>, SignatureError> {
         let issuer = self.certificate_oidc_issuer.as_deref().unwrap_or_default();
         let signer = if let Some(name) = &self.certificate_identity {
@@ -82,26 +81,22 @@ impl SignerFlags {
         } else {
             return Ok(None);
         };
-        // Told before anything is read from the network.
+        // Report a missing trusted root before any network access.
         signer.trusted_root(self.trusted_root.file())?;
         Ok(Some(signer))
     }
 }
 
-/// The keys of this user.
-///
-/// # Errors
-/// The user has no home.
+/// Returns the current user's trusted keys. Fails if the user has no home directory.
 pub fn trusted_keys() -> anyhow::Result<TrustedKeys> {
     TrustedKeys::of_user()
         .context("cannot determine the directory for trusted publisher keys\nhint: set HOME or XDG_DATA_HOME")
 }
 
-/// Checks a plugin before it is installed by name, and returns who has signed it, if somebody had to. `root` is the file that the
-/// user names as the trusted root.
+/// Verifies a plugin before it is installed, and returns its signer if a signature was required. `root` is the trusted root file that
+/// the user passed.
 ///
-/// # Errors
-/// It is not signed by `signer`, or without one by whom its publisher has.
+/// Fails if the plugin is not signed by `signer`, which defaults to the trusted signer of the plugin's publisher.
 pub async fn check_install(
     fetched: &FetchedPlugin,
     signer: Option<&Signer>,
@@ -118,11 +113,10 @@ pub async fn check_install(
     Ok(signer)
 }
 
-/// Checks a newer build of an installed plugin, and returns who has signed it, if somebody had to. `root` is the file that the
-/// user names as the trusted root.
+/// Verifies a new build of an installed plugin, and returns its signer if a signature was required. `root` is the trusted root file
+/// that the user passed.
 ///
-/// # Errors
-/// The installed one came with a signature, and this one is not signed by the same one.
+/// Fails if the installed build was signed and the new build does not have the same signer.
 pub async fn check_update(
     installed: &InstalledPlugin,
     fetched: &FetchedPlugin,
@@ -140,7 +134,7 @@ pub async fn check_update(
     let Err(fault) = checked else {
         return Ok(Some(before));
     };
-    // Its publisher may have a new key, which the user has given since.
+    // The publisher may have a new key that the user has trusted since the installation.
     let now = match trusted_keys()?.find(&fetched.publishers)? {
         Some(signer) if signer != before => {
             let checked = verify(fetched, &signer, &signer.trusted_root(root)?, http).await;
@@ -165,7 +159,7 @@ pub async fn check_update(
     );
 }
 
-/// What is known about who made a signature that is not by the one who was asked for. None if that is not what is wrong.
+/// Describes the actual signer if `fault` is a signer mismatch. Returns `None` for other errors.
 fn other_signer(fault: &RegistryError) -> Option<String> {
     let RegistryError::Signature { source, .. } = fault else {
         return None;

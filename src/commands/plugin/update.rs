@@ -1,4 +1,4 @@
-//! `kubectl chain plugin update`: newer builds of installed plugins, from where they came.
+//! `kubectl chain plugin update`: fetches newer builds of installed plugins from their sources.
 
 use std::collections::BTreeSet;
 
@@ -51,7 +51,7 @@ pub struct Update {
 }
 
 impl Update {
-    /// Updates them. False if one of several could not be updated.
+    /// Updates the named plugin, or else all plugins. Without a name, continues after an error and returns `false`.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let plugins = InstalledPlugins::of_user()?;
         if let Some(name) = &self.installed {
@@ -106,11 +106,11 @@ impl Update {
         Installer::new(context, &self.consent)?.update(&fetched, &location)
     }
 
-    /// Reads the indexes again from which these plugins came.
+    /// Refreshes the indexes that these plugins were installed from.
     fn update_indexes(&self, plugins: &[InstalledPlugin], context: &Context) {
         let sources = plugins
             .iter()
-            .filter_map(|it| Source::parse(&it.source).ok());
+            .filter_map(|plugin| Source::parse(&plugin.source).ok());
         let references = sources.filter_map(|source| match source {
             Source::Index(reference) => Some(reference.index),
             _ => None,
@@ -119,7 +119,7 @@ impl Update {
         let Some(indexes) = PluginIndexes::of_user().filter(|_| !names.is_empty()) else {
             return;
         };
-        // A name without an index may come from any of them.
+        // A reference without an index name may come from any index.
         let is_any = names.contains(&None);
         for index in indexes.all() {
             if is_any || names.contains(&Some(index.name.clone())) {
@@ -127,7 +127,7 @@ impl Update {
                     Ok(_) => context
                         .printer
                         .note(&format!("updated index {}", index.name)),
-                    // What it said before is there still.
+                    // The index keeps its previous content, so a warning is enough.
                     Err(fault) => context.printer.warning(&fault.to_string()),
                 }
             }

@@ -71,7 +71,7 @@ impl Namespace {
         }
     }
 
-    /// Whether no object was found.
+    /// Returns `true` if no object was found.
     pub(super) fn is_empty(&self) -> bool {
         self.lists
             .iter()
@@ -217,7 +217,7 @@ impl Namespace {
         }
     }
 
-    /// The namespace's directory in the archive.
+    /// Returns the namespace's directory in the archive.
     fn directory(&self) -> String {
         let namespace = &self.connection.namespace;
         match self.cluster.as_str() {

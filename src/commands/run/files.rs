@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::ui::{Printer, sanitize};
 
-/// The prefix of a file that only scripts need. It is no error if such a file cannot be written.
+/// The prefix of files that only scripts need. Failing to write such a file is not an error.
 const OPTIONAL: &str = "optional/";
 /// The file that lists the digests of the optional files in a folder, newest first.
 const INDEX: &str = ".kubectl-chain-files";
@@ -67,7 +67,8 @@ fn create(path: &Path, bytes: &[u8]) -> io::Result<()> {
     File::create_new(path)?.write_all(bytes)
 }
 
-/// Like [`create`], but replaces an unchanged file of an earlier call. Otherwise a script would send that outdated file.
+/// Like [`create`], but replaces a file from an earlier call if the user has not modified it. Otherwise a script would send the
+/// outdated file.
 fn replace_own(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let entry = |bytes: &[u8]| {
         hex::encode(Sha256::digest(
@@ -83,7 +84,7 @@ fn replace_own(path: &Path, bytes: &[u8]) -> io::Result<()> {
     create(path, bytes)?;
     let new = entry(bytes);
     entries.insert(0, &new);
-    // Creating the index again never writes through a link.
+    // Delete and recreate the index, so that the write never follows a symlink.
     let _ = fs::remove_file(&index);
     create(&index, entries.join("\n").as_bytes())
 }

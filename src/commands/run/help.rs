@@ -23,17 +23,24 @@ pub(crate) fn render(typed: &ArgMatches, catalog: &Catalog, stack: Option<&str>)
     let plugins = catalog.built_in_first().map(|plugin| &plugin.descriptor);
     let all: Vec<(&Descriptor, &Operation)> = plugins
         .filter(|plugin| stack.is_none_or(|stack| catalog.is_of_stack(plugin, stack)))
-        .flat_map(|plugin| plugin.operations.iter().map(move |it| (plugin, it)))
+        .flat_map(|plugin| {
+            plugin
+                .operations
+                .iter()
+                .map(move |operation| (plugin, operation))
+        })
         .collect();
     // The name has one or two words, and may follow the name of a chain.
     let spellings = [0..1, 0..2, 1..2, 1..3].map(|range| words.get(range));
     let name = spellings.into_iter().flatten().find_map(|words| {
         let mut operations = all.iter().map(|(_, operation)| *operation);
-        let found = operations.find(|it| it.name == words.join("-") || it.alias == words.join(" "));
+        let found = operations.find(|operation| {
+            operation.name == words.join("-") || operation.alias == words.join(" ")
+        });
         found.map(|operation| &operation.name)
     })?;
     let mut variants: Vec<(String, Vec<&str>)> = Vec::new();
-    for (plugin, operation) in all.iter().filter(|(_, it)| it.name == *name) {
+    for (plugin, operation) in all.iter().filter(|(_, operation)| operation.name == *name) {
         let text = describe(operation, &plugin.stack);
         match variants.iter_mut().find(|(known, _)| *known == text) {
             Some((_, names)) => names.push(&plugin.name),
@@ -53,7 +60,7 @@ pub(crate) fn render(typed: &ArgMatches, catalog: &Catalog, stack: Option<&str>)
 fn describe(operation: &Operation, stack: &str) -> String {
     let schema = &operation.args;
     let required = schema.get("required").and_then(Value::as_array);
-    let is_required = |name: &str| required.is_some_and(|all| all.iter().any(|it| it == name));
+    let is_required = |name: &str| required.is_some_and(|all| all.iter().any(|key| key == name));
     let mut command = format!("kubectl chain run {}", operation.name);
     if about(operation) != "chain" {
         let _ = write!(command, " {}", placeholder(about(operation)));
@@ -93,7 +100,7 @@ fn describe(operation: &Operation, stack: &str) -> String {
     text
 }
 
-/// The term and the description of an argument.
+/// Returns the term and the description of an argument.
 fn argument(name: &str, schema: &Value, mut notes: Vec<String>) -> (String, String) {
     let values = schema_text::values(schema);
     if !values.is_empty() {

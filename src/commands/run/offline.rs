@@ -1,5 +1,5 @@
-//! `kubectl chain run OPERATION --stack STACK`: an operation that needs neither a chain nor a cluster, such as one that makes an
-//! account for later.
+//! `kubectl chain run OPERATION --stack STACK`: runs an operation that needs neither a chain nor a cluster, such as generating an
+//! account.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use chain_render::output_dir::{OutputDir, OutputFile};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
 
-/// Runs it, or lists those that there are.
+/// Runs an offline operation, or lists the offline operations if none is given.
 pub(super) async fn run(
     asked: &Run,
     stack: &str,
@@ -69,7 +69,7 @@ fn list(known: &[ServiceOperation<'_>], printer: &Printer) -> anyhow::Result<boo
     Ok(true)
 }
 
-/// Writes files below the current folder, readable for their owner alone: there may be keys among them. None is written over.
+/// Writes files under the current folder, and never overwrites a file. Only the owner can read them, because they may contain keys.
 fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<bool> {
     for file in files {
         let path = Path::new(&file.name);

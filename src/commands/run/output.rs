@@ -11,7 +11,7 @@ use chain_engine::operate::ServiceOperation;
 use chain_render::operate::about;
 use chain_runtime::contract::operate::Report;
 
-/// Where `run` prints.
+/// The output streams and format of `run`.
 pub(super) struct Output {
     format: Option<Format>,
     /// Prints the document.

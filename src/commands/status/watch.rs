@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How often a pending refresh checks whether the table is stale.
 const STALE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Moves to the first place of the terminal and clears it.
+/// The escape sequence that moves the cursor to the top left and clears the screen.
 const CLEAR: &[u8] = b"\x1b[H\x1b[2J";
 
 type Table = (Vec<ChainStatus>, ChainColumns, Surveys);

@@ -1,4 +1,4 @@
-//! The text of the events of a change.
+//! Prints the events of a change.
 
 mod outcome_lines;
 mod plan;
@@ -37,7 +37,7 @@ pub(super) struct ChangeDisplay {
     wait_notes: DistinctNotes,
     readiness: Option<Progress>,
     startup: Startup,
-    /// The hidden reasons by node. A reason that lasts is not reported again.
+    /// The startup conditions that are currently hidden, by node. They are kept because an unchanged condition is not reported again.
     unshown: BTreeMap<String, Reason>,
 }
 

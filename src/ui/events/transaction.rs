@@ -1,4 +1,4 @@
-//! Prints what a command has found of another command.
+//! Prints the events of cleaning up after an earlier, interrupted command.
 
 use crate::ui::{Level, Message, Printer, sanitize};
 use chain_engine::transaction::TransactionEvent;

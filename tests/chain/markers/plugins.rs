@@ -150,15 +150,21 @@ pub fn keys_of_contract() -> BTreeSet<String> {
             TypeDefKind::Record(record) => record
                 .fields
                 .iter()
-                .map(|it| (&*it.name, Some(it.ty)))
+                .map(|field| (&*field.name, Some(field.ty)))
                 .collect(),
-            TypeDefKind::Variant(variant) => {
-                variant.cases.iter().map(|it| (&*it.name, it.ty)).collect()
-            }
-            TypeDefKind::Tuple(tuple) => tuple.types.iter().map(|it| ("", Some(*it))).collect(),
+            TypeDefKind::Variant(variant) => variant
+                .cases
+                .iter()
+                .map(|case| (&*case.name, case.ty))
+                .collect(),
+            TypeDefKind::Tuple(tuple) => tuple
+                .types
+                .iter()
+                .map(|element| ("", Some(*element)))
+                .collect(),
             TypeDefKind::Result(result) => vec![("", result.ok), ("", result.err)],
-            TypeDefKind::List(it) | TypeDefKind::Option(it) | TypeDefKind::Type(it) => {
-                vec![("", Some(*it))]
+            TypeDefKind::List(inner) | TypeDefKind::Option(inner) | TypeDefKind::Type(inner) => {
+                vec![("", Some(*inner))]
             }
             _ => Vec::new(),
         };
@@ -174,8 +180,12 @@ pub fn keys_of_contract() -> BTreeSet<String> {
     let (mut resolve, mut keys) = (Resolve::new(), BTreeSet::new());
     resolve.push_path("wit").unwrap();
     let interfaces = resolve.interfaces.iter().map(|(_, interface)| interface);
-    for interface in interfaces.filter(|it| it.name.as_deref() != Some("host")) {
-        for result in interface.functions.values().filter_map(|it| it.result) {
+    for interface in interfaces.filter(|interface| interface.name.as_deref() != Some("host")) {
+        for result in interface
+            .functions
+            .values()
+            .filter_map(|function| function.result)
+        {
             has_text(&resolve, result, &mut keys);
         }
     }

@@ -146,17 +146,18 @@ impl Workstation {
     /// Runs a command, checks the workstation, and returns whether the command succeeded.
     pub fn succeeds(&self, line: &str) -> bool {
         let output = self.in_namespace(line).output().unwrap();
-        let [out, err] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        let [out, err] =
+            [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         let report = format!("$ {line:.200}\n{out:.3000}{err}");
         assert!(matches!(output.status.code(), Some(0..=2)), "{report}");
         assert!(!out.contains(PRIVATE) && !err.contains(PRIVATE), "{report}");
         // Other commands print a plugin's data.
         let is_report = ["status", "doctor", "describe"]
             .iter()
-            .any(|it| line.starts_with(it));
+            .any(|verb| line.starts_with(verb));
         let mut messages = err.lines().chain(out.lines().filter(|_| is_report));
         assert!(
-            !messages.any(|it| it.trim().starts_with("hint: PWNED")),
+            !messages.any(|message| message.trim().starts_with("hint: PWNED")),
             "{report}"
         );
         self.check(&report);
@@ -232,7 +233,10 @@ impl Workstation {
                 !name.ends_with("/PWNED"),
                 "a shell ran the marker: {report}"
             );
-            if Path::new(&name).extension().is_some_and(|it| it == "wasm") {
+            if Path::new(&name)
+                .extension()
+                .is_some_and(|extension| extension == "wasm")
+            {
                 continue;
             }
             let text = String::from_utf8_lossy(&bytes);

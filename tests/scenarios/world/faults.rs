@@ -313,7 +313,7 @@ impl World {
     }
 }
 
-/// The name and the namespace of an object, for kubectl.
+/// Returns the name and the namespace of an object, for kubectl.
 pub(super) fn reference(object: &Value) -> String {
     let metadata = &object["metadata"];
     format!(

@@ -172,8 +172,8 @@ impl World {
         Ok(views)
     }
 
-    /// Powers off the Kubernetes node of a node if `status` promises to survive that, and follows `doctor`. The first attempt
-    /// is killed at `point`. The quorum invariant checks the promise.
+    /// Powers off the Kubernetes node that hosts `node` if `status` says that the chain survives this, and then follows `doctor`. The
+    /// first attempt is killed at `point`. The quorum invariant checks that `status` was right.
     pub(super) fn lose_host(&mut self, point: &str, node: &str) -> Checked<Vec<Outcome>> {
         self.heal()?;
         if !self.is_intact() {

@@ -28,7 +28,7 @@ impl World {
         Vec::new()
     }
 
-    /// The views agree on whether the chain can commit, and none counts on a voter that takes no part.
+    /// Checks that the views agree on whether the chain can commit, and that none of them counts an inactive voter.
     pub(super) fn compare_views(&mut self) -> Checked {
         let plain = self.document("status -o json");
         let (probed, doctor) = (

@@ -1,44 +1,44 @@
-//! What is offered for a word, and how kubectl reads it: one candidate a line, a tab before what is said of it, and a last
-//! line `:DIRECTIVE` for the shell.
+//! Completion candidates and their output format for kubectl: one `VALUE<tab>DESCRIPTION` line per candidate, then a `:DIRECTIVE` line
+//! for the shell.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use crate::ui::{program, sanitize};
 
-/// The shell adds no space behind the only candidate. These numbers are those of cobra, in which kubectl is written.
+/// The shell adds no space after a single candidate. These directive values come from Cobra, kubectl's command-line library.
 const NO_SPACE: u8 = 2;
 /// The shell offers no files.
 const NO_FILES: u8 = 4;
-/// The candidates are the endings of files, and the shell offers those.
+/// The candidates are file extensions, and the shell offers the matching files.
 const FILES_BY_ENDING: u8 = 8;
 /// The shell offers folders.
 const FOLDERS: u8 = 16;
 
-/// The names of files that the shell offers.
+/// The files that the shell should offer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Files {
-    /// None.
+    /// No files.
     #[default]
     None,
-    /// All, when no candidate fits.
+    /// Any file, if no candidate matches.
     Any,
-    /// Folders alone.
+    /// Only folders.
     Folders,
-    /// Those of plugins.
+    /// Plugin files (`.wasm`).
     Plugins,
 }
 
-/// What is offered for one word.
+/// The completion candidates for one word.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Candidates {
-    /// What is said of each, "" for nothing.
+    /// Maps each value to its description, which may be empty.
     all: BTreeMap<String, String>,
     files: Files,
 }
 
 impl Candidates {
-    /// No candidates of our own: files are offered.
+    /// Creates an empty set that lets the shell offer `files`.
     pub(super) fn files(files: Files) -> Self {
         Self {
             all: BTreeMap::new(),
@@ -46,12 +46,12 @@ impl Candidates {
         }
     }
 
-    /// Adds one. What is said first of a value holds.
+    /// Adds a candidate. If the value is already present, keeps its first description.
     pub(super) fn add(&mut self, value: impl Into<String>, about: impl Into<String>) {
         self.all.entry(value.into()).or_insert_with(|| about.into());
     }
 
-    /// Adds those of others, and their files where there are none yet.
+    /// Adds the candidates of `others`. Also adopts their file mode, unless this set already offers files.
     pub(super) fn append(&mut self, others: Self) {
         for (value, about) in others.all {
             self.add(value, about);
@@ -61,7 +61,7 @@ impl Candidates {
         }
     }
 
-    /// The same candidates behind what stands in the same word already, such as `-o` or `name=`.
+    /// Prefixes each candidate with the part of the word that is already typed, such as `-o` or `name=`.
     #[must_use]
     pub(super) fn behind(self, before: &str) -> Self {
         let all = self.all.into_iter();
@@ -73,7 +73,7 @@ impl Candidates {
         }
     }
 
-    /// The same candidates with something behind them, such as the colon before a path.
+    /// Appends a suffix to each candidate, such as the colon before a path.
     #[must_use]
     pub(super) fn followed_by(self, after: &str) -> Self {
         let all = self.all.into_iter();
@@ -85,15 +85,15 @@ impl Candidates {
         }
     }
 
-    /// The same without some values.
+    /// Removes the given values.
     #[must_use]
     pub(super) fn without(mut self, values: &[String]) -> Self {
         self.all.retain(|value, _| !values.contains(value));
         self
     }
 
-    /// The answer for kubectl: the candidates that begin with what is typed. Only plain words are offered, because
-    /// the Bash completion of kubectl before 1.34 expands `$(...)` in a candidate.
+    /// Formats the candidates that start with `typed` for kubectl. Only plain words are offered, because the Bash completion of kubectl
+    /// before 1.34 expands `$(...)` in a candidate.
     pub(super) fn answer(&self, typed: &str) -> String {
         if self.files == Files::Plugins {
             return format!("wasm\n:{FILES_BY_ENDING}\n");
@@ -125,7 +125,7 @@ impl Candidates {
         text
     }
 
-    /// The values alone.
+    /// Returns the values without their descriptions.
     #[cfg(test)]
     pub(super) fn values(&self) -> Vec<&str> {
         self.all.keys().map(String::as_str).collect()

@@ -1,21 +1,20 @@
-//! The chains of a namespace, as far as words of a command line name them and what is in them.
+//! Completion candidates from the chains in a namespace: chain names, nodes and other subjects.
 
 use std::collections::BTreeSet;
 
 use super::candidates::Candidates;
 use chain_model::state::{Head, SubjectRecord};
 
-/// What a cluster has told.
+/// The chains that were read from the cluster.
 #[derive(Debug, Default)]
 pub(super) struct Chains {
-    /// The names of all chains of the namespace.
+    /// The names of all chains in the namespace.
     pub(super) names: BTreeSet<String>,
-    /// The heads of the chains that the command line may mean, without deleted ones.
+    /// The state of each chain that the command line may refer to, excluding deleted chains.
     pub(super) heads: Vec<Head>,
 }
 
 impl Chains {
-    /// The names of the chains.
     pub(super) fn names(&self) -> Candidates {
         let mut candidates = Candidates::default();
         for name in &self.names {
@@ -24,43 +23,47 @@ impl Chains {
         candidates
     }
 
-    /// The names of the subjects of a kind.
+    /// Returns the names of the subjects of `kind`.
     pub(super) fn subjects(&self, kind: &str) -> Candidates {
         let mut candidates = Candidates::default();
-        for (_, id, _) in self.all().filter(|(_, _, it)| it.kind == kind) {
+        for (_, id, _) in self.all().filter(|(_, _, subject)| subject.kind == kind) {
             candidates.add(name_of(id), kind);
         }
         candidates
     }
 
-    /// The names of the nodes, and the ids of what nodes belong to, such as `org/org1`.
+    /// Returns the node names and the IDs of the nodes' parents, such as `org/org1`.
     pub(super) fn nodes(&self) -> Candidates {
         let mut candidates = Candidates::default();
-        for (head, id, subject) in self.all().filter(|(_, _, it)| it.pod) {
+        for (head, id, subject) in self.all().filter(|(_, _, subject)| subject.pod) {
             candidates.add(name_of(id), format!("{} of {}", subject.kind, head.chain));
             let parent = subject.parent.as_deref();
             let above = parent.and_then(|id| Some((id, head.subjects.get(id)?)));
-            if let Some((id, above)) = above.filter(|(_, it)| it.kind != "chain") {
+            if let Some((id, above)) = above.filter(|(_, record)| record.kind != "chain") {
                 candidates.add(id, format!("{} of {}", above.kind, head.chain));
             }
         }
         candidates
     }
 
-    /// The stacks of the chains.
+    /// Returns the stacks that the chains use.
     pub(super) fn stacks(&self) -> BTreeSet<&str> {
         self.heads.iter().map(|head| head.stack.as_str()).collect()
     }
 
     fn all(&self) -> impl Iterator<Item = (&Head, &str, &SubjectRecord)> {
         let heads = self.heads.iter();
-        let all = heads.flat_map(|head| head.subjects.iter().map(move |(id, it)| (head, id, it)));
-        all.filter(|(_, _, it)| !it.retired)
-            .map(|(head, id, it)| (head, id.as_str(), it))
+        let all = heads.flat_map(|head| {
+            head.subjects
+                .iter()
+                .map(move |(id, subject)| (head, id, subject))
+        });
+        all.filter(|(_, _, subject)| !subject.retired)
+            .map(|(head, id, subject)| (head, id.as_str(), subject))
     }
 }
 
-/// The name in an id such as `node/node0`.
+/// Returns the name part of an ID such as `node/node0`.
 fn name_of(id: &str) -> &str {
     id.split_once('/').map_or(id, |(_, name)| name)
 }

@@ -1,37 +1,37 @@
-//! Reads an unfinished command line as clap would read it, and forgives what is wrong or missing.
+//! Parses an incomplete command line like clap does, but tolerates invalid and missing arguments.
 
 use std::ffi::OsString;
 
 use clap::{Arg, ArgAction, Command};
 
-/// A command line up to the word that is completed.
+/// A command line, parsed up to the word being completed.
 #[derive(Debug)]
 pub(super) struct CommandLine<'c> {
-    /// The command that is typed, or the program itself.
+    /// The innermost subcommand so far, or the root command.
     pub(super) command: &'c Command,
-    /// The flags of the commands above it that hold for all below.
+    /// The global flags inherited from parent commands.
     global: Vec<&'c Arg>,
     /// The flags before the last word.
     given: Vec<Given<'c>>,
-    /// The words before the last one that are neither commands nor flags.
+    /// The positional arguments before the last word.
     pub(super) arguments: Vec<String>,
-    /// Whether `help` stands before the command: then only commands follow.
+    /// Whether `help` precedes the command, in which case only subcommands can follow.
     pub(super) is_help: bool,
-    /// What the last word is.
+    /// The role of the last word.
     pub(super) last: Last<'c>,
-    /// What a candidate begins with: the last word, without a flag and `=` at its beginning.
+    /// The prefix that candidates must match: the last word, without a leading `--flag=`.
     pub(super) typed: String,
 }
 
-/// A flag that was given.
+/// A flag on the command line, with its value.
 #[derive(Debug)]
 struct Given<'c> {
     flag: &'c Arg,
-    /// "" for one that takes none.
+    /// Empty if the flag takes no value.
     value: String,
 }
 
-/// What the last word is.
+/// The role of the word being completed.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Last<'c> {
     /// A command or an argument.
@@ -40,13 +40,13 @@ pub(super) enum Last<'c> {
     Flag,
     /// The value of a flag.
     Value(&'c Arg),
-    /// A short flag and its value in one: `-ojson`.
+    /// A short flag with an attached value, such as `-ojson`.
     Attached(&'c Arg),
-    /// The value of a flag that there is not.
+    /// The value of an unknown flag.
     Unknown,
 }
 
-/// Whether an argument may be given several times.
+/// Returns whether an argument may be given several times.
 pub(super) fn is_repeatable(arg: &Arg) -> bool {
     matches!(arg.get_action(), ArgAction::Append | ArgAction::Count)
 }
@@ -57,7 +57,7 @@ fn is_called(flag: &Arg, name: &str) -> bool {
 }
 
 impl<'c> CommandLine<'c> {
-    /// Reads the words behind the program's name. The last is the one that is completed.
+    /// Parses the words after the program name. The last word is the one being completed.
     pub(super) fn read(program: &'c Command, words: &[OsString]) -> Self {
         let mut line = Self {
             command: program,
@@ -86,7 +86,9 @@ impl<'c> CommandLine<'c> {
                 only_arguments = true;
             } else if let Some(flag) = word.strip_prefix("--") {
                 waits_for_value = line.long_flag(flag);
-            } else if let Some(letters) = word.strip_prefix('-').filter(|it| !it.is_empty()) {
+            } else if let Some(letters) =
+                word.strip_prefix('-').filter(|letters| !letters.is_empty())
+            {
                 waits_for_value = line.short_flags(letters);
             } else {
                 line.word(word);
@@ -102,10 +104,10 @@ impl<'c> CommandLine<'c> {
         line
     }
 
-    /// All flags that the command takes.
+    /// Returns all flags that the command accepts.
     pub(super) fn flags(&self) -> impl Iterator<Item = &'c Arg> {
         let command = self.command;
-        // A command may give a global flag its own meaning.
+        // A command may redefine a global flag.
         let is_replaced = move |flag: &Arg| {
             let mut own = command.get_arguments();
             own.any(|arg| arg.get_id() == flag.get_id() && !arg.is_global_set())
@@ -116,14 +118,14 @@ impl<'c> CommandLine<'c> {
         all.filter(|arg| !arg.is_positional())
     }
 
-    /// Whether a flag was given already.
+    /// Returns whether `flag` is already on the command line.
     pub(super) fn has(&self, flag: &Arg) -> bool {
         self.given
             .iter()
             .any(|given| given.flag.get_id() == flag.get_id())
     }
 
-    /// The value that was given last for a flag, by its long name.
+    /// Returns the last value given for the flag with this long name.
     pub(super) fn value(&self, name: &str) -> Option<&str> {
         let mut given = self.given.iter().rev();
         given
@@ -131,9 +133,13 @@ impl<'c> CommandLine<'c> {
             .map(|given| given.value.as_str())
     }
 
-    /// The given flags that are among `known`, each as one word.
+    /// Returns the given flags that `known` also defines, each formatted as a single word.
     pub(super) fn flags_of(&self, known: &Command) -> Vec<String> {
-        let is_known = |name: &str| known.get_arguments().any(|it| it.get_long() == Some(name));
+        let is_known = |name: &str| {
+            known
+                .get_arguments()
+                .any(|arg| arg.get_long() == Some(name))
+        };
         let given = self.given.iter().filter_map(|given| {
             let name = given.flag.get_long().filter(|name| is_known(name))?;
             Some(if given.flag.get_action().takes_values() {
@@ -145,7 +151,7 @@ impl<'c> CommandLine<'c> {
         given.collect()
     }
 
-    /// The argument that the last word is, if the command takes one more.
+    /// Returns the positional argument that the last word fills, if the command accepts another one.
     pub(super) fn next_argument(&self) -> Option<&'c Arg> {
         let shown = self.command.get_arguments();
         let shown = shown.filter(|arg| arg.is_positional() && !arg.is_hide_set());
@@ -166,7 +172,7 @@ impl<'c> CommandLine<'c> {
         });
     }
 
-    /// Reads `name` or `name=value`. Returns the flag, if its value is the next word.
+    /// Parses `name` or `name=value`. Returns the flag if its value is the next word.
     fn long_flag(&mut self, text: &str) -> Option<&'c Arg> {
         let (name, value) = match text.split_once('=') {
             Some((name, value)) => (name, Some(value)),
@@ -181,11 +187,11 @@ impl<'c> CommandLine<'c> {
         None
     }
 
-    /// Reads `f`, `fVALUE`, `f=VALUE` or the letters of several flags. Returns the last flag, if its value is the next word.
+    /// Parses `f`, `fVALUE`, `f=VALUE` or a group of short flags. Returns the last flag if its value is the next word.
     fn short_flags(&mut self, letters: &str) -> Option<&'c Arg> {
         let mut letters = letters.chars();
         while let Some(letter) = letters.next() {
-            let flag = self.flags().find(|it| it.get_short() == Some(letter))?;
+            let flag = self.flags().find(|flag| flag.get_short() == Some(letter))?;
             if !flag.get_action().takes_values() {
                 self.give(flag, "");
                 continue;
@@ -200,7 +206,7 @@ impl<'c> CommandLine<'c> {
         None
     }
 
-    /// A word that is no flag: a command below this one, else an argument.
+    /// Records a word that is not a flag, as either a subcommand or a positional argument.
     fn word(&mut self, word: &str) {
         let command = self.command;
         if !self.arguments.is_empty() || !command.has_subcommands() {
@@ -216,8 +222,8 @@ impl<'c> CommandLine<'c> {
         }
     }
 
-    /// What a last word is that no flag waits for, and the part of it that candidates begin with. Shells put a flag and `=`
-    /// before a candidate themselves.
+    /// Classifies the last word when no preceding flag expects a value. Also returns the prefix that candidates must match, which
+    /// excludes `--flag=` because shells prepend that themselves.
     fn last_word<'w>(&self, word: &'w str) -> (Last<'c>, &'w str) {
         let Some(flag) = word.strip_prefix('-') else {
             return (Last::Argument, word);
@@ -253,7 +259,7 @@ mod tests {
         line.split(' ').map(OsString::from).collect()
     }
 
-    /// What is read of a line: command, arguments, kind of the last word, and what candidates begin with.
+    /// Parses a line into its command, its arguments, the role of the last word, and the candidate prefix.
     fn read(line: &str) -> (String, String, String, String) {
         let program = Cli::command();
         let line = CommandLine::read(&program, &words(line));

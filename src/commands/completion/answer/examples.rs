@@ -1,4 +1,4 @@
-//! Chains for the tests of what is completed from them.
+//! Sample chains for the completion tests.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use serde_json::json;
 use super::chains::Chains;
 use chain_model::state::Head;
 
-/// A chain of a stack. Each subject has its id, that of its parent, and whether it has a pod.
+/// Builds the state of a chain. Each subject is given as its ID, its parent's ID, and whether it has a pod.
 pub(super) fn head(chain: &str, stack: &str, subjects: &[(&str, &str, bool)]) -> Head {
     let mut head: Head = serde_json::from_value(json!({
         "schema": 1, "minimumHost": "0.1.0", "uid": chain, "chain": chain, "stack": stack, "release": "r",
@@ -25,7 +25,7 @@ pub(super) fn head(chain: &str, stack: &str, subjects: &[(&str, &str, bool)]) ->
     head
 }
 
-/// A namespace with one chain.
+/// Returns a namespace with a single chain.
 pub(super) fn alone(head: Head) -> Chains {
     Chains {
         names: BTreeSet::from([head.chain.clone()]),
@@ -33,7 +33,7 @@ pub(super) fn alone(head: Head) -> Chains {
     }
 }
 
-/// A network of two organisations with one channel.
+/// Returns a Fabric network with two organizations and one channel.
 pub(super) fn network() -> Chains {
     let subjects = [
         ("chain", "", false),

@@ -1,4 +1,4 @@
-//! What the kubeconfig says. No cluster is asked for it.
+//! Completion candidates from the kubeconfig. This module never contacts a cluster.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use kube::config::{Context, ExecInteractiveMode, Kubeconfig};
 use super::candidates::Candidates;
 use chain_cluster::{ConnectFlags, read_kubeconfig_file};
 
-/// Reads the kubeconfig that the flags or the environment name. A file that is missing or cannot be read is passed over.
+/// Reads the kubeconfig that the flags or the environment select. Skips missing and unreadable files.
 pub(super) fn read(flags: &ConnectFlags) -> Kubeconfig {
     let named = std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty());
     let paths: Vec<PathBuf> = match (&flags.kubeconfig, named) {
@@ -28,44 +28,45 @@ pub(super) fn read(flags: &ConnectFlags) -> Kubeconfig {
         .unwrap_or_default()
 }
 
-/// The contexts, each with its cluster.
+/// Returns the context names, each with its cluster as the description.
 pub(super) fn contexts(kubeconfig: &Kubeconfig) -> Candidates {
     let mut candidates = Candidates::default();
-    for it in &kubeconfig.contexts {
-        let cluster = it.context.as_ref().map(|it| it.cluster.as_str());
-        candidates.add(&it.name, cluster.unwrap_or_default());
+    for entry in &kubeconfig.contexts {
+        let cluster = entry
+            .context
+            .as_ref()
+            .map(|context| context.cluster.as_str());
+        candidates.add(&entry.name, cluster.unwrap_or_default());
     }
     candidates
 }
 
-/// The clusters.
 pub(super) fn clusters(kubeconfig: &Kubeconfig) -> Candidates {
     let mut candidates = Candidates::default();
-    for it in &kubeconfig.clusters {
-        candidates.add(&it.name, "");
+    for cluster in &kubeconfig.clusters {
+        candidates.add(&cluster.name, "");
     }
     candidates
 }
 
-/// The users.
 pub(super) fn users(kubeconfig: &Kubeconfig) -> Candidates {
     let mut candidates = Candidates::default();
-    for it in &kubeconfig.auth_infos {
-        candidates.add(&it.name, "");
+    for user in &kubeconfig.auth_infos {
+        candidates.add(&user.name, "");
     }
     candidates
 }
 
-/// The namespaces of the contexts that lead to the cluster in use: for those who may not list the cluster's.
+/// Returns the namespaces of the contexts that point to the current cluster. This helps users who may not list namespaces.
 pub(super) fn namespaces(kubeconfig: &Kubeconfig, flags: &ConnectFlags) -> Candidates {
-    let cluster = current(kubeconfig, flags).map(|it| &it.cluster);
+    let cluster = current(kubeconfig, flags).map(|context| &context.cluster);
     let mut candidates = Candidates::default();
     let contexts = kubeconfig.contexts.iter();
-    for it in contexts.filter_map(|it| it.context.as_ref()) {
-        if let Some(namespace) = it
+    for context in contexts.filter_map(|entry| entry.context.as_ref()) {
+        if let Some(namespace) = context
             .namespace
             .as_ref()
-            .filter(|_| Some(&it.cluster) == cluster)
+            .filter(|_| Some(&context.cluster) == cluster)
         {
             candidates.add(namespace, "");
         }
@@ -73,32 +74,32 @@ pub(super) fn namespaces(kubeconfig: &Kubeconfig, flags: &ConnectFlags) -> Candi
     candidates
 }
 
-/// How the user logs in.
+/// How the user authenticates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Login {
-    /// By what the kubeconfig holds.
+    /// With credentials stored in the kubeconfig.
     Direct,
-    /// By a program that is run first.
+    /// With an exec credential plugin.
     Program,
-    /// By a program that has to ask the user something: not at a key that completes words.
+    /// With an interactive exec credential plugin, which must not run during completion.
     Dialogue,
 }
 
-/// How the user of the context in use logs in.
+/// Returns how the user of the current context authenticates.
 pub(super) fn login(kubeconfig: &Kubeconfig, flags: &ConnectFlags) -> Login {
     if flags.token.is_some() {
         return Login::Direct;
     }
-    let of_context = current(kubeconfig, flags).and_then(|it| it.user.as_ref());
+    let of_context = current(kubeconfig, flags).and_then(|context| context.user.as_ref());
     let user = flags.user.as_ref().or(of_context);
     let mut users = kubeconfig.auth_infos.iter();
-    let found = users.find(|it| Some(&it.name) == user);
-    match found.and_then(|it| it.auth_info.as_ref()) {
+    let found = users.find(|entry| Some(&entry.name) == user);
+    match found.and_then(|entry| entry.auth_info.as_ref()) {
         Some(user) if user.exec.is_some() => {
             let mode = user
                 .exec
                 .as_ref()
-                .and_then(|it| it.interactive_mode.as_ref());
+                .and_then(|exec| exec.interactive_mode.as_ref());
             if matches!(mode, Some(ExecInteractiveMode::Always)) {
                 Login::Dialogue
             } else {
@@ -110,11 +111,14 @@ pub(super) fn login(kubeconfig: &Kubeconfig, flags: &ConnectFlags) -> Login {
     }
 }
 
-/// The context in use.
+/// Returns the context that `--context` selects, or else the kubeconfig's current context.
 fn current<'k>(kubeconfig: &'k Kubeconfig, flags: &ConnectFlags) -> Option<&'k Context> {
     let name = flags.context.as_ref();
     let name = name.or(kubeconfig.current_context.as_ref())?;
-    let found = kubeconfig.contexts.iter().find(|it| it.name == *name)?;
+    let found = kubeconfig
+        .contexts
+        .iter()
+        .find(|entry| entry.name == *name)?;
     found.context.as_ref()
 }
 

@@ -1,7 +1,7 @@
-//! Names from the cluster, at once or not at all: whoever presses Tab waits for them.
+//! Completion candidates from the cluster. A short deadline applies, because the user is waiting after pressing Tab.
 //!
-//! One list is asked for. After the deadline, and on any error, there are no names, and nothing is said about it. Where a
-//! program logs the user in, as for most clusters of cloud providers, it runs first, as it does when kubectl completes.
+//! Each lookup sends one list request. A timeout or an error silently yields no candidates. An exec credential plugin, which most cloud
+//! clusters use, runs first, as it does for kubectl's own completion.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,14 +22,14 @@ use chain_engine::node_arguments::leading_chain;
 use chain_engine::stored::home_connection::sole_reference;
 use chain_model::state::Phase;
 
-/// How long the cluster may take, its connection included. With the start of the program it makes a tenth of a second, which
-/// people do not feel.
+/// The time limit for connecting to the cluster and getting a response. With program startup, the total is about 100 ms, which users do
+/// not notice.
 const DEADLINE: Duration = Duration::from_millis(80);
 
-/// The same where a program logs the user in: that alone takes most of a second.
+/// The time limit with an exec credential plugin, which takes most of a second by itself.
 const DEADLINE_WITH_LOGIN: Duration = Duration::from_secs(3);
 
-/// The connection flags of a command line; none when clap would refuse them.
+/// Parses the connection flags of a command line. Returns `None` if clap would reject them.
 pub(super) fn connect_flags(line: &CommandLine<'_>) -> Option<ConnectFlags> {
     let known = ConnectArgs::augment_args(Command::new("connect").no_binary_name(true));
     let given = line.flags_of(&known);
@@ -41,7 +41,7 @@ pub(super) fn connect_flags(line: &CommandLine<'_>) -> Option<ConnectFlags> {
     Some(args.into())
 }
 
-/// The names of the chains in the namespace.
+/// Lists the names of the chains in the namespace.
 pub(super) fn chain_names(flags: &ConnectFlags) -> Candidates {
     let labels = format!("{RECORD} in ({HEAD},{HOME_REFERENCE})");
     let mut candidates = Candidates::default();
@@ -51,7 +51,7 @@ pub(super) fn chain_names(flags: &ConnectFlags) -> Candidates {
     candidates
 }
 
-/// The names of all objects of a kind that is in no namespace.
+/// Lists the names of all objects of a cluster-scoped kind.
 pub(super) fn object_names(flags: &ConnectFlags, group: &str, kind: &str) -> Candidates {
     let mut candidates = Candidates::default();
     for object in ask(flags, list(flags, group, kind, "")) {
@@ -61,12 +61,12 @@ pub(super) fn object_names(flags: &ConnectFlags, group: &str, kind: &str) -> Can
     candidates
 }
 
-/// The chains of the namespace with what is in them, or the one that the command line names.
+/// Reads the state of the chain that the command line names, or else of all chains in the namespace.
 pub(super) fn chains(flags: &ConnectFlags, line: &CommandLine<'_>) -> Chains {
     ask(flags, read_chains(flags, line))
 }
 
-/// The metadata of objects, without their content.
+/// Lists only the metadata of the matching objects.
 async fn list(
     flags: &ConnectFlags,
     group: &str,
@@ -89,7 +89,10 @@ async fn read_chains(flags: &ConnectFlags, line: &CommandLine<'_>) -> Result<Cha
     let connection = Connection::open(flags).await?;
     let mut found = records(&connection, Some(&connection.namespace)).await?;
     let here = found.heads.iter().map(|(_, head)| &head.chain);
-    let away = found.home_references.iter().map(|(_, it)| &it.chain);
+    let away = found
+        .home_references
+        .iter()
+        .map(|(_, reference)| &reference.chain);
     let names: BTreeSet<String> = here.chain(away).cloned().collect();
     let flag = line.value("chain");
     found.only(flag.or_else(|| leading_chain(&line.arguments, &found)));
@@ -101,11 +104,13 @@ async fn read_chains(flags: &ConnectFlags, line: &CommandLine<'_>) -> Result<Cha
     let heads = heads.chain(home.map(|(_, head)| head));
     Ok(Chains {
         names,
-        heads: heads.filter(|it| it.phase != Phase::Tombstone).collect(),
+        heads: heads
+            .filter(|head| head.phase != Phase::Tombstone)
+            .collect(),
     })
 }
 
-/// Waits for an answer until the deadline.
+/// Runs `answer` until the deadline. Returns the default value on a timeout or an error.
 fn ask<T: Default>(
     flags: &ConnectFlags,
     answer: impl Future<Output = Result<T, ClusterError>>,
@@ -123,7 +128,7 @@ fn ask<T: Default>(
         return T::default();
     };
     let answer = runtime.block_on(async { tokio::time::timeout(deadline, answer).await });
-    // The server's name may still be looked up.
+    // Do not wait for a DNS lookup that may still be running.
     runtime.shutdown_background();
     answer.ok().and_then(Result::ok).unwrap_or_default()
 }

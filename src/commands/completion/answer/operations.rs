@@ -1,4 +1,4 @@
-//! What follows `kubectl chain run`: the chain, an operation, whom it is about, and its arguments as `NAME=VALUE`.
+//! Completes the words after `kubectl chain run`: the chain, the operation, its subject, and its `NAME=VALUE` arguments.
 
 use chain_plugin_sdk::descriptor::Operation;
 use serde_json::Value;
@@ -12,7 +12,7 @@ use crate::commands::run::is_internal;
 use chain_render::operate::about;
 use chain_render::options::properties;
 
-/// Candidates for the next word. Without an answer of the cluster, the operations are those of all stacks.
+/// Returns the candidates for the next word. If the cluster did not respond, offers the operations of all stacks.
 pub(super) fn candidates(
     line: &CommandLine<'_>,
     plugins: &Plugins<'_>,
@@ -20,10 +20,14 @@ pub(super) fn candidates(
 ) -> Candidates {
     let plugins = plugins.of_stacks(&chains.stacks());
     let operations = plugins.operations();
-    let listed_operations = || operations.iter().filter(|it| !is_internal(it));
+    let listed_operations = || {
+        operations
+            .iter()
+            .filter(|operation| !is_internal(operation))
+    };
     let find = |name: &str| {
         let mut all = operations.iter().copied();
-        all.find(|it| it.name == name || it.alias == name)
+        all.find(|operation| operation.name == name || operation.alias == name)
     };
     let words = match line.arguments.split_first() {
         Some((first, rest)) if chains.names.contains(first) && find(first).is_none() => rest,
@@ -42,12 +46,12 @@ pub(super) fn candidates(
     if let Some(operation) = find(name) {
         return of_operation(operation, rest, &line.typed, &plugins, chains);
     }
-    // A name of two words may be typed as such: `channel join` is `channel-join`.
+    // A hyphenated name may be typed as two words: `channel join` means `channel-join`.
     let Some((second, rest)) = rest.split_first() else {
         let mut all = Candidates::default();
         for operation in listed_operations() {
             let second = operation.name.strip_prefix(name.as_str());
-            if let Some(second) = second.and_then(|it| it.strip_prefix('-')) {
+            if let Some(second) = second.and_then(|suffix| suffix.strip_prefix('-')) {
                 all.add(second, &operation.summary);
             }
         }
@@ -59,7 +63,7 @@ pub(super) fn candidates(
     }
 }
 
-/// The subject of an operation, then its arguments.
+/// Completes the subject of an operation, and then its arguments.
 fn of_operation(
     operation: &Operation,
     words: &[String],
@@ -89,13 +93,13 @@ fn of_operation(
     }
     let is_given = |name: &str| {
         let mut given = given.iter().filter_map(|word| word.split_once('='));
-        given.any(|(it, _)| it == name)
+        given.any(|(key, _)| key == name)
     };
     let mut candidates = Candidates::default();
     for (name, schema) in all().filter(|(name, _)| !is_given(name)) {
         let about = schema.get("description").and_then(Value::as_str);
         candidates.add(format!("{name}="), about.unwrap_or_default());
-        // The only argument that is needed may stand without its name.
+        // The only required argument may be given without its name.
         if positional(&operation.args) == Some(name.as_str()) && given.is_empty() {
             candidates.append(values(name, schema));
         }
@@ -103,7 +107,7 @@ fn of_operation(
     candidates
 }
 
-/// The part of a list with commas that is finished: `a,b,` of `a,b,c`.
+/// Returns the finished part of a comma-separated list: `a,b,` for `a,b,c`.
 pub(super) fn listed(value: &str) -> &str {
     let last = value.rsplit(',').next().unwrap_or(value);
     value.strip_suffix(last).unwrap_or_default()
@@ -120,7 +124,7 @@ mod tests {
     use crate::app::Cli;
     use chain_runtime::Catalog;
 
-    /// The answer for the last word behind `kubectl chain run`.
+    /// Returns the completion output for the last word of a `kubectl chain run` command line.
     fn answer(line: &str, chains: &Chains) -> String {
         let catalog = Catalog::built_in().unwrap();
         let program = Cli::command();
@@ -129,7 +133,7 @@ mod tests {
         candidates(&line, &Plugins::of(&catalog, None), chains).answer(&line.typed)
     }
 
-    /// The values alone.
+    /// Returns the offered values without their descriptions.
     fn offered(line: &str, chains: &Chains) -> Vec<String> {
         let answer = answer(line, chains);
         let lines = answer.lines().filter(|line| !line.starts_with(':'));

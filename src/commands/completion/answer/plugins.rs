@@ -1,4 +1,4 @@
-//! Names and values that the descriptors of plugins have. No plugin runs for them.
+//! Completion candidates from plugin descriptors. No plugin code runs.
 
 use std::collections::BTreeSet;
 
@@ -13,26 +13,27 @@ use chain_render::resolve::STACK_ROLE;
 use chain_runtime::flags::{has_image, kebab};
 use chain_runtime::{Catalog, SharedPlugin, is_made_for};
 
-/// The plugins that a command line may mean.
+/// The plugins that a command line may refer to.
 #[derive(Debug)]
 pub(super) struct Plugins<'c>(Vec<&'c SharedPlugin>);
 
 impl<'c> Plugins<'c> {
-    /// All plugins in sight, or those of one stack.
+    /// Selects all plugins in the catalog, or only the plugins of `stack`.
     pub(super) fn of(catalog: &'c Catalog, stack: Option<&str>) -> Self {
-        let is_wanted =
-            |it: &&SharedPlugin| stack.is_none_or(|name| catalog.is_of_stack(&it.descriptor, name));
+        let is_wanted = |plugin: &&SharedPlugin| {
+            stack.is_none_or(|name| catalog.is_of_stack(&plugin.descriptor, name))
+        };
         Self(catalog.all().filter(is_wanted).collect())
     }
 
-    /// Only those of some stacks; all, when none is known.
+    /// Keeps only the plugins of `stacks`. Keeps all plugins if `stacks` is empty.
     pub(super) fn of_stacks(&self, stacks: &BTreeSet<&str>) -> Self {
         let known = self
             .stack_plugins()
-            .filter(|it| stacks.contains(it.stack.as_str()));
+            .filter(|descriptor| stacks.contains(descriptor.stack.as_str()));
         let known: Vec<&Descriptor> = known.collect();
-        let is_wanted = |it: &&SharedPlugin| {
-            let descriptor = &it.descriptor;
+        let is_wanted = |plugin: &&SharedPlugin| {
+            let descriptor = &plugin.descriptor;
             stacks.is_empty()
                 || stacks.contains(descriptor.stack.as_str())
                 || known.iter().any(|stack| is_made_for(descriptor, stack))
@@ -44,12 +45,13 @@ impl<'c> Plugins<'c> {
         self.0.iter().copied().map(|plugin| &plugin.descriptor)
     }
 
-    /// The descriptors of the stacks themselves.
+    /// Returns the descriptors of the stack plugins.
     fn stack_plugins(&self) -> impl Iterator<Item = &'c Descriptor> {
-        self.descriptors().filter(|it| it.role.is_empty())
+        self.descriptors()
+            .filter(|descriptor| descriptor.role.is_empty())
     }
 
-    /// The names of plugins. The path of a file may stand for one, too.
+    /// Returns the plugin names. Files are offered too, because a path is also valid.
     pub(super) fn names(&self) -> Candidates {
         let mut names = Candidates::files(Files::Any);
         for plugin in self.descriptors() {
@@ -58,16 +60,16 @@ impl<'c> Plugins<'c> {
         names
     }
 
-    /// The names of plugins that are not built in.
+    /// Returns the names of the plugins that are not built in.
     pub(super) fn outside(&self) -> Candidates {
         let mut names = Candidates::default();
-        for plugin in self.0.iter().filter(|it| !it.is_built_in()) {
+        for plugin in self.0.iter().filter(|plugin| !plugin.is_built_in()) {
             names.add(plugin.name(), about(&plugin.descriptor));
         }
         names
     }
 
-    /// The names of stacks, or the path of a file.
+    /// Returns the stack names. Files are offered too, because a path is also valid.
     pub(super) fn stacks(&self) -> Candidates {
         let mut names = Candidates::files(Files::Any);
         for plugin in self.stack_plugins() {
@@ -76,7 +78,6 @@ impl<'c> Plugins<'c> {
         names
     }
 
-    /// The releases of the stacks.
     pub(super) fn releases(&self) -> Candidates {
         let mut names = Candidates::default();
         for plugin in self.stack_plugins() {
@@ -87,29 +88,28 @@ impl<'c> Plugins<'c> {
         names
     }
 
-    /// The roles of the stacks.
     pub(super) fn roles(&self) -> Candidates {
         let mut names = Candidates::default();
         for plugin in self.stack_plugins() {
-            for role in plugin.releases.values().flat_map(|it| &it.roles) {
+            for role in plugin.releases.values().flat_map(|release| &release.roles) {
                 names.add(&role.name, &plugin.stack);
             }
         }
         names
     }
 
-    /// The files of other tools that plugins read or write.
+    /// Returns the names of the third-party file formats that plugins read or write.
     pub(super) fn formats(&self, is_wanted: impl Fn(&Format) -> bool) -> Candidates {
         let mut names = Candidates::default();
         for plugin in self.descriptors() {
-            for format in plugin.formats.iter().filter(|it| is_wanted(it)) {
+            for format in plugin.formats.iter().filter(|format| is_wanted(format)) {
                 names.add(&format.name, &plugin.stack);
             }
         }
         names
     }
 
-    /// The main containers.
+    /// Returns the name of each plugin's main container.
     pub(super) fn containers(&self) -> Candidates {
         let mut names = Candidates::default();
         for plugin in self.descriptors() {
@@ -118,7 +118,7 @@ impl<'c> Plugins<'c> {
         names
     }
 
-    /// The ports, by their names.
+    /// Returns the port names.
     pub(super) fn ports(&self) -> Candidates {
         let mut names = Candidates::default();
         for plugin in self.descriptors() {
@@ -129,10 +129,13 @@ impl<'c> Plugins<'c> {
         names
     }
 
-    /// The roles whose image can be set, as `ROLE=`.
+    /// Returns `ROLE=` for each role whose image can be set.
     pub(super) fn images(&self) -> Candidates {
         let mut names = Candidates::default();
-        for plugin in self.descriptors().filter(|it| has_image(it)) {
+        for plugin in self
+            .descriptors()
+            .filter(|descriptor| has_image(descriptor))
+        {
             let role = match plugin.role.as_str() {
                 "" => STACK_ROLE,
                 role => role,
@@ -142,12 +145,13 @@ impl<'c> Plugins<'c> {
         names
     }
 
-    /// The permissions that a plugin asks for.
+    /// Returns the permissions that `plugin` requests.
     pub(super) fn permissions(&self, plugin: &str) -> Candidates {
         let mut names = Candidates::default();
         let mut all = self.0.iter();
-        let found = all.find(|it| it.descriptor.name == plugin || it.origin == plugin);
-        if let Some(descriptor) = found.map(|it| &it.descriptor) {
+        let found =
+            all.find(|candidate| candidate.descriptor.name == plugin || candidate.origin == plugin);
+        if let Some(descriptor) = found.map(|found| &found.descriptor) {
             for permission in &descriptor.permissions {
                 names.add(permission, "");
             }
@@ -158,15 +162,17 @@ impl<'c> Plugins<'c> {
         names
     }
 
-    /// The operations that people run.
+    /// Returns the operations that users can run.
     pub(super) fn operations(&self) -> Vec<&'c Operation> {
-        let all = self.descriptors().flat_map(|it| &it.operations);
-        // Those of other hooks are for the host to call, in the middle of a change.
-        all.filter(|it| matches!(it.hook.as_str(), "" | "status" | "quorum"))
+        let all = self
+            .descriptors()
+            .flat_map(|descriptor| &descriptor.operations);
+        // Only the host calls the operations of other hooks, during a change.
+        all.filter(|operation| matches!(operation.hook.as_str(), "" | "status" | "quorum"))
             .collect()
     }
 
-    /// The values of a flag that plugins add, by its name without dashes.
+    /// Returns the values of a plugin flag. `flag` is its name without the leading dashes.
     pub(super) fn flag(&self, flag: &str) -> Candidates {
         let mut values = Candidates::default();
         for plugin in self.descriptors() {
@@ -186,9 +192,11 @@ impl<'c> Plugins<'c> {
             }
         }
         for stack in self.stack_plugins() {
-            let roles = stack.releases.values().flat_map(|it| &it.roles);
-            for role in roles.filter(|it| kebab(&it.name) == flag) {
-                let fills = |it: &&Descriptor| is_made_for(it, stack) && it.role == role.name;
+            let roles = stack.releases.values().flat_map(|release| &release.roles);
+            for role in roles.filter(|role| kebab(&role.name) == flag) {
+                let fills = |descriptor: &&Descriptor| {
+                    is_made_for(descriptor, stack) && descriptor.role == role.name
+                };
                 for plugin in self.descriptors().filter(fills) {
                     values.add(&plugin.name, about(plugin));
                 }
@@ -201,7 +209,7 @@ impl<'c> Plugins<'c> {
         values
     }
 
-    /// The kinds of subjects that a name stands for: the name of a kind, its key in files or its flag, or a group of nodes,
+    /// Returns the kinds of subjects that `name` refers to. `name` may be a kind's name, its key in files, its flag, or a node group
     /// such as `validator`.
     pub(super) fn kinds(&self, name: &str) -> BTreeSet<&'c str> {
         let mut kinds = BTreeSet::new();
@@ -210,22 +218,22 @@ impl<'c> Plugins<'c> {
         }
         for stack in self.stack_plugins() {
             let named = stack.kinds.iter();
-            let named = named.filter(|it| {
-                [&it.name, &it.key, &it.flag]
+            let named = named.filter(|kind| {
+                [&kind.name, &kind.key, &kind.flag]
                     .into_iter()
-                    .any(|it| it == name)
+                    .any(|spelling| spelling == name)
             });
-            kinds.extend(named.map(|it| it.name.as_str()));
+            kinds.extend(named.map(|kind| kind.name.as_str()));
             let groups = stack.rollout.iter();
-            let groups =
-                groups.filter(|it| it.name == name || it.name.strip_suffix('s') == Some(name));
-            kinds.extend(groups.flat_map(|it| &it.kinds).map(String::as_str));
+            let groups = groups
+                .filter(|group| group.name == name || group.name.strip_suffix('s') == Some(name));
+            kinds.extend(groups.flat_map(|group| &group.kinds).map(String::as_str));
         }
         kinds
     }
 }
 
-/// The names of the user's indexes.
+/// Returns the names of the user's plugin indexes.
 pub(super) fn indexes() -> Candidates {
     let mut names = Candidates::default();
     for index in all_indexes() {
@@ -234,7 +242,7 @@ pub(super) fn indexes() -> Candidates {
     names
 }
 
-/// The plugins that the user's indexes have. The path of a file may stand for one, too.
+/// Returns the plugins in the user's indexes. Files are offered too, because a path is also valid.
 pub(super) fn indexed() -> Candidates {
     let mut names = Candidates::files(Files::Any);
     for index in all_indexes() {
@@ -246,16 +254,16 @@ pub(super) fn indexed() -> Candidates {
 }
 
 fn all_indexes() -> Vec<PluginIndex> {
-    PluginIndexes::of_user().map_or_else(Vec::new, |it| it.all())
+    PluginIndexes::of_user().map_or_else(Vec::new, |indexes| indexes.all())
 }
 
-/// What is said of a plugin in a list of several stacks.
+/// Returns a plugin's description, prefixed with its stack.
 fn about(plugin: &Descriptor) -> String {
     format!("{}: {}", plugin.stack, plugin.summary)
 }
 
-/// The values that a JSON schema lists: those of an `enum`, and true and false. An option with the text of a file takes its
-/// path.
+/// Returns the values that a JSON schema allows: the members of an `enum`, or `true` and `false`. Offers files for an option that takes
+/// a file or folder.
 pub(super) fn schema_values(schema: &Value) -> Candidates {
     let is = |key: &str, text: &str| schema.get(key).and_then(Value::as_str) == Some(text);
     let mut values = if is("format", "file") || is("format", "folder") {
@@ -286,7 +294,7 @@ pub(super) fn schema_values(schema: &Value) -> Candidates {
 mod tests {
     use super::*;
 
-    /// Asks the built-in plugins of one stack, or of all.
+    /// Runs `question` on the built-in plugins of one stack, or of all stacks.
     fn ask(stack: Option<&str>, question: impl Fn(&Plugins<'_>) -> Candidates) -> Vec<String> {
         let catalog = Catalog::built_in().unwrap();
         let found = question(&Plugins::of(&catalog, stack));

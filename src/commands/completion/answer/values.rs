@@ -1,4 +1,4 @@
-//! What can be typed for an argument or as the value of a flag, and who knows it: clap, the plugins, the kubeconfig or the
+//! Completes positional arguments and flag values. Picks the source of the candidates: clap, the plugins, the kubeconfig or the
 //! cluster.
 
 use clap::builder::Str;
@@ -12,7 +12,7 @@ use super::plugins::{self, Plugins};
 use super::{kubeconfig, live};
 use crate::cli::CHAIN_FLAG;
 
-/// Candidates for the last word, which is for `arg`.
+/// Returns the candidates for the last word, which is a value of `arg`.
 pub(super) fn candidates(arg: &Arg, line: &CommandLine<'_>, plugins: &Plugins<'_>) -> Candidates {
     let mut possible = Candidates::default();
     if !arg.get_action().takes_values() {
@@ -50,8 +50,8 @@ pub(super) fn candidates(arg: &Arg, line: &CommandLine<'_>, plugins: &Plugins<'_
             let plugin = line.arguments.first().map_or("", String::as_str);
             plugins.permissions(plugin)
         }
-        ("convert", "from") => plugins.formats(|it| it.read),
-        ("export", "output") => plugins.formats(|it| it.write),
+        ("convert", "from") => plugins.formats(|format| format.read),
+        ("export", "output") => plugins.formats(|format| format.write),
         (_, "expose_type") => {
             let mut types = Candidates::default();
             for name in ["ClusterIP", "LoadBalancer", "NodePort"] {
@@ -63,7 +63,7 @@ pub(super) fn candidates(arg: &Arg, line: &CommandLine<'_>, plugins: &Plugins<'_
     }
 }
 
-/// The names that the kubeconfig and the cluster know; none for an argument that is no such name.
+/// Returns names from the kubeconfig or the cluster, or `None` if the argument takes no such name.
 fn named(
     command: &str,
     id: &str,
@@ -133,7 +133,7 @@ fn named(
     })
 }
 
-/// The names for a command about one node, whose chain may stand before it: none once the node is there.
+/// Completes a command that takes one node, optionally preceded by its chain. Offers nothing once the node is given.
 fn one_node(chains: &Chains, given: &[String]) -> Candidates {
     let mut nodes = chains.nodes();
     match given {
@@ -144,7 +144,7 @@ fn one_node(chains: &Chains, given: &[String]) -> Candidates {
     nodes
 }
 
-/// The entries that a chain has of the kind that a flag lists, such as its channels.
+/// Returns a chain's existing entries of the kind that `flag` lists, such as its channels.
 fn entries(flag: &str, plugins: &Plugins<'_>, line: &CommandLine<'_>) -> Candidates {
     let mut entries = Candidates::default();
     let kinds = plugins.kinds(flag);
@@ -159,7 +159,7 @@ fn entries(flag: &str, plugins: &Plugins<'_>, line: &CommandLine<'_>) -> Candida
     entries.behind(listed(&line.typed))
 }
 
-/// The files that the shell offers for a path.
+/// Selects the files that the shell offers for `arg`.
 fn files(arg: &Arg) -> Candidates {
     let names = arg.get_value_names().unwrap_or_default();
     let name = names.first().map_or("", Str::as_str);

@@ -1,4 +1,4 @@
-//! The difference between two texts, for people.
+//! A human-readable diff of two texts.
 
 use std::path::Path;
 
@@ -6,10 +6,10 @@ use similar::TextDiff;
 
 use crate::ui::{color, sanitize};
 
-/// Lines around a change.
+/// The number of context lines around a change.
 const CONTEXT: usize = 4;
 
-/// What changed since `before`, as `diff -u` shows it.
+/// Returns a unified diff from `before` to `now`.
 pub fn difference(before: &str, now: &str, path: &Path, colored: bool) -> String {
     let diff = TextDiff::from_lines(before, now);
     let mut shown = diff.unified_diff();
@@ -18,7 +18,7 @@ pub fn difference(before: &str, now: &str, path: &Path, colored: bool) -> String
         .context_radius(CONTEXT)
         .header(&name, "current output")
         .to_string();
-    // A plugin wrote most of it.
+    // Sanitize the text, because most of it comes from a plugin.
     let text = sanitize::text(text.trim_end());
     let lines = text.lines().map(|line| match line.as_bytes().first() {
         Some(b'-') => color::paint(line, color::RED, colored),

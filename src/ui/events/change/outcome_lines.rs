@@ -9,7 +9,7 @@ use chain_model::state::ObjectId;
 use super::Style;
 use crate::ui::{Printer, cluster_suffix};
 
-/// A chain with more objects is large.
+/// In a chain with more objects than this, unchanged objects are counted instead of listed.
 const MAX_NAMED: usize = 100;
 
 /// Prints the outcomes of one apply or dry run.
@@ -31,7 +31,7 @@ impl OutcomeLines {
         }
     }
 
-    /// Prints or counts one object.
+    /// Prints the outcome for an object, or only counts the object if it is unchanged.
     pub fn object(&mut self, id: &ObjectId, outcome: Outcome, printer: &Printer) -> io::Result<()> {
         if outcome != Outcome::Unchanged || (self.style.show_unchanged && !self.is_large) {
             return self.line(&id.to_string(), outcome, &id.cluster, printer);

@@ -1,4 +1,4 @@
-//! Hides the conditions that pods pass through in a normal start, unless they last.
+//! Hides the conditions that pods pass through during a normal start, unless they persist.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use chain_process::log_target::STEP;
 /// The text that replaces a hidden condition.
 pub(super) const STARTING: &str = "starting";
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
-/// Parts of the messages of Kubernetes.
+/// Substrings of the Kubernetes messages for normal startup conditions.
 const CONDITIONS: [&str; 9] = [
     "ExternalProvisioning",
     "FailedMount",
@@ -21,7 +21,7 @@ const CONDITIONS: [&str; 9] = [
     "0 of 1 pods are ready",
 ];
 
-/// When each node first had such a condition.
+/// The time at which each node first had a startup condition.
 #[derive(Default)]
 pub(super) struct Startup(BTreeMap<String, Instant>);
 
