@@ -1,4 +1,4 @@
-//! Checks the schema of the options, and that no two of the resulting flags have the same name.
+//! Checks a plugin's options schema, and that the resulting flag names are unique.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_render::{advisories, exclusive};
 use chain_runtime::flags;
 
-/// The keys that begin with `x-chain-` and have a meaning for this host.
+/// The `x-chain-` schema keywords that this host understands.
 const KEYS: &[&str] = &[
     chain_render::options::ALIASES,
     "x-chain-allow-empty",
@@ -49,7 +49,7 @@ const KEYS: &[&str] = &[
     chain_render::options::private_fields::KEYWORD,
 ];
 
-/// The schema of the options.
+/// Checks the plugin's options schema.
 pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("options");
     let schema = &subject.descriptor().options;
@@ -219,7 +219,7 @@ fn secret(
     }
 }
 
-/// A default is filled in by the host, so it must fit.
+/// Checks that a default satisfies its schema, because the host fills it in.
 fn check_default(check: &mut Check, schema: &Value, path: &str, name: &str, default: &Value) {
     // Only the default is checked here, so other required options may be missing.
     let mut alone = schema.clone();
@@ -233,7 +233,7 @@ fn check_default(check: &mut Check, schema: &Value, path: &str, name: &str, defa
     let begins = format!("/{name}");
     let fault = validator
         .iter_errors(&given)
-        .find(|it| it.instance_path().to_string().starts_with(&begins));
+        .find(|error| error.instance_path().to_string().starts_with(&begins));
     if let Some(fault) = fault {
         check.fault(
             format!("{path}/default"),
@@ -246,10 +246,10 @@ fn check_default(check: &mut Check, schema: &Value, path: &str, name: &str, defa
 /// Checks the flags that the descriptor adds.
 pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("flags");
-    let it = subject.descriptor();
-    let mut all = flags::added(it);
-    all.extend(flags::images(it));
-    for flag in flags::reserved(it) {
+    let descriptor = subject.descriptor();
+    let mut all = flags::added(descriptor);
+    all.extend(flags::images(descriptor));
+    for flag in flags::reserved(descriptor) {
         let hint = "rename the option; otherwise its value never reaches the plugin";
         let message = format!("--{} is reserved by the host", flag.name);
         check.fault(flag.path, message, Some(hint));
@@ -279,10 +279,11 @@ pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
             check.fault(&flag.path, message, None);
         }
         if let Some(other) = seen.insert(&flag.name, &flag.path) {
-            // A role stands in several releases; a role and a kind may share a flag, which then takes either.
+            // Duplicates are valid in two cases: a role appears in several releases, or a role and a kind share a flag that accepts
+            // either value.
             let part = |path: &str| path.split('/').nth(1).map(ToOwned::to_owned);
             let parts = [part(other), part(&flag.path)].map(Option::unwrap_or_default);
-            let fine = parts.iter().all(|it| it == "releases")
+            let fine = parts.iter().all(|part| part == "releases")
                 || (parts.contains(&"releases".to_owned()) && parts.contains(&"kinds".to_owned()));
             if !fine {
                 let message = format!("--{} is also the flag of {other}", flag.name);
@@ -304,7 +305,7 @@ mod tests {
         check
             .findings
             .into_iter()
-            .map(|it| format!("{} {}", it.path, it.message))
+            .map(|finding| format!("{} {}", finding.path, finding.message))
             .collect()
     }
 

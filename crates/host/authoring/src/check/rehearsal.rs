@@ -1,8 +1,9 @@
-//! Creates a small chain in memory several times: in the usual order with shared sessions, with a session for every call, and in
-//! shuffled orders. All must give the same bytes, since a host may order calls and share sessions as it likes. Then the chain is
-//! created with other entropy, which must give other secrets, and the pipeline runs once more on its records: nothing may change.
-//! What was rendered is held against the fields of Kubernetes, secrets are looked for where others read, and permissions that
-//! nothing used are named.
+//! Rehearses a plugin by creating a small chain in memory several times: in the normal order with shared sessions, with one session per
+//! call, and in shuffled orders. All runs must produce the same bytes, because a host may reorder calls and share sessions.
+//!
+//! A run with different entropy must then produce different secrets, and a second run on the stored records must change nothing.
+//! Finally, the check validates the output against the Kubernetes schemas, searches readable places for secrets, and reports unused
+//! permissions.
 
 mod connect;
 mod features;
@@ -31,9 +32,9 @@ use chain_render::run::{CallOrder, Known, Renewal, RunInputs, run};
 use chain_render::{Inputs, Resolved, resolve};
 use chain_runtime::Runtime;
 
-/// When the rehearsed chain is created, in milliseconds since 1970: any time, but always the same.
+/// The creation time of the rehearsed chain, in Unix milliseconds. The value is arbitrary but fixed.
 pub(crate) const CREATED_MS: u64 = 1_700_000_000_000;
-/// Nodes of the chain when the author names no file, and the stack has no default.
+/// The number of nodes if the author passes no file and the stack has no default.
 const NODES: u64 = 3;
 /// The namespace of the rehearsed chain.
 pub(crate) const NAMESPACE: &str = "rehearsal";
@@ -41,7 +42,7 @@ pub(crate) const NAMESPACE: &str = "rehearsal";
 /// Why a rehearsal could not be completed.
 type RehearsalError = Box<dyn std::error::Error>;
 
-/// Rehearses with every release that the plugin belongs to.
+/// Rehearses the plugin with every release that it supports.
 pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let name = "rehearsal";
     let Some(stack) = subject.stack() else {
@@ -62,7 +63,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     }
     let mut check = Check::new(name);
     let mut seen = Vec::new();
-    // Not known when a release could not be rehearsed to the end.
+    // `None` if the rehearsal of any release did not finish.
     let mut used_permissions = Some(BTreeSet::new());
     for release in releases {
         match rehearse(subject, runtime, release, &mut check).await {
@@ -74,7 +75,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
             Err(fault) => {
                 used_permissions = None;
                 let of = release
-                    .map(|it| format!("release {it}: "))
+                    .map(|release| format!("release {release}: "))
                     .unwrap_or_default();
                 let (message, hint) = message_and_hint(fault.as_ref());
                 let hint = hint.unwrap_or_else(|| {
@@ -91,7 +92,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     check
 }
 
-/// An error with its causes on one line, and its hint.
+/// Splits an error into a one-line message and its hint.
 fn message_and_hint(fault: &(dyn std::error::Error + 'static)) -> (String, Option<String>) {
     let text = fault.to_string();
     let (text, hint) = match text.rsplit_once("\nhint: ") {
@@ -101,7 +102,7 @@ fn message_and_hint(fault: &(dyn std::error::Error + 'static)) -> (String, Optio
     (text.replace('\n', "; "), hint)
 }
 
-/// The chain that the author named, or a small one with the plugin in its role.
+/// Returns the chain file that the author passed, or else a small chain with the plugin in its role.
 fn chain_file(
     subject: &CheckedPlugin<'_>,
     release: Option<&str>,
@@ -114,7 +115,7 @@ fn chain_file(
     Ok(small_chain(subject, release))
 }
 
-/// The file of a small chain of a release, with everything at its default and the plugin in its role.
+/// Returns the file of a small chain for a release, with default settings and the plugin in its role.
 pub(crate) fn small_chain(subject: &CheckedPlugin<'_>, release: Option<&str>) -> LoadedSpec {
     let stack = subject.stack();
     let count = stack.and_then(|stack| chain_runtime::default_nodes(&stack.descriptor));
@@ -133,14 +134,14 @@ pub(crate) fn small_chain(subject: &CheckedPlugin<'_>, release: Option<&str>) ->
     }
 }
 
-/// Puts the plugin where the file names none.
+/// Selects the checked plugin in `spec`, unless the spec already names a plugin for that role.
 pub(crate) fn fill_in_plugin(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) {
-    let it = subject.descriptor();
-    if subject.catalog.is_addon(it) {
+    let descriptor = subject.descriptor();
+    if subject.catalog.is_addon(descriptor) {
         super::addon::fill_in(subject, spec);
         return;
     }
-    spec.stack.get_or_insert_with(|| it.stack.clone());
+    spec.stack.get_or_insert_with(|| descriptor.stack.clone());
     if subject.is_stack() {
         return;
     }
@@ -152,18 +153,18 @@ pub(crate) fn fill_in_plugin(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) 
         Services::One(Box::new(plugin))
     };
     spec.services
-        .entry(it.role.clone())
-        .or_insert_with(|| one(&it.name));
+        .entry(descriptor.role.clone())
+        .or_insert_with(|| one(&descriptor.name));
     // Fill optional roles, too, if the plugin needs them.
     let Some(stack) = subject.stack() else { return };
-    for need in it.needs.iter().filter(|need| !need.optional) {
+    for need in descriptor.needs.iter().filter(|need| !need.optional) {
         let empty = |release: &Release| {
             let mut roles = release.roles.iter();
             roles.any(|role| role.name == need.role && role.default.is_empty())
         };
         let releases = subject.releases(&stack.descriptor);
         let plugin = subject.of_role(&need.role).next();
-        if let (true, Some(plugin)) = (releases.iter().any(|(_, it)| empty(it)), plugin) {
+        if let (true, Some(plugin)) = (releases.iter().any(|(_, release)| empty(release)), plugin) {
             spec.services
                 .entry(need.role.clone())
                 .or_insert_with(|| one(&plugin.name));
@@ -182,7 +183,7 @@ pub(super) fn resolved(
     Ok(resolve(inputs, &mut subject.catalog.clone())?)
 }
 
-/// Everything that the plugins of a chain ask for, as if the user had granted it.
+/// Returns all permissions that the chain's plugins request, as if the user had granted them.
 pub(crate) fn all_permissions(resolved: &Resolved) -> BTreeMap<String, BTreeSet<String>> {
     let plugins = resolved.all().map(|service| &service.plugin);
     plugins
@@ -193,7 +194,7 @@ pub(crate) fn all_permissions(resolved: &Resolved) -> BTreeMap<String, BTreeSet<
         .collect()
 }
 
-/// The inputs of one run, with consent to all secrets that plugins take from each other.
+/// Returns the inputs of one run, with consent to every secret that a plugin takes from another.
 pub(crate) fn run_inputs(
     resolved: &Resolved,
     seed: u8,
@@ -222,7 +223,7 @@ pub(crate) fn run_inputs(
 struct Rehearsed {
     /// A summary for the check's details.
     summary: String,
-    /// Permissions that the plugin used; not known when it made mistakes that come first.
+    /// The permissions that the plugin used, or `None` if earlier errors prevented that check.
     used_permissions: Option<BTreeSet<String>>,
 }
 
@@ -300,7 +301,7 @@ async fn rehearse(
             }
         }
     }
-    // Such mistakes would be told again, and less clearly, when the parts are merged.
+    // Skip these steps after such errors, because merging the parts would report the same errors less clearly.
     let mut used_permissions = None;
     if seen.mistakes == 0 && leaks == 0 {
         second_run::check(subject, runtime, &resolved, &vaults, &seen, check).await?;
@@ -309,7 +310,7 @@ async fn rehearse(
     }
     let calls = first.map_or(0, |made| {
         made.keys()
-            .filter(|it| it.what == "the rendered output")
+            .filter(|key| key.what == "the rendered output")
             .count()
     });
     let mut summary = format!(
@@ -329,13 +330,13 @@ async fn rehearse(
     })
 }
 
-/// Adds a finding about a plugin whose results are not always the same.
+/// Adds a finding about a plugin with nondeterministic results.
 fn report(subject: &CheckedPlugin<'_>, check: &mut Check, plugin: &str, message: &str) {
     let hint = "use a session only as a cache, and use ordered maps; see \"Rules\" in docs/reference/contract.md";
     report_with_hint(subject, check, plugin, message, hint);
 }
 
-/// Adds a finding about a plugin: a fault if it is the one that is checked, else a warning.
+/// Adds a finding: an error if it concerns the checked plugin, or else a warning.
 fn report_with_hint(
     subject: &CheckedPlugin<'_>,
     check: &mut Check,
@@ -356,11 +357,14 @@ fn report_with_hint(
     }
 }
 
-/// The name of the plugin that is a service of the chain.
+/// Returns the name of the plugin behind the service `key`.
 fn plugin_of(resolved: &Resolved, key: &str) -> String {
     let (role, _) = split_key(key);
     resolved
         .all()
-        .find(|it| it.key() == key || it.role == role)
-        .map_or_else(|| key.to_owned(), |it| it.plugin.name().to_owned())
+        .find(|service| service.key() == key || service.role == role)
+        .map_or_else(
+            || key.to_owned(),
+            |service| service.plugin.name().to_owned(),
+        )
 }

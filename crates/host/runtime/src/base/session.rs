@@ -1,4 +1,4 @@
-//! Calls the two parts of a derived plugin.
+//! Calls both parts of a derived plugin: the plugin itself and its base.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,8 +73,9 @@ impl BaseSession {
 }
 
 impl Derivation {
-    /// Replaces the derived plugin's images with placeholders that have the default tag, because the base may read its program's
-    /// version from the tag. A version of the base's own program stays. Returns each placeholder and its image.
+    /// Replaces the derived plugin's images with placeholders that carry the base's default tag, because the base may read its
+    /// program's version from the tag. Keeps an image that is a version of the base's own program. Returns each placeholder with its
+    /// real image.
     fn hide_images(&self, call: &mut Call) -> Vec<(String, String)> {
         let hide = |(name, image): &mut (String, String)| {
             self.declared.images.iter().find(|own| own.name == *name)?;
