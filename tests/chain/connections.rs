@@ -16,7 +16,7 @@ use super::*;
 /// A name that only the test's proxy can reach.
 const REMOTE: &str = "api.example.test";
 
-/// The command with a kubeconfig of its own and no inherited proxy variables.
+/// Runs the program with a separate kubeconfig and no inherited proxy variables.
 struct Client {
     tool: Tool,
     admin: Connection,

@@ -117,7 +117,7 @@ async fn one_command_ends_with_a_chaincode_that_answers() {
     changes(&one, &front);
 }
 
-/// Stands in for the sample application of the tutorial: checks the files that the application reads, and prints its settings.
+/// Replaces the tutorial's sample application: checks the files that the application reads, and prints its settings.
 const APPLICATION: &str = r#"
     grep -q 'PRIVATE KEY' "$KEY_DIRECTORY_PATH"/* && grep -q CERTIFICATE "$CERT_DIRECTORY_PATH"/* &&
     grep -q CERTIFICATE "$TLS_CERT_PATH" && echo "$MSP_ID $CHANNEL_NAME $CHAINCODE_NAME ${PEER_ENDPOINT%:*}"

@@ -51,7 +51,7 @@ case $2 in *'discard()'*) (shift 3; echo "$@" >>"$claim.discarded"; echo "$@" >>
 exec /bin/sh "$@"
 "#;
 
-/// Scenarios need pods that run nothing, and fixed namespaces. So they always have a control plane of their own.
+/// Scenarios always use a dedicated control plane, because they need fixed namespaces and pods that run nothing.
 static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| {
     let kubeconfig = plane::start("-scenarios");
     write_program(&kubeconfig.with_file_name("exec").join("sh"), SHELL);

@@ -1,6 +1,6 @@
 //! A real control plane for the tests of one program: started once, and stopped when the process ends.
 //!
-//! Each test works in a namespace of its own and need not clean up.
+//! Each test works in its own namespace and need not clean up.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -35,7 +35,7 @@ pub fn second_plane() -> &'static ControlPlane {
     })
 }
 
-/// Runs a test that changes cluster-wide settings on a control plane of its own.
+/// Runs a test that changes cluster-wide settings on a dedicated control plane.
 pub async fn with_own_plane(name: &str, test: impl AsyncFnOnce(&ControlPlane)) {
     let plane = ControlPlane {
         kubeconfig: start(&format!("-{name}")),

@@ -52,7 +52,7 @@ impl Save {
             packed.push((plugin, component));
         }
         let refuse = || format!("cannot write {}", self.file.display());
-        // Write to a temporary file and rename it, so that nobody can copy a partial archive.
+        // Write to a temporary file and rename it, so that a partial archive is never visible.
         let name = format!("{}.{}.tmp", self.file.display(), std::process::id());
         let written = File::create(&name)
             .and_then(|file| archive::write(file, &packed))
