@@ -1,7 +1,7 @@
-//! The account of a node: a key that is funded in the genesis block, and the password of its file.
+//! A node's account: a key that the genesis block funds, and the password of its keystore file.
 //!
-//! The client unlocks it at the start with `--password <file>`, one password a line. An empty file
-//! is an empty password, which is what the original tool uses throughout.
+//! The client unlocks the account at startup with `--password <file>`, which has one password per line. An empty file means an empty
+//! password, which qubernetes always uses.
 
 use core::fmt;
 
@@ -19,29 +19,25 @@ use crate::key_pair::{InvalidPrivateKey, KeyPair};
 pub struct Account(KeyPair);
 
 impl Account {
-    /// Makes an account from entropy: 32 bytes a draw, until they are a valid scalar.
+    /// Generates an account by drawing 32 bytes of entropy until they form a valid scalar.
     ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for, or no valid scalar at all.
+    /// Fails if the source returns the wrong number of bytes or never yields a valid scalar.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         KeyPair::generate(entropy).map(Self)
     }
 
-    /// The account of a known scalar (32 bytes, big-endian).
-    ///
-    /// # Errors
-    /// When the scalar is zero, the curve's order, or larger.
+    /// Creates an account from a 32-byte big-endian scalar. Fails if the scalar is zero or not below the curve order.
     pub fn from_private(scalar: &[u8; 32]) -> Result<Self, InvalidPrivateKey> {
         KeyPair::from_private(scalar).map(Self)
     }
 
-    /// The pair itself, for what signs with it or stores it.
+    /// Returns the key pair, for signing or storing.
     #[must_use]
     pub const fn pair(&self) -> &KeyPair {
         &self.0
     }
 
-    /// The address of the account: funded in the genesis block, and a signer of Clique.
+    /// Returns the account's address. The genesis block funds it, and Clique uses it as the signer address.
     #[must_use]
     pub fn address(&self) -> Address {
         self.0.address()
@@ -49,13 +45,12 @@ impl Account {
 }
 
 impl From<KeyPair> for Account {
-    /// The same pair in this role.
     fn from(pair: KeyPair) -> Self {
         Self(pair)
     }
 }
 
-/// A text that cannot be a password in a password file.
+/// The error for a password that contains a line break.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error(
     "an account password must be a single line, because a password file has one password per line"
@@ -67,16 +62,13 @@ pub struct PasswordError;
 pub struct Password(Zeroizing<String>);
 
 impl Password {
-    /// The empty password.
+    /// Returns the empty password.
     #[must_use]
     pub fn empty() -> Self {
         Self(Zeroizing::new(String::new()))
     }
 
-    /// A password of one's own.
-    ///
-    /// # Errors
-    /// When it holds a line end, at which the client would cut it.
+    /// Creates a password from `text`. Fails if it contains a line break, where the client would truncate it.
     pub fn new(text: &str) -> Result<Self, PasswordError> {
         if text.contains(['\n', '\r']) {
             return Err(PasswordError);
@@ -84,30 +76,27 @@ impl Password {
         Ok(Self(Zeroizing::new(text.to_owned())))
     }
 
-    /// 32 characters from 24 bytes of entropy, of the alphabet `A-Za-z0-9-_`.
-    ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for.
+    /// Generates 32 characters of `A-Za-z0-9-_` from 24 bytes of entropy. Fails if the source returns the wrong number of bytes.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         draw(entropy, |bytes: &[u8; 24]| {
             Some(Self(Zeroizing::new(URL_SAFE_NO_PAD.encode(bytes))))
         })
     }
 
-    /// Reads a password file: its first line, as the client does for the first account.
+    /// Reads the first line of a password file, as the client does for the first account.
     #[must_use]
     pub fn parse(file: &str) -> Self {
         let line = file.lines().next().unwrap_or_default();
         Self(Zeroizing::new(line.trim_end_matches('\r').to_owned()))
     }
 
-    /// The password as bytes, as the key derivation takes it.
+    /// Returns the password as bytes, for key derivation.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         self.0.as_bytes()
     }
 
-    /// The content of `password.txt`: the password and a newline; nothing when it is empty.
+    /// Returns the content of `password.txt`: the password and a newline, or an empty string for the empty password.
     #[must_use]
     pub fn file(&self) -> Zeroizing<String> {
         if self.0.is_empty() {

@@ -246,7 +246,7 @@ impl Encoding {
 /// What a running node says about itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientName {
-    /// The release.
+    /// The Besu version, without any pre-release suffix.
     pub version: Version,
     /// The value of `--identity`.
     pub identity: Option<String>,

@@ -1,33 +1,33 @@
-//! Cakeshop, the explorer: the list of nodes that it begins with, and its command line.
+//! The initial node list and the command line of the Cakeshop block explorer.
 //!
-//! The original filled in IP addresses from the environment at the start; names of Services do the
-//! same and survive a new address.
+//! Qubernetes filled in IP addresses from the environment at startup. This module uses Service names, which stay valid when an IP
+//! address changes.
 
 use serde::Serialize;
 use thiserror::Error;
 
-/// The port on which it really listens; the original's objects declare another.
+/// The port that Cakeshop listens on. The manifests of qubernetes declare a different port.
 pub const PORT: u16 = 8080;
 
-/// The JSON could not be written, which no value of these types causes.
+/// A JSON serialization error. It cannot occur with these types.
 #[derive(Debug, Error)]
 #[error("cannot serialize the explorer's node list as JSON")]
 pub struct RenderError(#[source] serde_json::Error);
 
-/// A node as the explorer reaches it.
+/// The name and URLs of a node that the explorer connects to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CakeshopNode {
-    /// The name that it shows.
+    /// The display name.
     pub name: String,
-    /// JSON-RPC of the client.
+    /// The URL of the client's JSON-RPC endpoint.
     pub rpc_url: String,
-    /// The third-party server of the privacy manager.
+    /// The URL of the privacy manager's third-party API.
     pub transaction_manager_url: String,
 }
 
 impl CakeshopNode {
-    /// A node at a host with these ports.
+    /// Creates an entry with HTTP URLs for the given host and ports.
     #[must_use]
     pub fn new(name: &str, host: &str, rpc_port: u16, third_party_port: u16) -> Self {
         Self {
@@ -38,16 +38,13 @@ impl CakeshopNode {
     }
 }
 
-/// The file `cakeshop-nodes.json`: JSON indented by two, and a newline at the end.
-///
-/// # Errors
-/// Never with values of this type.
+/// Renders `cakeshop-nodes.json` with two-space indentation and a trailing newline.
 pub fn nodes_file(nodes: &[CakeshopNode]) -> Result<String, RenderError> {
     let text = serde_json::to_string_pretty(nodes).map_err(RenderError)?;
     Ok(text + "\n")
 }
 
-/// The arguments of `java`. The list is read at the first start only.
+/// Returns the arguments for `java`. Cakeshop reads the node list only on its first start.
 #[must_use]
 pub fn arguments(nodes_file: &str, data_folder: &str) -> Vec<String> {
     vec![

@@ -1,68 +1,66 @@
-//! The command line of the client, in the spelling of each version.
+//! Builds the GoQuorum command line with the flag names of each version.
 //!
-//! Flags were renamed twice: `--rpc*` and `--ws*` became `--http.*` and `--ws.*` (known from 21.4 on),
-//! and 22.1 dropped `--wsapi`, `--wsport`, `--minerthreads` and their like, with which an older
-//! command line ends at once. The order is that of the original.
+//! Flags changed twice. Version 21.4 added `--http.*` and `--ws.*` to replace `--rpc*` and `--ws*`. Version 22.1 removed `--wsapi`,
+//! `--wsport`, `--minerthreads` and similar flags, and exits if it gets them. The flags are in the same order as in qubernetes.
 
 use crate::version::Version;
 
-/// The settings of a consensus that become flags.
+/// The consensus settings that are passed as flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConsensusFlags {
     /// Istanbul and QBFT.
     Istanbul {
-        /// Seconds between blocks; absent when the genesis file says it (`ibft`, `qbft`).
+        /// Seconds between blocks. `None` if the genesis file sets the period (`ibft`, `qbft`).
         block_period: Option<u64>,
-        /// Milliseconds until a round without a block is given up; absent when the genesis file says it, or the client's own
-        /// 10 seconds are meant.
+        /// The round timeout in milliseconds. `None` if the genesis file sets it, or to use the client's default of 10 seconds.
         request_timeout: Option<u64>,
     },
     /// Clique.
     Clique,
     /// Raft.
     Raft {
-        /// The port of its transport.
+        /// The port of the Raft transport.
         port: u16,
-        /// Milliseconds between blocks; 50 when absent.
+        /// Milliseconds between blocks. Defaults to 50.
         block_time: Option<u64>,
-        /// The Raft ID that a member gave this node, when it joins a running network.
+        /// The Raft ID that an existing member assigned to this node. Set only when the node joins a running network.
         join_raft_id: Option<u16>,
     },
 }
 
-/// The settings with which the client of a node starts.
+/// The startup settings of a node's client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientFlags {
-    /// The folder of the chain and the keys.
+    /// The directory for chain data and keys.
     pub data_dir: String,
-    /// The consensus.
+    /// The consensus flags.
     pub consensus: ConsensusFlags,
-    /// The id of the network, usually the chain's.
+    /// The network ID, which usually equals the chain ID.
     pub network_id: u64,
-    /// 0 to 5; the original writes 9, which counts as 5.
+    /// The log level, from 0 to 5. Qubernetes sets 9, which acts as 5.
     pub verbosity: u8,
-    /// Admit only nodes of `permissioned-nodes.json`.
+    /// Whether to accept only the peers in `permissioned-nodes.json`.
     pub permissioned: bool,
-    /// The file with the password of the first account, which is then unlocked.
+    /// The password file of the first account. If set, the client unlocks that account.
     pub password_file: Option<String>,
     /// The port of JSON-RPC over HTTP.
     pub http_port: u16,
-    /// The port of JSON-RPC over a web socket.
+    /// The port of JSON-RPC over WebSocket.
     pub ws_port: u16,
-    /// Listen on the web socket. The original names its port but never does.
+    /// Whether to enable the WebSocket server. Qubernetes sets its port but never enables it.
     pub ws: bool,
-    /// The namespaces of the web socket, separated by commas; those of HTTP when absent.
+    /// The comma-separated API namespaces of the WebSocket server. Defaults to the HTTP namespaces.
     pub ws_apis: Option<String>,
-    /// The port at which peers connect.
+    /// The port for peer connections.
     pub p2p_port: u16,
-    /// Serve metrics on port 6060.
+    /// Whether to serve metrics on port 6060.
     pub metrics: bool,
-    /// Further arguments, last.
+    /// Extra arguments, appended last.
     pub extra: Vec<String>,
 }
 
-/// The value of the environment variable `PRIVATE_CONFIG`: the socket of the privacy manager, or
-/// `ignore` for a node without one.
+/// Returns the value of the environment variable `PRIVATE_CONFIG`: the privacy manager's socket, or `ignore` if the node has no privacy
+/// manager.
 #[must_use]
 pub const fn private_config(socket: Option<&str>) -> &str {
     match socket {
@@ -128,7 +126,7 @@ enum FlagNames {
 }
 
 impl ClientFlags {
-    /// The arguments for a client of this version, the name of the program not among them.
+    /// Returns the arguments for a client of this version, without the program name.
     #[must_use]
     pub fn arguments(&self, version: &Version) -> Vec<String> {
         let names = if *version >= Version::new(21, 4, 0) {
@@ -169,7 +167,7 @@ impl ClientFlags {
         flags
     }
 
-    /// The namespaces that JSON-RPC serves.
+    /// Returns the comma-separated API namespaces that JSON-RPC serves.
     #[must_use]
     pub fn apis(&self, version: &Version) -> String {
         let base = if *version >= Version::new(22, 1, 0) {

@@ -1,6 +1,6 @@
 //! The output of the client's console, `geth --exec '<expression>' attach`.
 
-/// Whether an answer is an error: the console prints it and still exits with 0.
+/// Returns whether the console output is an error message. The console exits with 0 even after an error.
 #[must_use]
 pub fn failed(answer: &str) -> bool {
     let answer = answer.trim_start();

@@ -1,33 +1,33 @@
-//! Constellation, the privacy manager before Tessera: its command line and its configuration file.
+//! The command line and configuration file of Constellation, the privacy manager that preceded Tessera.
 //!
-//! It has the same key files and knows peers by IP address only, so a URL names an environment
-//! variable that the cluster fills with the address of a Service. One reachable peer is enough; the
-//! original hard-wires the first node of a fixed name, here the caller says which.
+//! Constellation uses the same key files as Tessera. It identifies peers only by IP address, so each URL refers to an environment
+//! variable that Kubernetes sets to a Service's address. One reachable peer is enough. Qubernetes hard-codes the name of that peer;
+//! here the caller chooses it.
 
-/// Where peers connect.
+/// The port for peer connections.
 pub const PORT: u16 = 9001;
 
 /// The settings of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Constellation {
-    /// The folder of the database.
+    /// The database directory.
     pub folder: String,
     /// The path of the socket.
     pub socket: String,
-    /// The folder of the keys.
+    /// The key directory.
     pub keys: String,
     /// The URL by which peers reach this node, with a trailing slash.
     pub url: String,
-    /// Where it listens.
+    /// The port to listen on.
     pub port: u16,
-    /// URLs of peers to begin with.
+    /// The URLs of the initial peers.
     pub other_nodes: Vec<String>,
-    /// 0 to 3, and what is higher counts as 3.
+    /// The log level, from 0 to 3. Higher values act as 3.
     pub verbosity: u8,
 }
 
 impl Constellation {
-    /// The arguments, in the order of the original.
+    /// Returns the arguments, in the same order as qubernetes.
     #[must_use]
     pub fn arguments(&self) -> Vec<String> {
         let (folder, keys) = (&self.folder, &self.keys);
@@ -43,7 +43,7 @@ impl Constellation {
         ]
     }
 
-    /// The same as a configuration file, TOML.
+    /// Renders the settings as a TOML configuration file.
     #[must_use]
     pub fn file(&self) -> String {
         let (folder, keys) = (&self.folder, &self.keys);

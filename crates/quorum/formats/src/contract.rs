@@ -1,9 +1,8 @@
-//! The contract that shows whether a network works: one number, set at the making and readable.
+//! A test contract that stores one number, used to check that a network works.
 //!
-//! Its interface is that of the contract that the original ships: `storedData()`, `set(uint256)`,
-//! `get()` and a constructor with the first value. The code here is assembled by hand from those
-//! signatures, in opcodes that every client since Byzantium has. Deployed for some privacy managers
-//! only, it is private: other nodes then see no code and no number.
+//! It has the same interface as the contract in qubernetes: `storedData()`, `set(uint256)`, `get()` and a constructor that takes the
+//! initial value. The bytecode was written directly from those signatures, with opcodes that every client has supported since
+//! Byzantium. If the contract is deployed privately, only the recipients see its code and value.
 
 use serde_json::{Value, json};
 
@@ -12,9 +11,9 @@ use crate::quantity::Quantity;
 use crate::rlp::Item;
 use crate::tessera_key::TesseraPublicKey;
 
-/// The number that the original deploys with.
+/// The initial value that qubernetes deploys the contract with.
 pub const INITIAL_VALUE: u64 = 42;
-/// Gas that is offered for the deployment.
+/// The gas limit of the deployment transaction.
 pub const GAS: u64 = 0x0047_b760;
 /// The selector of `storedData()`.
 pub const STORED_DATA: [u8; 4] = [0x2a, 0x1a, 0xfc, 0xd9];
@@ -23,16 +22,16 @@ pub const SET: [u8; 4] = [0x60, 0xfe, 0x47, 0xb1];
 /// The selector of `get()`.
 pub const GET: [u8; 4] = [0x6d, 0x4c, 0xe6, 0x3c];
 
-/// Runs once: stores the argument that follows the code, and returns the code that stays.
+/// The init code. It stores the constructor argument, which follows the code, and returns the runtime code.
 const INIT: &str = "60206076600039600051600055605d6019600039605d6000f3";
 
-/// The code that stays. It refuses ether, divides the selector out of the call data, and jumps to
-/// the reader (`storedData` and `get`), the writer (`set`) or a refusal.
+/// The runtime code. It rejects ether, extracts the selector from the call data, and jumps to the getter (`storedData` and `get`), the
+/// setter (`set`) or a revert.
 const RUNTIME: &str = "346044576000357c01000000000000000000000000000000000000000000000000000000\
     00900480632a1afcd91460495780636d4ce63c146049576360fe47b1146055575b600080fd\
     5b60005460005260206000f35b60043560005500";
 
-/// The interface, as wallets and the console read it.
+/// The contract's ABI as JSON, for wallets and the console.
 pub const ABI: &str = concat!(
     r#"[{"type":"constructor","payable":false,"inputs":[{"name":"initVal","type":"uint256"}]},"#,
     r#"{"type":"function","name":"storedData","constant":true,"payable":false,"inputs":[],"#,
@@ -43,25 +42,25 @@ pub const ABI: &str = concat!(
     r#""outputs":[{"name":"retVal","type":"uint256"}]}]"#
 );
 
-/// The data of the transaction that deploys the contract: `0x`, code and first value.
+/// Returns the data of the deployment transaction: `0x`, the code and the initial value.
 #[must_use]
 pub fn deployment(initial: Quantity) -> String {
     format!("0x{INIT}{RUNTIME}{}", hex::encode(initial.as_bytes()))
 }
 
-/// The data of a call that writes.
+/// Returns the call data for `set(value)`.
 #[must_use]
 pub fn set_data(value: Quantity) -> String {
     format!("0x{}{}", hex::encode(SET), hex::encode(value.as_bytes()))
 }
 
-/// The data of a call that reads.
+/// Returns the call data for `get()`.
 #[must_use]
 pub fn get_data() -> String {
     format!("0x{}", hex::encode(GET))
 }
 
-/// The address of the contract that an account deploys with its transaction of this number, the first being 0.
+/// Returns the address of the contract that the account `from` deploys with this nonce.
 #[must_use]
 pub fn created(from: Address, nonce: u64) -> Address {
     let parts = vec![
@@ -71,16 +70,17 @@ pub fn created(from: Address, nonce: u64) -> Address {
     Address::of_hashed(&Item::List(parts).encode())
 }
 
-/// Reads the answer of a call that reads: 32 bytes. An empty answer (`0x`) is no number: the node
-/// has no such contract, or no part in a private one.
+/// Parses the 32-byte result of `get()`. Returns `None` for an empty result (`0x`), which means that the node does not have the
+/// contract or is not a party to the private contract.
 #[must_use]
 pub fn value(answer: &str) -> Option<Quantity> {
     let digits = answer.strip_prefix("0x")?;
     (digits.len() == 64).then(|| answer.parse().ok()).flatten()
 }
 
-/// The object of `eth_sendTransaction`, with the number of the account's transaction where it is said: one that was sent
-/// already is then not sent twice. With recipients it is private; the sender's own privacy manager need not be among them.
+/// Builds the parameter of `eth_sendTransaction`. An explicit `nonce` prevents a retry from sending the transaction twice.
+///
+/// The transaction is private if `private_for` is not empty. The list need not include the sender's own privacy manager.
 #[must_use]
 pub fn transaction(
     from: Address,
@@ -110,8 +110,8 @@ pub fn transaction(
     transaction
 }
 
-/// A script for the console (`loadScript`): deploys the contract from the node's first account, and
-/// prints the hash of the transaction, then the address once there is one.
+/// Returns a console script (for `loadScript`) that deploys the contract from the node's first account. The script prints the
+/// transaction hash, and later the contract address.
 #[must_use]
 pub fn console_script(initial: Quantity, private_for: &[TesseraPublicKey]) -> String {
     let keys: Vec<String> = private_for.iter().map(ToString::to_string).collect();
@@ -162,8 +162,7 @@ mod tests {
         usize::from(word[31]) + 256 * usize::from(word[30])
     }
 
-    /// Runs code with the few opcodes that the contract has. Gives what it returns, or nothing when
-    /// it refuses.
+    /// Interprets the few opcodes that the contract uses. Returns the output, or `None` if the code reverts.
     fn run(code: &[u8], ether: u64, data: &[u8], stored: &mut Word) -> Option<Vec<u8>> {
         let mut memory = vec![0; 512];
         let (mut stack, mut at) = (Vec::<Word>::new(), 0);

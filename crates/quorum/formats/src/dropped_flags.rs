@@ -1,8 +1,8 @@
-//! Flags that releases of the client dropped, and what became of them.
+//! Flags that GoQuorum releases renamed or removed.
 //!
-//! The client ends at a flag that it does not know, so a command line that outlives a new image would start its pod for
-//! ever. The lists were made by comparing the flags that `geth` registers, release by release from 2.0.0 to 24.4.1. The
-//! names `--rpc...` are not among them: every release takes them.
+//! The client exits on an unknown flag, so an outdated command line would crash-loop the pod after an image upgrade. The lists come
+//! from comparing the flags that `geth` registers in each release from 2.0.0 to 24.4.1. They omit the `--rpc...` flags, which every
+//! release accepts.
 
 use crate::version::Version;
 
@@ -11,7 +11,7 @@ type Release = [u64; 3];
 
 const V22_1_0: Release = [22, 1, 0];
 
-/// Flags with a successor: the old name, the first release without it, the new name. All names are without dashes.
+/// Renamed flags: the old name, the first release without it, and the new name. Names have no leading dashes.
 const RENAMED: [(&str, Release, &str); 24] = [
     ("whitelist", [21, 10, 0], "authorizationlist"),
     ("blockprofilerate", V22_1_0, "pprof.blockprofilerate"),
@@ -39,7 +39,7 @@ const RENAMED: [(&str, Release, &str); 24] = [
     ("debug", [22, 4, 4], "log.debug"),
 ];
 
-/// Flags without a successor: the name, the first release without it, and whether a value follows it.
+/// Removed flags: the name, the first release without it, and whether the flag takes a value.
 const REMOVED: [(&str, Release, bool); 20] = [
     ("istanbul.blockpausetime", [2, 0, 2], true),
     ("fast", [2, 2, 2], false),
@@ -51,7 +51,7 @@ const REMOVED: [(&str, Release, bool); 20] = [
     ("dashboard.addr", [21, 4, 0], true),
     ("dashboard.host", [21, 4, 0], true),
     ("dashboard.refresh", [21, 4, 0], true),
-    // GraphQL is served where HTTP is.
+    // The HTTP server now also serves GraphQL.
     ("graphql.addr", [21, 4, 0], true),
     ("graphql.port", [21, 4, 0], true),
     ("override.istanbul", [21, 4, 0], true),
@@ -64,21 +64,21 @@ const REMOVED: [(&str, Release, bool); 20] = [
     ("private.cache.trie.journal", [22, 1, 1], true),
 ];
 
-/// What became of an argument that a release does not know.
+/// How an argument that a release does not support was adapted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FlagChange {
-    /// It stands under its new name.
+    /// The flag was replaced by its new name.
     Renamed {
-        /// The name as it was, without dashes.
+        /// The old name, without leading dashes.
         old: &'static str,
-        /// The name as it is.
+        /// The new name.
         new: &'static str,
     },
-    /// Nothing took its place: it is left out, with its value.
+    /// The flag has no replacement, so it was removed along with its value.
     LeftOut(&'static str),
 }
 
-/// A user's own arguments for a client of this version, and what had to be changed.
+/// Adapts the user's arguments to a client of this version. Returns the new arguments and the list of changes.
 #[must_use]
 pub fn replace_dropped_flags(
     arguments: &[String],
@@ -111,8 +111,7 @@ pub fn replace_dropped_flags(
     (adapted, changes)
 }
 
-/// The name of a flag, which one dash introduces as well as two, and the value after its `=`. An argument that is no flag has
-/// the empty name.
+/// Splits `--name=value` or `-name=value` into the name and the value. Returns an empty name if the argument is not a flag.
 fn name_and_value(argument: &str) -> (&str, Option<&str>) {
     let flag = argument
         .strip_prefix("--")

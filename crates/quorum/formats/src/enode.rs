@@ -1,8 +1,7 @@
-//! The enode URL: which node (its public key) and where (host and ports).
+//! The enode URL, which holds a node's public key, host and ports.
 //!
-//! `enode://<128 hex>@<host>:<port>?discport=<p>&raftport=<p>`, or the key alone. The client compares
-//! nodes by their key only. It looks a host name up while it reads the URL: without `raftport` a
-//! name that does not resolve is fatal, with it the name is kept.
+//! The format is `enode://<128 hex>@<host>:<port>?discport=<p>&raftport=<p>`, or the key alone. The client compares nodes only by key.
+//! It resolves the host name while it parses the URL. A name that does not resolve is a fatal error, unless the URL has `raftport`.
 //!
 //! The parser is hand-written because the host names and `raftport` of these URLs are extensions of GoQuorum.
 
@@ -19,64 +18,64 @@ use crate::address::Address;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId([u8; 64]);
 
-/// A text that is no enode URL.
+/// An error from parsing an enode URL.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum EnodeError {
-    /// Neither an enode URL nor a bare node id.
+    /// The text is neither an enode URL nor a bare node ID.
     #[error("{0:?} is not an enode URL: expected enode://<128 hex digits>@<host>:<port>")]
     Malformed(String),
-    /// 128 hex digits that are no point of the curve, or another number of digits.
+    /// The node ID is not 128 hex digits, or is not a point on the curve.
     #[error("{0:?} is not a node ID: expected a secp256k1 public key as 128 hex digits")]
     Id(String),
-    /// A host that is neither an address nor a name.
+    /// The host is neither an IP address nor a host name.
     #[error("invalid host {0:?} in enode URL: expected an IP address or a host name")]
     Host(String),
-    /// A port that is no number up to 65535.
+    /// A port is not a number from 0 to 65535.
     #[error("invalid {name} {value:?} in enode URL: expected a port number")]
     Port {
         /// `port`, `discport` or `raftport`.
         name: &'static str,
-        /// What stands there.
+        /// The invalid value.
         value: String,
     },
 }
 
-/// Where a node is reached.
+/// The host and ports of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Endpoint {
-    /// A host name or an IP address, without the brackets of IPv6.
+    /// A host name or an IP address. An IPv6 address has no brackets.
     pub host: String,
-    /// The TCP port, at which peers connect.
+    /// The TCP port for peer connections.
     pub port: u16,
-    /// The UDP port of discovery; the TCP port when absent, none at all when 0.
+    /// The UDP port for discovery. `None` means the same as the TCP port, and 0 disables discovery.
     pub discovery_port: Option<u16>,
-    /// The port of the Raft transport. Harmless where the consensus is another.
+    /// The port of the Raft transport. Other consensus algorithms ignore it.
     pub raft_port: Option<u16>,
 }
 
-/// A node by its key and, but in lists that only name it, by its place.
+/// A node's ID and optional endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Enode {
-    /// Which node.
+    /// The node's public key.
     pub id: NodeId,
-    /// Where it is.
+    /// The node's host and ports. `None` in lists that only identify nodes.
     pub endpoint: Option<Endpoint>,
 }
 
 impl NodeId {
-    /// The id of a public key that is known to be one.
+    /// Creates an ID from a public key, without validating the key.
     #[must_use]
     pub const fn of_public_key(public: [u8; 64]) -> Self {
         Self(public)
     }
 
-    /// The 64 bytes.
+    /// Returns the 64 bytes of the key.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 64] {
         &self.0
     }
 
-    /// The address of the node, as a validator.
+    /// Returns the node's validator address.
     #[must_use]
     pub fn address(&self) -> Address {
         Address::of_public_key(&self.0)
@@ -95,7 +94,7 @@ impl NodeId {
 impl FromStr for NodeId {
     type Err = EnodeError;
 
-    /// Reads 128 hex digits of either case that are a point of the curve.
+    /// Parses 128 hex digits of either case. They must encode a point on the curve.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let refused = || EnodeError::Id(text.to_owned());
         let mut point = [4; 65];
@@ -116,11 +115,10 @@ impl fmt::Display for NodeId {
 }
 
 impl Endpoint {
-    /// The endpoint of a node whose peers find it by lists, not by discovery: `discport=0`, and the
-    /// Raft port in every consensus, so that the name is kept when it does not resolve yet.
+    /// Creates an endpoint for static peer lists. It has `discport=0`, and a Raft port with every consensus, so that the client accepts
+    /// a host name that does not resolve yet.
     ///
-    /// # Errors
-    /// When the host is neither an IP address nor a host name.
+    /// Fails if `host` is neither an IP address nor a host name.
     pub fn listed(host: &str, port: u16, raft_port: u16) -> Result<Self, EnodeError> {
         let endpoint = Self {
             host: host.to_owned(),
@@ -131,7 +129,7 @@ impl Endpoint {
         endpoint.checked()
     }
 
-    /// Whether the host leads every pod to itself.
+    /// Returns whether the host refers to the local pod, whichever pod connects to it.
     #[doc(hidden)]
     #[must_use]
     pub fn is_local(&self) -> bool {
@@ -209,7 +207,7 @@ impl fmt::Display for Endpoint {
 }
 
 impl Enode {
-    /// A node at an endpoint.
+    /// Creates an enode with an endpoint.
     #[must_use]
     pub const fn new(id: NodeId, endpoint: Endpoint) -> Self {
         Self {
@@ -236,8 +234,8 @@ impl Enode {
 impl FromStr for Enode {
     type Err = EnodeError;
 
-    /// Reads what the client reads: a complete URL, `enode://<id>`, or the id alone. Unknown query
-    /// parameters are ignored, as the client ignores them.
+    /// Parses the same forms as the client: a complete URL, `enode://<id>`, or the ID alone. Like the client, it ignores unknown query
+    /// parameters.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let malformed = || EnodeError::Malformed(text.to_owned());
         let rest = text.strip_prefix("enode://");
@@ -264,8 +262,8 @@ impl fmt::Display for Enode {
     }
 }
 
-/// A name of letters, digits and hyphens in labels of 1 to 63, 253 characters in all. Underscores
-/// are let through: machines outside of clusters have them.
+/// Checks that `host` has at most 253 characters, in labels of 1 to 63 letters, digits and hyphens. Underscores are also allowed,
+/// because some hosts outside Kubernetes use them.
 fn is_host_name(host: &str) -> bool {
     let label = |label: &str| {
         (1..=63).contains(&label.len())

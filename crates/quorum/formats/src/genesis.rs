@@ -1,9 +1,8 @@
-//! The genesis block: the file `genesis.json` that makes it, and its hash.
+//! The genesis block, its hash, and the `genesis.json` file that defines it.
 //!
-//! The consensus decides four of its fields: extra data, difficulty, mix hash and a fragment of the
-//! configuration; the rest is the same everywhere. The file is written with the key names that the
-//! client documents; the original spells four of them in lower case for Raft, which the client reads
-//! all the same but other tools do not.
+//! The consensus determines the extra data, the difficulty, the mix hash and part of `config`. The other fields are the same for every
+//! consensus. The file uses the key names from the client's documentation. For Raft, qubernetes writes four of them in lowercase, which
+//! the client accepts but other tools do not.
 
 pub mod besu;
 pub mod check;
@@ -26,7 +25,7 @@ use crate::genesis::block::Block;
 use crate::genesis::config::ChainConfig;
 use crate::quantity::Quantity;
 
-/// What the original funds every account with, in wei: 10^27.
+/// The initial balance that qubernetes gives every account: 10^27 wei.
 pub const BALANCE: &str = "1000000000000000000000000000";
 
 /// The gas limit of the first block.
@@ -35,39 +34,39 @@ pub const GAS_LIMIT: u64 = 0xE000_0000;
 /// The mix hash of Raft.
 pub const RAFT_MIX_HASH: [u8; 32] = *b"\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0duralexsedlex";
 
-/// The JSON could not be written, which no value of these types causes.
+/// A JSON serialization error. It cannot occur with these types.
 #[derive(Debug, Error)]
 #[error("cannot serialize the genesis file as JSON")]
 pub struct RenderError(#[source] serde_json::Error);
 
-/// A genesis block, and what its file says beside it.
+/// The content of a genesis file: block 0 and the chain configuration.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Genesis {
-    /// Accounts that have something from the beginning, in the order of the file.
+    /// The prefunded accounts, in file order.
     pub alloc: Vec<(Address, Allocation)>,
-    /// Who was paid for the first block: nobody.
+    /// The beneficiary of the genesis block: the zero address.
     pub coinbase: Address,
-    /// The rules of the chain. Not part of the hash: two networks with one hash may disagree.
+    /// The chain configuration. It is not hashed, so two networks with the same genesis hash can have different rules.
     pub config: ChainConfig,
-    /// 1, and 0 for Raft.
+    /// The difficulty: 0 for Raft, otherwise 1.
     pub difficulty: Quantity,
-    /// The first validators or signers.
+    /// The extra data, which encodes the initial validators or signers.
     pub extra_data: Vec<u8>,
-    /// Gas of the first block.
+    /// The gas limit of the genesis block.
     pub gas_limit: u64,
-    /// Which consensus the extra data is for.
+    /// The mix hash, which identifies the consensus.
     pub mix_hash: [u8; 32],
-    /// 0.
+    /// The nonce: 0.
     pub nonce: u64,
-    /// Seconds; 0, so that the same configuration gives the same block.
+    /// The timestamp in seconds. It is 0, so that the same configuration always produces the same block.
     pub timestamp: u64,
-    /// No block.
+    /// The parent hash: all zeros.
     pub parent_hash: [u8; 32],
 }
 
 impl Genesis {
-    /// The genesis block of a configuration. `members` are the validators (addresses of node keys)
-    /// or, for Clique, the signers (addresses of accounts), in the order of the configuration.
+    /// Creates the genesis block for `config`. `members` are the validators (node key addresses) or the Clique signers (account
+    /// addresses), in configuration order.
     #[must_use]
     pub fn new(
         config: ChainConfig,
@@ -89,17 +88,14 @@ impl Genesis {
         }
     }
 
-    /// The file: JSON indented by two, and a newline at the end.
-    ///
-    /// # Errors
-    /// Never with values of this type.
+    /// Renders the file as JSON with two-space indentation and a trailing newline.
     pub fn render(&self) -> Result<String, RenderError> {
         let mut text = serde_json::to_string_pretty(&self.file()).map_err(RenderError)?;
         text.push('\n');
         Ok(text)
     }
 
-    /// The block that the client makes of the file.
+    /// Returns the block that the client builds from the file.
     #[must_use]
     pub fn block(&self) -> Block {
         Block {

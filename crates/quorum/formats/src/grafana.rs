@@ -1,18 +1,18 @@
-//! Dashboards of Grafana for the clients of a network, in a `ConfigMap` that Grafana finds by itself.
+//! Grafana dashboards for a network's clients, in a `ConfigMap` that Grafana discovers automatically.
 //!
-//! The sidecar in Grafana's Helm chart loads every `ConfigMap` with the label `grafana_dashboard`. The names of metrics are those
-//! of `GoQuorum` 24.4.1 and of Besu; the label `node` is set by the monitor, for each node that it asks.
+//! The sidecar in Grafana's Helm chart loads every `ConfigMap` with the label `grafana_dashboard`. The metric names match `GoQuorum`
+//! 24.4.1 and Besu. The monitor adds the `node` label to each node that it scrapes.
 
 use serde_json::{Map, Value, json};
 
-/// The label by which the sidecar knows its objects.
+/// The label that the sidecar watches for.
 const LABEL: &str = "grafana_dashboard";
-/// Columns of a dashboard, and of a panel: three side by side.
+/// The width of a dashboard in grid columns. Each row holds three panels.
 const COLUMNS: usize = 24;
 const WIDTH: usize = 8;
 const HEIGHT: usize = 7;
 
-/// The title of a panel, what it shows in the language of Prometheus, and the unit.
+/// A panel's title, Prometheus query and unit.
 type Panel = (&'static str, &'static str, &'static str);
 
 const GOQUORUM: [Panel; 9] = [
@@ -59,7 +59,7 @@ const BESU: [Panel; 9] = [
     ("Open files", "process_open_fds", "none"),
 ];
 
-/// The panels for a client, by the name of its plugin.
+/// Returns the panels for the client plugin with this name.
 fn panels(client: &str) -> Option<&'static [Panel]> {
     match client {
         "goquorum" => Some(&GOQUORUM),
@@ -68,7 +68,7 @@ fn panels(client: &str) -> Option<&'static [Panel]> {
     }
 }
 
-/// The dashboard for the nodes of a chain that run this client, by the name of its plugin; nothing for one that is not known.
+/// Builds the dashboard for the chain's nodes that run the plugin `client`. Returns `None` for an unknown client.
 #[must_use]
 pub fn dashboard(chain: &str, client: &str) -> Option<Value> {
     let source = json!({"type": "prometheus", "uid": "${source}"});
@@ -99,7 +99,7 @@ pub fn dashboard(chain: &str, client: &str) -> Option<Value> {
     }))
 }
 
-/// The `ConfigMap` with the dashboards for the clients of a chain, by the names of their plugins; nothing when none is known.
+/// Builds the `ConfigMap` with one dashboard for each of the client plugins. Returns `None` if no client has a dashboard.
 #[must_use]
 pub fn config_map(chain: &str, clients: &[&str]) -> Option<Value> {
     let mut data = Map::new();

@@ -2,10 +2,7 @@
 
 use serde::de::{DeserializeOwned, Error as _, IgnoredAny};
 
-/// Returns each key of the object in `text` with the text of its value, in the order of the file.
-///
-/// # Errors
-/// The text is not a JSON object.
+/// Returns each key of the object in `text` with the text of its value, in file order. Fails if `text` is not a JSON object.
 pub fn members(text: &str) -> Result<Vec<(String, &str)>, serde_json::Error> {
     serde_json::from_str::<IgnoredAny>(text)?;
     let mut rest = text

@@ -1,8 +1,7 @@
 //! A key pair on secp256k1, the curve of node keys and of accounts.
 //!
-//! The private half is a scalar from 1 to the order of the curve less one, 32 bytes big-endian; the
-//! public half is the uncompressed point without its leading `04`. It is derived once, at the
-//! making: with the table of multiples of the generator that costs tens of microseconds.
+//! The private key is a 32-byte big-endian scalar, at least 1 and below the curve order. The public key is the uncompressed point
+//! without its leading `04`. It is derived once, on creation, which takes tens of microseconds with the precomputed generator table.
 
 use core::fmt;
 
@@ -14,30 +13,26 @@ use zeroize::Zeroizing;
 use crate::address::Address;
 use crate::entropy::{EntropyError, EntropySource, draw};
 
-/// A scalar that is no private key.
+/// The error for a scalar that is not a valid private key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("invalid secp256k1 private key: the scalar is zero or too large")]
 pub struct InvalidPrivateKey;
 
-/// A key pair. The private half is wiped on drop and never shown by `Debug`.
+/// A key pair. The private key is wiped on drop and never shown by `Debug`.
 pub struct KeyPair {
     private: Zeroizing<[u8; 32]>,
     public: [u8; 64],
 }
 
 impl KeyPair {
-    /// Makes a pair from entropy: 32 bytes a draw, until they are a valid scalar.
+    /// Generates a key pair by drawing 32 bytes of entropy until they form a valid scalar.
     ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for, or no valid scalar at all.
+    /// Fails if the source returns the wrong number of bytes or never yields a valid scalar.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         draw(entropy, |scalar| Self::from_private(scalar).ok())
     }
 
-    /// The pair of a known scalar (32 bytes, big-endian).
-    ///
-    /// # Errors
-    /// When the scalar is zero, the curve's order, or larger.
+    /// Creates a key pair from a 32-byte big-endian scalar. Fails if the scalar is zero or not below the curve order.
     pub fn from_private(scalar: &[u8; 32]) -> Result<Self, InvalidPrivateKey> {
         let key = SecretKey::from_slice(scalar).map_err(|_| InvalidPrivateKey)?;
         let point = key.public_key().to_uncompressed_point();
@@ -51,19 +46,19 @@ impl KeyPair {
         })
     }
 
-    /// The private scalar, 32 bytes big-endian.
+    /// Returns the private key as a 32-byte big-endian scalar.
     #[must_use]
     pub fn private(&self) -> &[u8; 32] {
         &self.private
     }
 
-    /// The public key, 64 bytes: X || Y, the uncompressed point without its leading `04`.
+    /// Returns the 64-byte public key X || Y: the uncompressed point without its leading `04`.
     #[must_use]
     pub const fn public(&self) -> &[u8; 64] {
         &self.public
     }
 
-    /// The address of the public key.
+    /// Returns the address of the public key.
     #[must_use]
     pub fn address(&self) -> Address {
         Address::of_public_key(&self.public)

@@ -1,9 +1,8 @@
-//! The file of an account: web3 secret storage, version 3.
+//! An account's keystore file, in the format Web3 Secret Storage version 3.
 //!
-//! A key derivation turns the password into 32 bytes; the first half encrypts the private key with
-//! AES-128 in counter mode, the second half, hashed with the ciphertext, shows that the password was
-//! right. The standard derivation takes 256 MiB and about a second in a sandbox, the light one 8 MiB
-//! and a thirtieth of that: one run for each file that is made, none when it is only copied.
+//! A key derivation turns the password into 32 bytes. The first half encrypts the private key with AES-128-CTR. The second half is
+//! hashed with the ciphertext to verify the password. The standard derivation takes 256 MiB and about a second in the sandbox. The
+//! light derivation takes 8 MiB and a thirtieth of the time. Creating a file runs the derivation once; copying a file does not run it.
 
 mod file;
 
@@ -22,38 +21,38 @@ use crate::keccak::keccak256;
 use crate::key_pair::{InvalidPrivateKey, KeyPair};
 use crate::keystore::file::{CipherParams, Crypto, File, KdfParams};
 
-/// Bytes of memory that a derivation may take: four times the standard one.
+/// The memory limit of a derivation in bytes: four times what the standard derivation uses.
 const MAX_MEMORY: u64 = 1 << 30;
-/// Blocks that a derivation may mix, and rounds that it may hash: eight times the standard one.
+/// The limit on a derivation's scrypt blocks or PBKDF2 rounds: eight times the work of the standard derivation.
 const MAX_WORK: u64 = 1 << 24;
 
-/// Why a keystore cannot be read, opened or made.
+/// An error from parsing, decrypting or creating a keystore.
 #[derive(Debug, Error)]
 pub enum KeystoreError {
-    /// Not the JSON of a keystore.
+    /// The text is not keystore JSON.
     #[error("invalid keystore: expected Web3 Secret Storage JSON")]
     Json(#[source] serde_json::Error),
-    /// Another version, cipher or key derivation than version 3 knows.
+    /// The version, cipher or key derivation is not supported.
     #[error("unsupported keystore {field} {value:?}")]
     Unsupported {
-        /// The field.
+        /// The name of the field.
         field: &'static str,
-        /// What stands there.
+        /// The unsupported value.
         value: String,
     },
-    /// A field that is missing, no hex, or of another length.
+    /// A field is missing, is not hex, or has the wrong length.
     #[error("keystore field {0} is missing or invalid")]
     Field(&'static str),
-    /// Parameters of the key derivation that are invalid, or ask for more than is sane.
+    /// The key derivation parameters are invalid or exceed the limits.
     #[error("the keystore has invalid or excessive key derivation parameters")]
     Derivation,
-    /// The password is not that of the file, or the file is damaged.
+    /// The password is wrong, or the file is corrupt.
     #[error("cannot decrypt the keystore: wrong password or corrupt file")]
     Password,
-    /// What was decrypted is no private key.
+    /// The decrypted data is not a valid private key.
     #[error("the keystore does not contain a valid private key")]
     Key(#[from] InvalidPrivateKey),
-    /// The private key is that of another account than the file says.
+    /// The private key does not match the address in the file.
     #[error("the keystore declares account {stated} but contains the key of {held}")]
     Address {
         /// The address in the file.
@@ -66,23 +65,23 @@ pub enum KeystoreError {
 /// How a new file derives its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Derivation {
-    /// scrypt with n = 262144, r = 8, p = 1: what clients write.
+    /// scrypt with n = 262144, r = 8, p = 1, which is the clients' default.
     #[default]
     Standard,
-    /// scrypt with n = 4096, r = 8, p = 6: enough where the password is random or empty.
+    /// scrypt with n = 4096, r = 8, p = 6, which is enough for a random or empty password.
     Light,
     /// PBKDF2 with HMAC-SHA-256 and 262144 rounds.
     Pbkdf2,
 }
 
-/// What a new file takes from entropy.
+/// The random values for a new keystore file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Seed {
     /// Salt of the key derivation.
     pub salt: [u8; 32],
     /// Initial counter of the cipher.
     pub iv: [u8; 16],
-    /// The file's own id, of which six bits are fixed.
+    /// The bytes of the file's UUID. Six bits are overwritten with the version and variant.
     pub id: [u8; 16],
 }
 
@@ -105,10 +104,7 @@ enum Kdf {
 }
 
 impl Seed {
-    /// Draws a seed: 64 bytes of entropy.
-    ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for.
+    /// Draws a seed from 64 bytes of entropy. Fails if the source returns the wrong number of bytes.
     pub fn draw(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         Ok(Self {
             salt: draw(entropy, |salt| Some(*salt))?,
@@ -117,7 +113,7 @@ impl Seed {
         })
     }
 
-    /// The id as a UUID of version 4.
+    /// Formats the ID as a version 4 UUID.
     fn uuid(&self) -> String {
         let mut bytes = self.id;
         if let Some(version) = bytes.get_mut(6) {
@@ -166,11 +162,11 @@ impl Kdf {
     }
 }
 
-/// The 32 bytes that a password was turned into.
+/// The 32-byte key derived from a password.
 struct Derived(Zeroizing<[u8; 32]>);
 
 impl Derived {
-    /// Encrypts or decrypts: in counter mode both are the same.
+    /// Encrypts or decrypts `data`, which is the same operation in counter mode.
     fn apply(&self, iv: &[u8; 16], data: &mut [u8]) -> Result<(), KeystoreError> {
         let (key, _) = self
             .0
@@ -189,10 +185,7 @@ impl Derived {
 }
 
 impl Keystore {
-    /// Encrypts a private key under a password.
-    ///
-    /// # Errors
-    /// Never with the three derivations there are; the type leaves room for an allocation that fails.
+    /// Encrypts a private key with a password. The three current derivations never fail; the `Result` allows for allocation errors.
     pub fn encrypt(
         pair: &KeyPair,
         password: &Password,
@@ -226,10 +219,7 @@ impl Keystore {
         })
     }
 
-    /// Reads a file of any layout.
-    ///
-    /// # Errors
-    /// When it is no keystore of version 3 with AES-128-CTR and scrypt or PBKDF2.
+    /// Parses a keystore file with any JSON formatting. Fails unless it has version 3, AES-128-CTR, and scrypt or PBKDF2.
     pub fn parse(json: &str) -> Result<Self, KeystoreError> {
         let file: File = serde_json::from_str(json).map_err(KeystoreError::Json)?;
         supported("version", &file.version.to_string(), "3")?;
@@ -280,11 +270,9 @@ impl Keystore {
         })
     }
 
-    /// Opens the file. A key of fewer than 32 bytes is one with leading zeros, as clients take it.
+    /// Decrypts the private key. Like the clients, it pads a key shorter than 32 bytes with leading zeros.
     ///
-    /// # Errors
-    /// When the password is wrong, the derivation is excessive, or the file holds another key than
-    /// it says.
+    /// Fails if the password is wrong, the derivation exceeds the limits, or the key does not match the address in the file.
     pub fn decrypt(&self, password: &Password) -> Result<KeyPair, KeystoreError> {
         let derived = self.kdf.derive(password, &self.salt)?;
         if derived.mac(&self.ciphertext) != self.mac {
@@ -309,16 +297,13 @@ impl Keystore {
         }
     }
 
-    /// The account that the file says it holds; not every file says it.
+    /// Returns the address that the file declares, if any.
     #[must_use]
     pub const fn address(&self) -> Option<Address> {
         self.address
     }
 
-    /// The exact content of the file: one line of JSON, keys in alphabetical order, no newline.
-    ///
-    /// # Errors
-    /// When the JSON cannot be written, which no value of this type causes.
+    /// Renders the file as one line of JSON, with keys in alphabetical order and no trailing newline.
     pub fn render(&self) -> Result<String, KeystoreError> {
         let salt = hex::encode(&self.salt);
         let (kdf, kdfparams) = match self.kdf {

@@ -1,13 +1,11 @@
 //! File formats of the GoQuorum family, as pure functions.
 //!
-//! Nothing here reads a clock, a file or a random generator: entropy is handed in by the caller, and
-//! the same input always gives the same bytes. That makes every format testable against published
-//! vectors, natively, although the plugins that use it run as WebAssembly guests.
+//! This crate uses no clock, file system or random generator. The caller supplies entropy, and the same input always produces the same
+//! bytes. Every format can therefore be tested natively against published vectors, although the plugins run as WebAssembly guests.
 //!
-//! One module per noun: the keys of a node and the files that carry them, the enode and the lists of
-//! enodes, the genesis block with its extra data and its hash, the privacy managers, the contracts
-//! and scripts that a network ships with, and the configuration file of qubernetes. That tool made
-//! such networks before; comments call it "the original" where its files are reproduced.
+//! The modules cover node keys and their files, enodes and node lists, the genesis block, the privacy managers, and the contracts and
+//! scripts that come with a network. They also read the configuration file of qubernetes, an earlier tool for deploying such networks.
+//! Many formats reproduce that tool's output.
 
 pub use plugin_entropy as entropy;
 pub use plugin_ethereum::{address, extra_data, quantity, rlp};

@@ -1,4 +1,4 @@
-//! The objects of a cluster, as `kubectl get -o yaml` prints them, and what a container of them sees.
+//! Reads Kubernetes objects from the output of `kubectl get -o yaml`, and resolves a container's arguments and mounts.
 
 use std::rc::Rc;
 
@@ -7,12 +7,12 @@ use base64::engine::general_purpose::STANDARD;
 
 use crate::yaml::Node;
 
-/// Objects of a cluster.
+/// A set of Kubernetes objects read from a cluster.
 #[derive(Debug, Default)]
 pub struct LiveObjects(Vec<Rc<Node>>);
 
 impl LiveObjects {
-    /// Takes the objects of a text. Returns false when it is something else, such as the file of a network.
+    /// Adds the objects in `text`. Returns `false` if the text is not a Kubernetes manifest, such as a network's configuration file.
     pub fn take(&mut self, text: &str) -> bool {
         let Ok(tree) = Node::parse(text) else {
             return false;
@@ -29,7 +29,7 @@ impl LiveObjects {
         true
     }
 
-    /// Whether there are none.
+    /// Returns whether the set has no objects.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -40,35 +40,35 @@ impl LiveObjects {
         objects.filter(move |object| text(object, &["kind"]) == Some(kind))
     }
 
-    /// An object by its kind and name.
+    /// Finds an object by kind and name.
     pub fn find(&self, kind: &str, name: &str) -> Option<&Node> {
         self.of_kind(kind)
             .find(|object| text(object, &["metadata", "name"]) == Some(name))
     }
 }
 
-/// The node below some keys.
+/// Returns the YAML node at a path of keys.
 pub fn below<'a>(node: &'a Node, path: &[&str]) -> Option<&'a Node> {
     path.iter().try_fold(node, |at, key| at.get(key))
 }
 
-/// The text below some keys.
+/// Returns the scalar at a path of keys.
 pub fn text<'a>(node: &'a Node, path: &[&str]) -> Option<&'a str> {
     below(node, path)?.text()
 }
 
-/// The items of the list below some keys; none when there is no list.
+/// Returns the items of the list at a path of keys, or an empty slice if there is no list.
 pub fn items<'a>(node: &'a Node, path: &[&str]) -> &'a [Rc<Node>] {
     below(node, path).map(Node::items).unwrap_or_default()
 }
 
-/// The labels of the pods of a workload.
+/// Returns the labels of a workload's pod template.
 pub fn template_labels(workload: &Node) -> impl Iterator<Item = (&str, &str)> {
     let labels = below(workload, &["spec", "template", "metadata", "labels"]);
     let entries = labels.map(Node::entries).unwrap_or_default();
     entries
         .iter()
-        .filter_map(|it| Some((it.key.as_str(), it.value.text()?)))
+        .filter_map(|label| Some((label.key.as_str(), label.value.text()?)))
 }
 
 /// A container of a workload, with the volumes of its pod.
@@ -81,11 +81,11 @@ pub struct Container<'a> {
 }
 
 impl<'a> Container<'a> {
-    /// The container of that name.
+    /// Finds the workload's container with this name.
     pub fn find(workload: &'a Node, name: &str, live: &'a LiveObjects) -> Option<Self> {
         let pod = below(workload, &["spec", "template", "spec"])?;
         let mut containers = items(pod, &["containers"]).iter();
-        let container = containers.find(|it| text(it, &["name"]) == Some(name))?;
+        let container = containers.find(|container| text(container, &["name"]) == Some(name))?;
         Some(Self {
             workload,
             container,
@@ -105,31 +105,35 @@ impl<'a> Container<'a> {
         words.into_iter().flatten().filter_map(|word| word.text())
     }
 
-    /// Its image.
+    /// Returns the container's image, or an empty string if it has none.
     pub fn image(&self) -> &'a str {
         text(self.container, &["image"]).unwrap_or_default()
     }
 
-    /// The value of an environment variable, or `usual`.
+    /// Returns the value of an environment variable, or `usual` if it is not set.
     pub fn variable<'b>(&self, name: &str, usual: &'b str) -> &'b str
     where
         'a: 'b,
     {
         let mut all = items(self.container, &["env"]).iter();
-        let found = all.find(|it| text(it, &["name"]) == Some(name));
-        found.and_then(|it| text(it, &["value"])).unwrap_or(usual)
+        let found = all.find(|variable| text(variable, &["name"]) == Some(name));
+        found
+            .and_then(|variable| text(variable, &["value"]))
+            .unwrap_or(usual)
     }
 
-    /// The word after an argument, in the scripts that it runs.
+    /// Returns the value that follows the flag `name` in the scripts in the container's `args`.
     pub fn argument(&self, name: &str) -> Option<&'a str> {
         let scripts = items(self.container, &["args"]).iter();
-        scripts.filter_map(|it| it.text()).find_map(|script| {
-            let mut words = script
-                .split(|it: char| it.is_whitespace() || it == '=')
-                .filter(|it| !it.is_empty());
-            words.find(|word| *word == name)?;
-            words.next()
-        })
+        scripts
+            .filter_map(|script| script.text())
+            .find_map(|script| {
+                let mut words = script
+                    .split(|character: char| character.is_whitespace() || character == '=')
+                    .filter(|word| !word.is_empty());
+                words.find(|word| *word == name)?;
+                words.next()
+            })
     }
 
     fn mounts(&self) -> impl Iterator<Item = &'a Node> {
@@ -137,15 +141,15 @@ impl<'a> Container<'a> {
         all.iter().map(AsRef::as_ref)
     }
 
-    /// The volume that a mount shows.
+    /// Returns the volume that a mount refers to.
     fn volume(&self, mount: &Node) -> Option<&'a Node> {
         let name = text(mount, &["name"])?;
         let mut all = self.volumes.iter();
-        let found = all.find(|it| text(it, &["name"]) == Some(name))?;
+        let found = all.find(|volume| text(volume, &["name"]) == Some(name))?;
         Some(found.as_ref())
     }
 
-    /// Returns the mount that shows a path, and the path within its volume.
+    /// Returns the mount that contains `path`, and the corresponding path within its volume.
     fn locate(&self, path: &str) -> Option<(&'a Node, String)> {
         let mounted = self.mounts().filter_map(|mount| {
             let at = text(mount, &["mountPath"])?.trim_end_matches('/');
@@ -157,12 +161,12 @@ impl<'a> Container<'a> {
             let inner = format!("{}{rest}", folder.trim_end_matches('/'));
             Some((at.len(), mount, inner.trim_matches('/').to_owned()))
         });
-        // A mount may lie within another one: the longest path is what the container sees.
+        // Mounts can be nested. The container sees the mount with the longest matching path.
         let (_, mount, inner) = mounted.max_by_key(|(length, ..)| *length)?;
         Some((mount, inner))
     }
 
-    /// Returns the paths of the mounts that show none of `paths`.
+    /// Returns the paths of the mounts that contain none of `paths`.
     pub fn mounts_without(&self, paths: &[&str]) -> Vec<&'a str> {
         let used = paths.iter().filter_map(|path| self.locate(path));
         let used: Vec<&Node> = used.map(|(mount, _)| mount).collect();
@@ -179,7 +183,7 @@ impl<'a> Container<'a> {
             .find(|key| *key != "name")
     }
 
-    /// The claim, and the folder in it, that appear at a path.
+    /// Returns the PVC that is mounted at `path`, and the corresponding directory within the PVC.
     pub fn place(&self, path: &str) -> Option<(String, String)> {
         let (mount, folder) = self.locate(path)?;
         let name = text(mount, &["name"])?;

@@ -1,8 +1,8 @@
-//! The key of a node: its identity among its peers and, for Istanbul and QBFT, as a validator.
+//! The node key, which identifies a node to its peers and, with Istanbul and QBFT, as a validator.
 //!
-//! The file `nodekey` holds the scalar in 64 lower-case hex digits. The tool that makes it writes no
-//! newline, editors add one, and the client takes both; the file `enode` holds the public half in
-//! 128 digits with a newline, and `nodekeyaddress` the checksummed address with a newline.
+//! The `nodekey` file holds the private key as 64 lowercase hex digits. The generating tool writes no trailing newline and editors add
+//! one; the client accepts both. The `enode` file holds the public key as 128 digits, and `nodekeyaddress` holds the checksummed
+//! address. Both end with a newline.
 
 use core::fmt;
 
@@ -14,13 +14,13 @@ use crate::enode::NodeId;
 use crate::entropy::{EntropyError, EntropySource};
 use crate::key_pair::{InvalidPrivateKey, KeyPair};
 
-/// A file `nodekey` that holds no key.
+/// An error from parsing a `nodekey` file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum NodeKeyError {
-    /// Not 64 hex digits. The text itself is a secret and is not shown.
+    /// The text is not 64 hex digits. The error omits the text, because it is secret.
     #[error("invalid node key: expected 64 hex digits")]
     Malformed,
-    /// Digits, but no scalar of the curve.
+    /// The digits are not a valid private key.
     #[error(transparent)]
     Invalid(#[from] InvalidPrivateKey),
 }
@@ -30,26 +30,21 @@ pub enum NodeKeyError {
 pub struct NodeKey(KeyPair);
 
 impl NodeKey {
-    /// Makes a key from entropy: 32 bytes a draw, until they are a valid scalar.
+    /// Generates a key by drawing 32 bytes of entropy until they form a valid scalar.
     ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for, or no valid scalar at all.
+    /// Fails if the source returns the wrong number of bytes or never yields a valid scalar.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         KeyPair::generate(entropy).map(Self)
     }
 
-    /// The key of a known scalar (32 bytes, big-endian).
-    ///
-    /// # Errors
-    /// When the scalar is zero, the curve's order, or larger.
+    /// Creates a key from a 32-byte big-endian scalar. Fails if the scalar is zero or not below the curve order.
     pub fn from_private(scalar: &[u8; 32]) -> Result<Self, InvalidPrivateKey> {
         KeyPair::from_private(scalar).map(Self)
     }
 
-    /// Reads a key file of either client: 64 hex digits, with an optional `0x`. Surrounding white space is ignored.
+    /// Parses a key file of either client: 64 hex digits, with an optional `0x`. Surrounding whitespace is ignored.
     ///
-    /// # Errors
-    /// When the text holds something else, or no scalar of the curve.
+    /// Fails if the text has another format or is not a valid private key.
     pub fn parse(file: &str) -> Result<Self, NodeKeyError> {
         let text = file.trim();
         let digits = text.strip_prefix("0x").unwrap_or(text);
@@ -58,25 +53,25 @@ impl NodeKey {
         Ok(Self::from_private(&scalar)?)
     }
 
-    /// The pair itself, for what signs with it.
+    /// Returns the key pair, for signing.
     #[must_use]
     pub const fn pair(&self) -> &KeyPair {
         &self.0
     }
 
-    /// The public half, by which peers know the node.
+    /// Returns the public key, which identifies the node to its peers.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         NodeId::of_public_key(*self.0.public())
     }
 
-    /// The address of the node: its name as a validator of Istanbul and QBFT.
+    /// Returns the node's address, which identifies it as an Istanbul or QBFT validator.
     #[must_use]
     pub fn address(&self) -> Address {
         self.0.address()
     }
 
-    /// The exact content of the file `nodekey`: 64 lower-case hex digits, no newline.
+    /// Returns the content of the `nodekey` file: 64 lowercase hex digits without a newline.
     #[must_use]
     pub fn key_file(&self) -> Zeroizing<String> {
         Zeroizing::new(hex::encode(self.0.private()))
@@ -84,14 +79,13 @@ impl NodeKey {
 }
 
 impl From<KeyPair> for NodeKey {
-    /// The same pair in this role.
     fn from(pair: KeyPair) -> Self {
         Self(pair)
     }
 }
 
 impl fmt::Display for NodeKey {
-    /// The public half only.
+    /// Prints only the public key.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.id().fmt(f)
     }

@@ -1,50 +1,47 @@
 //! The lists of nodes: `static-nodes.json`, `permissioned-nodes.json`, `disallowed-nodes.json`.
 //!
-//! All three are one JSON array of enode URLs. Whom the client dials it takes from the first, whom
-//! it admits from the second (keys only, read again at every connection), whom it never admits from
-//! the third. The order matters: before Raft ids were explicit, a node's id was its place in
-//! `static-nodes.json`, so all nodes must have the same list at their first start.
+//! Each file is a JSON array of enode URLs. The client dials the static nodes, accepts the permissioned nodes, and always rejects the
+//! disallowed nodes. It rereads the permissioned list on every connection and compares only the keys. Order matters: unless a Raft ID
+//! is given explicitly, a node's ID is its position in `static-nodes.json`. All nodes must therefore have the same list on their first
+//! start.
 
 use thiserror::Error;
 
 use crate::enode::{Enode, EnodeError, NodeId};
 
-/// Why a text is no list of nodes.
+/// An error from parsing or building a node list.
 #[derive(Debug, Error)]
 pub enum NodeListError {
-    /// Not an array of strings.
+    /// The text is not a JSON array of strings.
     #[error("the node list is not a JSON array of enode URLs")]
     Json(#[source] serde_json::Error),
-    /// An entry that is no enode URL.
+    /// An entry is not a valid enode URL.
     #[error("entry {index} of the node list is not a valid enode URL")]
     Entry {
-        /// Its place, from 0.
+        /// The zero-based index of the entry.
         index: usize,
-        /// What is wrong with it.
+        /// The parse error.
         #[source]
         source: EnodeError,
     },
-    /// Two entries for one node: the second would never be dialled.
+    /// Two entries have the same node ID. The client would never dial the second.
     #[error("node {id} appears twice in the node list, as entries {first} and {second}")]
     Duplicate {
-        /// The node.
+        /// The duplicated node ID.
         id: NodeId,
-        /// The place of the first entry, from 0.
+        /// The zero-based index of the first entry.
         first: usize,
-        /// The place of the second.
+        /// The zero-based index of the second entry.
         second: usize,
     },
 }
 
-/// Nodes in the order of the file, each at most once.
+/// A list of distinct nodes, in file order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeList(Vec<Enode>);
 
 impl NodeList {
-    /// The list of these nodes: one's own in the order of the configuration, then those of others.
-    ///
-    /// # Errors
-    /// When a node is named twice.
+    /// Creates a list. Pass the local nodes first, in configuration order, and then the external nodes. Fails if a node appears twice.
     pub fn new(nodes: Vec<Enode>) -> Result<Self, NodeListError> {
         let mut seen = std::collections::BTreeMap::new();
         for (second, node) in nodes.iter().enumerate() {
@@ -59,10 +56,7 @@ impl NodeList {
         Ok(Self(nodes))
     }
 
-    /// Reads any of the three files.
-    ///
-    /// # Errors
-    /// When the text is no array of enode URLs, or names a node twice.
+    /// Parses any of the three files. Fails if the text is not an array of enode URLs, or if a node appears twice.
     pub fn parse(json: &str) -> Result<Self, NodeListError> {
         let urls: Vec<String> = serde_json::from_str(json).map_err(NodeListError::Json)?;
         let nodes = urls.iter().enumerate().map(|(index, url)| {
@@ -72,7 +66,7 @@ impl NodeList {
         Self::new(nodes.collect::<Result<_, _>>()?)
     }
 
-    /// The file: an array with one URL a line, indented by two, and a newline at the end.
+    /// Renders the list as a JSON array with one URL per line, two-space indentation and a trailing newline.
     #[must_use]
     pub fn render(&self) -> String {
         if self.0.is_empty() {
@@ -82,19 +76,19 @@ impl NodeList {
         format!("[\n{}\n]\n", lines.join(",\n"))
     }
 
-    /// The nodes, in order.
+    /// Returns the nodes in order.
     #[must_use]
     pub fn nodes(&self) -> &[Enode] {
         &self.0
     }
 
-    /// Whether the client takes this node for a listed one.
+    /// Returns whether the list contains this node ID. Like the client, it ignores the endpoint.
     #[must_use]
     pub fn contains(&self, id: &NodeId) -> bool {
         self.0.iter().any(|node| node.id == *id)
     }
 
-    /// The Raft id that a node has at the first start of the network: its place, from 1.
+    /// Returns the Raft ID that a node gets when the network first starts: its one-based position in the list.
     #[must_use]
     pub fn raft_id(&self, id: &NodeId) -> Option<usize> {
         let place = self.0.iter().position(|node| node.id == *id)?;

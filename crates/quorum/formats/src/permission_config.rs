@@ -1,41 +1,38 @@
-//! `permission-config.json`: the contracts that decide on permissions, and who administers them.
+//! `permission-config.json`, which lists the permissioning contracts and their administrators.
 //!
-//! The client ends at its start when something is missing. One key has another spelling in its documents than in the client;
-//! here both are read, and the client's is written.
+//! The client exits at startup if a value is missing. The client and its documentation spell one key differently. This module reads
+//! both spellings and writes the client's.
 
 use serde_json::{Map, Value};
 use thiserror::Error;
 
 use crate::address::Address;
 
-/// The key as the client reads it, and as its documents have it.
+/// The two spellings of the key: in the client, and in its documentation.
 const UPGRADABLE: (&str, &str) = ("upgrdableAddress", "upgradableAddress");
 
 /// Why the client would refuse the file.
 #[derive(Debug, Error)]
 pub enum PermissionConfigError {
-    /// Not a JSON object.
+    /// The file is not a JSON object.
     #[error("the permission file is not a JSON object")]
     Json(#[source] serde_json::Error),
-    /// A value that is missing, or none that the client takes.
+    /// A value is missing or invalid.
     #[error("the permission file has no valid {key}: expected {expected}")]
     Value {
-        /// The key.
+        /// The key whose value is missing or invalid.
         key: &'static str,
-        /// What must stand there.
+        /// A description of the expected value.
         expected: &'static str,
     },
 }
 
-/// The file, with all that the client wants.
+/// A validated `permission-config.json`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PermissionConfig(Map<String, Value>);
 
 impl PermissionConfig {
-    /// Reads and checks a file.
-    ///
-    /// # Errors
-    /// When the client would end because of it.
+    /// Parses and validates the file. Fails if the client would refuse to start with it.
     pub fn parse(text: &str) -> Result<Self, PermissionConfigError> {
         let mut file: Map<String, Value> =
             serde_json::from_str(text).map_err(PermissionConfigError::Json)?;
@@ -76,7 +73,7 @@ impl PermissionConfig {
         Ok(Self(file))
     }
 
-    /// The file as JSON, with a newline at the end.
+    /// Renders the file as JSON with a trailing newline.
     #[must_use]
     pub fn render(&self) -> String {
         format!("{:#}\n", Value::Object(self.0.clone()))

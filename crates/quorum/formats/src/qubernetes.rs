@@ -1,8 +1,7 @@
-//! `qubernetes.yaml`, the file from which qubernetes makes a network, read for conversion.
+//! Parses `qubernetes.yaml`, the configuration file of qubernetes, for conversion.
 //!
-//! Qubernetes silently ignores keys in the wrong place, settings that were only planned, and a whole
-//! older schema. Here every key without effect is reported with its line and the reason, so that a
-//! user learns why a setting never had an effect.
+//! Qubernetes silently ignores misplaced keys, unimplemented settings, and an entire older schema. This parser reports each ignored key
+//! with its line and the reason, so that the user learns why a setting never had an effect.
 
 mod deployment;
 mod legacy;
@@ -27,49 +26,49 @@ use crate::enode::EnodeError;
 #[derive(Debug, Error)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum QubernetesError {
-    /// Not YAML.
+    /// The file is not valid YAML.
     #[error("the file is not valid YAML")]
     Yaml(#[from] YamlError),
-    /// A key without which there is no network.
+    /// A required key is missing.
     #[error("line {line}: {path} is missing")]
     Missing {
-        /// The line of what lacks it.
+        /// The line of the section that lacks the key.
         line: usize,
-        /// The key, as a path.
+        /// The path of the key.
         path: String,
     },
-    /// A value of another type or outside its choices.
+    /// A value has the wrong type or is not one of the allowed choices.
     #[error("line {line}: {path} is {value:?}, expected {expected}")]
     Invalid {
         line: usize,
-        /// The key, as a path.
+        /// The path of the key.
         path: String,
         value: String,
-        /// What may stand there.
+        /// A description of the allowed values.
         expected: &'static str,
     },
-    /// An external node whose URL is none.
+    /// An external node has an invalid enode URL.
     #[error("line {line}: {path} is not a valid enode URL")]
     Enode {
         line: usize,
-        /// The key, as a path.
+        /// The path of the key.
         path: String,
         #[source]
         source: EnodeError,
     },
-    /// An external node whose address is none.
+    /// An external node has an invalid address.
     #[error("line {line}: {path} is not a valid address")]
     Address {
         line: usize,
-        /// The key, as a path.
+        /// The path of the key.
         path: String,
         #[source]
         source: AddressError,
     },
-    /// Two nodes of one name, or with one folder of keys.
+    /// Two nodes have the same name or the same key directory.
     #[error("line {line}: {what} {name:?} is used by two nodes")]
     Duplicate {
-        /// The line of the second.
+        /// The line of the second node.
         line: usize,
         /// `name` or `key folder`.
         what: &'static str,
@@ -78,19 +77,15 @@ pub enum QubernetesError {
 }
 
 impl Qubernetes {
-    /// Reads a file of the present schema or of the one before 0.1.3.
+    /// Parses a file in the current schema or in the schema before 0.1.3.
     ///
-    /// # Errors
-    /// When it is no YAML, lacks what a network needs, or holds values that mean nothing.
+    /// Fails if the text is not YAML, lacks a required key, or has an invalid value.
     pub fn parse(text: &str) -> Result<Self, QubernetesError> {
         Self::parse_with_nodes(text, None)
     }
 
-    /// As [`parse`](Self::parse), with the second file of the older schema, `nodes.yaml`, which
-    /// names the nodes and their folders of keys. Without it they have the names that were usual.
-    ///
-    /// # Errors
-    /// As [`parse`](Self::parse).
+    /// Like [`parse`](Self::parse), but also takes the older schema's `nodes.yaml`, which lists the nodes and their key directories.
+    /// Without that file, the nodes get the conventional names.
     pub fn parse_with_nodes(text: &str, nodes: Option<&str>) -> Result<Self, QubernetesError> {
         let root = Node::parse(text)?;
         if legacy::is_legacy(&root) {
@@ -101,20 +96,16 @@ impl Qubernetes {
         }
     }
 
-    /// Whether a file tells of nodes of another cluster and of no network of its own.
-    ///
-    /// # Errors
-    /// When it is no YAML.
+    /// Returns whether the file only lists nodes of another cluster, without defining a network. Fails if the text is not YAML.
     pub fn is_external(text: &str) -> Result<bool, QubernetesError> {
         let root = Node::parse(text)?;
         let has = |key: &str| root.get(key).is_some();
         Ok(has("external_nodes") && !has("genesis") && !has("nodes") && !has("quorum"))
     }
 
-    /// Reads a file that [`is_external`](Self::is_external).
+    /// Parses a file for which [`is_external`](Self::is_external) returns `true`.
     ///
-    /// # Errors
-    /// When it is no YAML, names no node, or holds values that mean nothing.
+    /// Fails if the text is not YAML, lists no node, or has an invalid value.
     pub fn parse_external(text: &str) -> Result<ExternalNodes, QubernetesError> {
         read::external(&Node::parse(text)?)
     }

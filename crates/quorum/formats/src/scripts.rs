@@ -1,15 +1,15 @@
-//! Shell scripts that people run in a node's container, by the names that they have always had.
+//! Shell scripts that users run in a node's container. They keep the names that they have in qubernetes.
 //!
-//! POSIX `sh`, without tools that the client's image lacks (the originals wanted `jq` from the
-//! internet). Every script takes the folder of the chain from `QUORUM_DATA_DIR`, and fails with the
-//! answer on standard error when the console answers with an error, which itself exits with 0.
+//! The scripts use POSIX `sh` and only the tools in the client's image (the qubernetes versions downloaded `jq`). They read the data
+//! directory from `QUORUM_DATA_DIR`. The console exits with 0 even after an error, so the scripts detect the error, print it to
+//! standard error, and fail.
 
-/// A script and the name of its file.
+/// A script and its file name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Script {
-    /// The name of the file.
+    /// The file name.
     pub name: &'static str,
-    /// Its content.
+    /// The script's source.
     pub text: &'static str,
 }
 
@@ -19,7 +19,7 @@ pub const GETH_ATTACH: Script = Script {
     text: "#!/bin/sh\nexec geth attach --datadir \"$QUORUM_DATA_DIR\" \"$QUORUM_DATA_DIR/geth.ipc\"\n",
 };
 
-/// Evaluates one expression, `eth.blockNumber` when none is given.
+/// Evaluates one console expression, which defaults to `eth.blockNumber`.
 pub const GETH_EXEC: Script = Script {
     name: "geth-exec.sh",
     text: "#!/bin/sh\n\
@@ -56,7 +56,7 @@ echo "$1: $answer"
 "#,
 };
 
-/// Votes for every validator of `istanbul-validator-config.toml`, which lies beside it, and goes on after a failure.
+/// Votes for every validator in `istanbul-validator-config.toml`, in the script's directory. Continues after a failed vote.
 pub const IBFT_PROPOSE_ALL: Script = Script {
     name: "ibft_propose_all.sh",
     text: r#"#!/bin/sh
@@ -71,8 +71,8 @@ exit $failed
 "#,
 };
 
-/// Adds every node of `permissioned-nodes.json` to Raft, but this one and those that are members,
-/// and writes `<id>,<url>` to `raft_added.csv`.
+/// Adds every node in `permissioned-nodes.json` to Raft, except this node and existing members. Writes `<id>,<url>` lines to
+/// `raft_added.csv`.
 pub const RAFT_ADD_ALL_PERMISSIONED: Script = Script {
     name: "raft_add_all_permissioned.sh",
     text: r#"#!/bin/sh
@@ -99,10 +99,10 @@ exit $failed
 "#,
 };
 
-/// The scripts for a console in any network.
+/// The console scripts that every network gets.
 pub const HELPERS: [Script; 3] = [GETH_ATTACH, GETH_EXEC, RUNSCRIPT];
 
-/// The scripts that a chain of this consensus has besides: `istanbul`, `qbft`, `raft`, ...
+/// Returns the additional scripts for a consensus, such as `istanbul`, `qbft` or `raft`.
 #[must_use]
 pub fn of_consensus(kind: &str) -> &'static [Script] {
     match kind {
@@ -134,7 +134,7 @@ mod tests {
         }
     }
 
-    /// Runs a script with a `geth` that only prints what it is asked, and answers with `answer`.
+    /// Runs a script with a fake `geth` that prints each request and replies with `answer`.
     fn run(script: Script, arguments: &[&str], answer: &str, folder: &str) -> (bool, String) {
         let text = format!(
             "geth() {{ while [ \"$1\" != --exec ]; do shift; done; echo \"asked $2\" >&2; echo '{answer}'; }}\n{}",

@@ -1,8 +1,8 @@
-//! The configuration file of Tessera, in the three shapes that its versions read.
+//! Tessera's configuration file, in the three formats that its versions read.
 //!
-//! Up to 0.7 one server and a socket file; in 0.8 a list of servers with socket objects; from 0.9 on
-//! the list with plain addresses. The original ships templates of all three and lets the container
-//! choose by the version in its jar; here the caller knows the version and gets one finished file.
+//! Up to 0.7, the file has one server and a socket file. In 0.8, it has a list of servers with socket objects. Since 0.9, the list has
+//! plain addresses. Qubernetes includes templates for all three, and the container picks one from the version of its JAR. Here the
+//! caller knows the version and gets one complete file.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -11,25 +11,25 @@ use zeroize::Zeroizing;
 
 use crate::version::Version;
 
-/// Where peers reach each other.
+/// The port for peer connections.
 pub const PEER_PORT: u16 = 9001;
-/// Where applications reach the privacy manager without the client.
+/// The port of the third-party API, which applications call directly.
 pub const THIRD_PARTY_PORT: u16 = 9080;
-/// The folder of everything, in the original's containers.
+/// The directory for all of Tessera's files in qubernetes containers.
 pub const FOLDER: &str = "/etc/quorum/qdata/tm";
 
-/// The key of a node within the file could not be read as JSON, or the file not written.
+/// An error from rendering the configuration.
 #[derive(Debug, Error)]
 pub enum TesseraConfigError {
-    /// An inline key that is no JSON.
+    /// An inline key is not valid JSON.
     #[error("the inline key of the privacy manager is not valid JSON")]
     Key(#[source] serde_json::Error),
-    /// The file could not be written, which no value of these types causes.
+    /// A JSON serialization error. It cannot occur with these types.
     #[error("cannot serialize the privacy manager's configuration as JSON")]
     Render(#[source] serde_json::Error),
 }
 
-/// Which of the three shapes.
+/// The format of the configuration file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
     /// 0.7 and earlier: `server` and `unixSocketFile`.
@@ -41,7 +41,7 @@ pub enum Shape {
 }
 
 impl Shape {
-    /// The shape that a version reads.
+    /// Returns the format that this Tessera version reads.
     #[must_use]
     pub fn of_version(version: &Version) -> Self {
         if *version >= Version::new(0, 9, 0) {
@@ -54,19 +54,19 @@ impl Shape {
     }
 }
 
-/// Where the node's own keys are.
+/// The location of the node's keys.
 #[derive(Clone, PartialEq, Eq)]
 pub enum KeySource {
-    /// In files, by their paths. Every version reads it.
+    /// The keys are in separate files. Every version supports this.
     Files {
         /// The path of `tm.key`.
         private: String,
         /// The path of `tm.pub`.
         public: String,
-        /// Passwords of locked keys, one a key, in a file.
+        /// The path of a file with one password for each locked key.
         password_file: Option<String>,
     },
-    /// Within this file, which then is a secret.
+    /// The keys are in the configuration file, which must then be kept secret.
     Inline {
         /// The content of `tm.key`.
         private: Zeroizing<String>,
@@ -75,25 +75,25 @@ pub enum KeySource {
     },
 }
 
-/// A database outside of the pod.
+/// The connection settings of an external database.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Jdbc {
-    /// `jdbc:postgresql://...` and the like. The image must have the driver.
+    /// The JDBC URL, such as `jdbc:postgresql://...`. The image must include the driver.
     pub url: String,
-    /// The user.
+    /// The database user.
     pub user: String,
-    /// The user's password, which makes the file a secret, or a placeholder for it.
+    /// The password or a placeholder for it. With a real password, the file must be kept secret.
     pub password: String,
 }
 
-/// The files, in PEM, with which peers prove to each other who they are.
+/// The PEM files for mutual TLS between peers.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TlsFiles {
     /// The path of the node's key.
     pub key: String,
-    /// The path of its certificate, which must name the host by which peers reach it.
+    /// The path of the node's certificate, which must include the host name that peers connect to.
     pub certificate: String,
-    /// The path of the certificates of who signed those of all nodes.
+    /// The path of the CA certificates that signed the nodes' certificates.
     pub authority: String,
 }
 
@@ -103,43 +103,41 @@ const USUAL_PRIVATE_STATE: &str = "private";
 /// The configuration of one node's privacy manager.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TesseraConfig {
-    /// The folder of the database, the socket and the key stores.
+    /// The directory for the database, the socket and the keystores.
     pub folder: String,
-    /// The folder of the socket, when it is not that of everything: a volume in memory, so that no socket of an earlier
-    /// process is left over.
+    /// The directory for the socket, if it differs from `folder`. An in-memory volume avoids a stale socket from an earlier process.
     pub socket_folder: Option<String>,
     /// The name by which peers reach this node.
     pub host: String,
-    /// Where it listens, when that is another address than `host` resolves to, as behind a Service:
-    /// `0.0.0.0`.
+    /// The address to listen on, if it differs from `host`. Behind a Service, this is `0.0.0.0`.
     pub bind_host: Option<String>,
-    /// Where peers connect.
+    /// The port for peer connections.
     pub peer_port: u16,
-    /// Where applications connect.
+    /// The port of the third-party API.
     pub third_party_port: u16,
-    /// URLs of the peers: all nodes, this one too, then those of others. With a trailing slash or
-    /// without, they are written as they stand.
+    /// The peer URLs: all local nodes including this one, then the external nodes. They are written unchanged, with or without a
+    /// trailing slash.
     pub peers: Vec<String>,
     /// The node's own keys.
     pub keys: KeySource,
-    /// Public keys that get every private transaction.
+    /// The public keys that receive every private transaction.
     pub always_send_to: Vec<String>,
-    /// Refuse peers that are not in the list.
+    /// Whether to reject peers that are not in `peers`.
     pub use_white_list: bool,
-    /// Party protection and private state validation, 1.0.0 and later. Must be on where the genesis
-    /// has `privacyEnhancementsBlock`.
+    /// Enables party protection and private state validation (1.0.0 and later). Required if the genesis file has
+    /// `privacyEnhancementsBlock`.
     pub privacy_enhancements: bool,
-    /// The database, when it is not a file in `folder`.
+    /// An external database. Defaults to a file in `folder`.
     pub jdbc: Option<Jdbc>,
-    /// TLS between peers, from 0.9 on. The URLs of the peers must then begin with `https`.
+    /// TLS between peers (0.9 and later). The peer URLs must then start with `https`.
     pub tls: Option<TlsFiles>,
-    /// The node's public key, where it keeps several private states, from 21.4.0 on. The key is then in the state that requests
-    /// mean when they name none.
+    /// The node's public key, if the node has multiple private states (21.4.0 and later). The key is assigned to the default private
+    /// state.
     pub private_states_of: Option<String>,
 }
 
 impl TesseraConfig {
-    /// What the original writes for a node of this name.
+    /// Creates the configuration that qubernetes writes for a node with this host name.
     #[must_use]
     pub fn new(host: &str, peers: Vec<String>) -> Self {
         Self {
@@ -164,7 +162,7 @@ impl TesseraConfig {
         }
     }
 
-    /// The URL of a peer at `host:port`, as an external node is given, or with a scheme already.
+    /// Converts an external node's `host:port` to a URL. A value that already has a scheme is returned unchanged.
     #[must_use]
     pub fn peer_url(place: &str) -> String {
         if place.contains("://") {
@@ -174,7 +172,7 @@ impl TesseraConfig {
         }
     }
 
-    /// The socket at which the client speaks to it.
+    /// Returns the path of the socket that the client connects to.
     #[must_use]
     pub fn socket(&self) -> String {
         format!(
@@ -183,10 +181,7 @@ impl TesseraConfig {
         )
     }
 
-    /// The file in a shape: JSON indented by two, and a newline at the end.
-    ///
-    /// # Errors
-    /// When an inline key is no JSON.
+    /// Renders the file as JSON with two-space indentation and a trailing newline. Fails if an inline key is not valid JSON.
     pub fn render(&self, shape: Shape) -> Result<Zeroizing<String>, TesseraConfigError> {
         let (server, server_configs, unix_socket_file) = match shape {
             Shape::Single => (Some(self.single()), None, Some(self.socket())),
@@ -272,7 +267,8 @@ impl TesseraConfig {
             .map(|host| format!("{scheme}://{host}:{port}"))
     }
 
-    /// Only peers speak TLS: applications are inside of the cluster, or behind an Ingress.
+    /// Returns the URL scheme for `port`. Only peers use TLS, because applications connect from inside the cluster or through an
+    /// Ingress.
     fn scheme(&self, port: u16) -> &'static str {
         if self.tls.is_some() && port == self.peer_port {
             "https"
@@ -290,7 +286,7 @@ impl TesseraConfig {
         })
     }
 
-    /// The two older shapes always name an address to listen on.
+    /// Returns the listen address, which the two older formats always require.
     fn any_binding(&self) -> String {
         let any = || format!("http://0.0.0.0:{}", self.peer_port);
         self.binding(self.peer_port).unwrap_or_else(any)
@@ -358,8 +354,9 @@ impl TesseraConfig {
         vec![third_party, client, peers]
     }
 
-    /// Without files for TLS it is off; the stores are named all the same, as the original names them. With them both sides show
-    /// a certificate. Those that Tessera can make itself name the pod and not its Service, so that peers would refuse them.
+    /// Builds the TLS settings. Without TLS files, TLS is off, but the keystore paths are still written, as in qubernetes. With TLS
+    /// files, both sides present a certificate. Tessera's self-generated certificates are not used: they name the pod instead of its
+    /// Service, so peers would reject them.
     fn ssl(&self) -> Value {
         let path = |name: &str| format!("{}/{name}", self.folder);
         if let Some(tls) = &self.tls {

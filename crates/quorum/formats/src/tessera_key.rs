@@ -1,8 +1,7 @@
-//! The keys of a privacy manager, Tessera or Constellation: X25519, in base64.
+//! The base64-encoded X25519 keys of Tessera and Constellation.
 //!
-//! `tm.pub` is the public key, 44 characters without a newline; by it others address the node in
-//! `privateFor`. `tm.key` is a JSON object around the private key. Clamping happens within the
-//! multiplication, so the 32 bytes are stored as they were drawn.
+//! `tm.pub` holds the public key as 44 characters without a newline. Other nodes list this key in `privateFor`. `tm.key` is a JSON
+//! object that holds the private key. The scalar multiplication clamps the key, so the 32 random bytes are stored unchanged.
 
 use core::fmt;
 use core::str::FromStr;
@@ -16,19 +15,19 @@ use zeroize::Zeroizing;
 
 use crate::entropy::{EntropyError, EntropySource, draw};
 
-/// Why a text is no key.
+/// An error from parsing a key.
 #[derive(Debug, Error)]
 pub enum TesseraKeyError {
-    /// A public key that is not 32 bytes of base64.
+    /// The public key is not 32 bytes of base64.
     #[error("invalid privacy manager public key {0:?}: expected 44 base64 characters")]
     Public(String),
-    /// Not the JSON of a key file. The text is a secret and is not shown.
+    /// The text is not the JSON of a key file. The error omits the text, because it is secret.
     #[error("the key file is not an unlocked privacy manager key")]
     Json(#[source] serde_json::Error),
-    /// A type of key file that this reader does not know.
+    /// The type of the key file is not supported.
     #[error("the key file has type {0:?}, expected unlocked")]
     Type(String),
-    /// A private key that is not 32 bytes of base64.
+    /// The private key is not 32 bytes of base64.
     #[error("the private key in the key file is not 32 bytes of base64")]
     Private,
 }
@@ -37,7 +36,7 @@ pub enum TesseraKeyError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TesseraPublicKey([u8; 32]);
 
-/// A key pair. The private half is wiped on drop and never shown by `Debug`.
+/// A key pair. The private key is wiped on drop and never shown by `Debug`.
 pub struct TesseraKey {
     private: Zeroizing<[u8; 32]>,
     public: TesseraPublicKey,
@@ -57,13 +56,13 @@ struct KeyData {
 }
 
 impl TesseraPublicKey {
-    /// The key of 32 bytes.
+    /// Creates a public key from its 32 bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The 32 bytes.
+    /// Returns the 32 bytes of the key.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
@@ -90,15 +89,12 @@ impl fmt::Display for TesseraPublicKey {
 }
 
 impl TesseraKey {
-    /// Makes a pair from 32 bytes of entropy.
-    ///
-    /// # Errors
-    /// When the source gives another number of bytes than asked for.
+    /// Generates a key pair from 32 bytes of entropy. Fails if the source returns the wrong number of bytes.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         draw(entropy, |private| Some(Self::from_private(private)))
     }
 
-    /// The pair of a known private key; any 32 bytes are one.
+    /// Creates a key pair from a private key. Any 32 bytes are valid.
     #[must_use]
     pub fn from_private(private: &[u8; 32]) -> Self {
         let public = MontgomeryPoint::mul_base_clamped(*private);
@@ -108,11 +104,7 @@ impl TesseraKey {
         }
     }
 
-    /// Reads an unlocked `tm.key`, in any layout of JSON.
-    ///
-    /// # Errors
-    /// When the file is of another type or holds no key. A locked file has
-    /// another type.
+    /// Parses an unlocked `tm.key` with any JSON formatting. Fails if the file is locked, has another type, or holds no valid key.
     pub fn parse(file: &str) -> Result<Self, TesseraKeyError> {
         let file: KeyFile = serde_json::from_str(file).map_err(TesseraKeyError::Json)?;
         let bytes = Zeroizing::new(file.data.bytes);
@@ -126,19 +118,19 @@ impl TesseraKey {
         }
     }
 
-    /// The private key, 32 bytes as drawn.
+    /// Returns the 32 bytes of the private key, unclamped.
     #[must_use]
     pub fn private(&self) -> &[u8; 32] {
         &self.private
     }
 
-    /// The public key.
+    /// Returns the public key.
     #[must_use]
     pub const fn public(&self) -> &TesseraPublicKey {
         &self.public
     }
 
-    /// The exact content of an unlocked `tm.key`: one line of JSON, no newline.
+    /// Returns the content of an unlocked `tm.key`: one line of JSON without a newline.
     #[must_use]
     pub fn key_file(&self) -> Zeroizing<String> {
         let bytes = Zeroizing::new(STANDARD.encode(*self.private));
@@ -148,7 +140,7 @@ impl TesseraKey {
         ))
     }
 
-    /// The exact content of `tm.pub`: 44 characters of base64, no newline.
+    /// Returns the content of `tm.pub`: 44 base64 characters without a newline.
     #[must_use]
     pub fn public_file(&self) -> String {
         self.public.to_string()

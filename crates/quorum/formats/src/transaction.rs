@@ -28,10 +28,7 @@ pub struct Transfer {
 }
 
 impl Transfer {
-    /// Signs the transfer. The signature is deterministic (RFC 6979).
-    ///
-    /// # Errors
-    /// Fails if the key is invalid.
+    /// Signs the transfer with a deterministic signature (RFC 6979). Fails if the key is invalid.
     pub fn sign(&self, sender: &KeyPair) -> Result<Signed, InvalidPrivateKey> {
         let number = |number: u128| Item::number(&number.to_be_bytes());
         let encode = |v: u128, r: &[u8], s: &[u8]| {
@@ -97,7 +94,7 @@ impl Signed {
         hex::encode(self.rlp_item())
     }
 
-    /// A legacy transaction is an RLP list. A typed transaction (EIP-2718) is wrapped in an RLP string.
+    /// Encodes the transaction as one RLP item: a list for a legacy transaction, or a string for a typed transaction (EIP-2718).
     fn rlp_item(&self) -> Vec<u8> {
         match self.0.first() {
             Some(..0x80) => Item::bytes(self.0.clone()).encode(),
@@ -107,8 +104,6 @@ impl Signed {
 }
 
 /// Derives the key of an account for test transactions. The key is as secret as `seed`, and does not reveal it.
-///
-/// # Errors
 /// Fails for one in 2^128 seeds.
 pub fn test_key(seed: &[u8]) -> Result<KeyPair, InvalidPrivateKey> {
     KeyPair::from_private(&keccak256(&[b"kubectl chain test", seed].concat()))

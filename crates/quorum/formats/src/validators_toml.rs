@@ -1,8 +1,7 @@
-//! `istanbul-validator-config.toml`: the validators, as the generator of extra data and the helper
-//! scripts of the original read them.
+//! `istanbul-validator-config.toml`, the validator list for the extra data generator and the helper scripts of qubernetes.
 //!
-//! A vanity and a list with one quoted address a line. Scripts find addresses by lines that hold
-//! `0x` after the word `validators`, so the layout is part of the format.
+//! The file has a vanity value and a list with one quoted address per line. The scripts search for lines that contain `0x` after the
+//! word `validators`, so the layout is part of the format.
 
 use crate::address::Address;
 

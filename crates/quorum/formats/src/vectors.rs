@@ -6,34 +6,34 @@ use crate::address::Address;
 
 const VECTORS: &str = include_str!("../../../../tests/fixtures/quorum/vectors.json");
 
-/// The value under one top-level key.
+/// Returns the value under a top-level key.
 pub fn vector(key: &str) -> Value {
     let all: Value = serde_json::from_str(VECTORS).unwrap();
     all[key].clone()
 }
 
-/// The list `cases` under one top-level key.
+/// Returns the `cases` list under a top-level key.
 pub fn cases(key: &str) -> Vec<Value> {
     vector(key)["cases"].as_array().unwrap().clone()
 }
 
-/// A string member.
+/// Returns a string field.
 pub fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value[key].as_str().unwrap()
 }
 
-/// A member in hex, with or without `0x`, of any length.
+/// Decodes a hex field of any length, with or without `0x`.
 pub fn octets(value: &Value, key: &str) -> Vec<u8> {
     let hexed = text(value, key);
     hex::decode(hexed.strip_prefix("0x").unwrap_or(hexed)).unwrap()
 }
 
-/// A member in hex, with or without `0x`, of exactly `N` bytes.
+/// Decodes a hex field of exactly `N` bytes, with or without `0x`.
 pub fn bytes<const N: usize>(value: &Value, key: &str) -> [u8; N] {
     octets(value, key).try_into().unwrap()
 }
 
-/// A list of addresses.
+/// Parses a field that holds a list of addresses.
 pub fn addresses(value: &Value, key: &str) -> Vec<Address> {
     let listed = value[key].as_array().unwrap();
     listed
@@ -42,7 +42,7 @@ pub fn addresses(value: &Value, key: &str) -> Vec<Address> {
         .collect()
 }
 
-/// The private keys of the seven demonstration nodes, in their order.
+/// Returns the private keys of the seven example nodes, in order.
 pub fn seven_node_keys() -> Vec<[u8; 32]> {
     let keys = vector("nodekeys");
     let keys = keys.as_array().unwrap().iter().take(7);

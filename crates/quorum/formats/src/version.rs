@@ -1,7 +1,7 @@
 //! Versions of clients and privacy managers, compared as numbers.
 //!
-//! The original compares them as text, so that 10.0 would be earlier than 2.6 and 20.10 is later
-//! only by luck. Image tags have a `v` or not, two numbers or three, and sometimes a suffix.
+//! Qubernetes compares versions as strings, so it would sort 10.0 before 2.6, and it sorts 20.10 after 2.6 only by luck. An image tag
+//! has an optional `v`, two or three numbers, and an optional suffix.
 //!
 //! The parser is hand-written because the `semver` crate rejects `v2.7.0` and `0.11`, and reads `-alpine` as a pre-release.
 
@@ -20,13 +20,13 @@ pub struct Version {
     pre_release: Option<String>,
 }
 
-/// A tag that names no version, as `latest` or `develop`.
+/// The error for a tag that is not a version, such as `latest` or `develop`.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{0:?} is not a version: expected a number such as 22.7.1")]
 pub struct VersionError(String);
 
 impl Version {
-    /// A release.
+    /// Creates a version without a pre-release suffix.
     #[must_use]
     pub const fn new(major: u64, minor: u64, patch: u64) -> Self {
         Self {
@@ -37,11 +37,10 @@ impl Version {
         }
     }
 
-    /// The version in the tag of an image reference: `quorumengineering/quorum:22.7.1`, with a
-    /// registry and its port before it, a digest after it, or neither.
+    /// Parses the version in the tag of an image reference, such as `quorumengineering/quorum:22.7.1`. The reference may include a
+    /// registry, a port and a digest.
     ///
-    /// # Errors
-    /// When there is no tag, or it names no version.
+    /// Fails if the tag is missing or is not a version.
     pub fn of_image(reference: &str) -> Result<Self, VersionError> {
         let refused = || VersionError(reference.to_owned());
         let name = reference.split('@').next().unwrap_or_default();
@@ -64,7 +63,7 @@ impl Version {
 impl FromStr for Version {
     type Err = VersionError;
 
-    /// Reads `2.7.0`, `v2.7.0`, `0.11`, `22.7.1-rc2`, `20.10.0-alpine`; two numbers at least.
+    /// Parses versions such as `2.7.0`, `v2.7.0`, `0.11`, `22.7.1-rc2` and `20.10.0-alpine`. At least two numbers are required.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let refused = || VersionError(text.to_owned());
         let rest = text.strip_prefix('v').unwrap_or(text);

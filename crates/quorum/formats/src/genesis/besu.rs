@@ -13,10 +13,7 @@ use crate::genesis::block::{Allocation, Block, BlockError, File};
 use crate::quantity::Quantity;
 use crate::rlp::Item;
 
-/// Reads block 0 of a genesis file.
-///
-/// # Errors
-/// If Besu would not start with the file.
+/// Reads block 0 of a genesis file. Fails if Besu would not start with the file.
 pub fn parse(json: &str) -> Result<Block, BlockError> {
     let file = File::parse(json)?;
     let root = Value::Object(file.merged_fields());
@@ -59,10 +56,7 @@ pub fn setting<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     Some(value).filter(|value| !value.is_null())
 }
 
-/// Reads the text of a string, or the digits of a number, with `read`.
-///
-/// # Errors
-/// If the value has another type, or `read` rejects it.
+/// Parses a string or number field with `read`. Fails if the value has another type, or if `read` rejects it.
 pub fn field<T>(
     object: &Value,
     key: &'static str,
@@ -72,10 +66,7 @@ pub fn field<T>(
     setting(object, key).map(read).transpose()
 }
 
-/// Like [`field`], for a value that must be a string.
-///
-/// # Errors
-/// If the value is not a string, or `read` rejects it.
+/// Like [`field`], but also fails if the value is a number instead of a string.
 pub fn string_field<T>(
     object: &Value,
     key: &'static str,

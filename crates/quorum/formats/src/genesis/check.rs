@@ -1,7 +1,7 @@
-//! What the client refuses at `geth init`, found before anything is applied.
+//! Detects genesis files that `geth init` would reject, before anything is applied.
 //!
-//! In a cluster the refusal happens in an init container, long after the files are made; some
-//! clients even go on with a chain of their own. Each rule here is one of the client's.
+//! In a cluster, the error would appear much later, in an init container. Some clients even continue with a chain of their own. Each
+//! check here mirrors a rule of the client.
 
 use std::collections::BTreeSet;
 
@@ -14,27 +14,27 @@ use crate::genesis::consensus::{Consensus, SelectionMode};
 use crate::genesis::transition::{Algorithm, Transition};
 use crate::version::Version;
 
-/// A rule of the client that a configuration breaks.
+/// A client rule that the configuration violates.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ConfigError {
-    /// A transaction could be replayed from a chain without an id.
+    /// The chain ID is 0, which would allow transactions to be replayed from a chain without an ID.
     #[error("chainId must not be 0")]
     ChainId,
-    /// A fork that begins before one that it builds on.
+    /// A fork activates before a fork that it depends on.
     #[error("{later} must not activate before {earlier}")]
     ForkOrder {
         /// The fork that must come first.
         earlier: &'static str,
-        /// The fork that begins too early.
+        /// The fork that activates too early.
         later: &'static str,
     },
-    /// A size of contracts that the client does not allow.
+    /// The contract size limit is out of range.
     #[error("the contract size limit must be between 24 and 128 KB, found {0}")]
     CodeSize(u64),
-    /// A size of transactions that the client does not allow.
+    /// The transaction size limit is out of range.
     #[error("the transaction size limit must be between 32 and 128 KB, found {0}")]
     TransactionSize(u64),
-    /// Blocks in a list that do not ascend.
+    /// A list is not sorted by block number.
     #[error("{list} must be sorted by block number; block {block} is out of order")]
     Order {
         /// `maxCodeSizeConfig` or `transitions`.
@@ -42,46 +42,46 @@ pub enum ConfigError {
         /// The block that is out of order.
         block: u64,
     },
-    /// `maxCodeSize` for a client that no longer takes it.
+    /// The client version no longer supports `maxCodeSize`.
     #[error("maxCodeSize is not supported in 2.6.0 and later; use maxCodeSizeConfig")]
     Deprecated,
-    /// `maxCodeSizeConfig` for a client that does not know it.
+    /// The client version does not support `maxCodeSizeConfig` yet.
     #[error("maxCodeSizeConfig requires 2.6.0 or later; use maxCodeSize")]
     TooNew,
-    /// Two ways at once to limit contracts.
+    /// Both `maxCodeSizeConfig` and a transition set the contract size limit.
     #[error("maxCodeSizeConfig cannot be combined with a transition that sets contractsizelimit")]
     TwoCodeSizes,
-    /// Two ways at once to change to QBFT.
+    /// Both `testQBFTBlock` and a transition switch the consensus.
     #[error("testQBFTBlock cannot be combined with a transition to another consensus")]
     TwoSwitches,
-    /// A way back from QBFT.
+    /// A transition switches from QBFT back to IBFT.
     #[error("the consensus cannot change from qbft to ibft at block {0}")]
     BackToIbft(u64),
-    /// A contract of validators without the mode that uses it.
+    /// A validator contract is set, but the selection mode is not `contract`.
     #[error("validatorcontractaddress at block {0} requires validatorselectionmode contract")]
     ContractMode(u64),
-    /// A contract of validators where `geth init` can never accept it.
+    /// IBFT starts with a validator contract, which `geth init` always rejects.
     #[error("ibft cannot start with validatorcontractaddress: the client rejects its extra data")]
     IbftContract,
-    /// A mode without its contract.
+    /// The selection mode is `contract`, but no contract address is set.
     #[error("validatorselectionmode contract requires validatorcontractaddress")]
     NoContract,
-    /// A chain that nobody may make a block of.
+    /// There are no validators or signers, so no node could produce a block.
     #[error("the genesis block lists no validator or signer")]
     NoMembers,
-    /// A member that would count twice.
+    /// A validator or signer is listed twice.
     #[error("the genesis block lists {0} twice")]
     MemberTwice(Address),
-    /// Extra data of another consensus, or with validators beside a contract that holds them.
+    /// The extra data belongs to another consensus, or lists validators although a contract manages them.
     #[error("the extra data does not match the consensus")]
     ExtraData,
-    /// A key that no released client reads.
+    /// The configuration sets `qibftBlock`, which no released client reads.
     #[error("no released client supports qibftBlock; use testQBFTBlock or transitions")]
     QibftBlock,
-    /// A key that a client of that version does not know, and would ignore.
+    /// The client version does not support a key and would ignore it.
     #[error("{key} requires {since} or later")]
     KeyTooNew {
-        /// The key.
+        /// The unsupported key.
         key: &'static str,
         /// The first version that reads it.
         since: &'static str,
@@ -89,10 +89,7 @@ pub enum ConfigError {
 }
 
 impl Genesis {
-    /// The first rule that a client of this version finds broken, in the configuration or the block.
-    ///
-    /// # Errors
-    /// That rule.
+    /// Checks the configuration and the block against the rules of this client version. Returns the first violation.
     pub fn check(&self, client: &Version) -> Result<(), ConfigError> {
         self.config.check(client)?;
         let Some(members) = self.config.consensus.members(&self.extra_data) else {
@@ -117,10 +114,7 @@ impl Genesis {
 }
 
 impl ChainConfig {
-    /// The first rule that a client of this version finds broken.
-    ///
-    /// # Errors
-    /// That rule.
+    /// Checks the configuration against the rules of this client version. Returns the first violation.
     pub fn check(&self, client: &Version) -> Result<(), ConfigError> {
         if self.chain_id == 0 {
             return Err(ConfigError::ChainId);
@@ -133,7 +127,7 @@ impl ChainConfig {
         self.check_transitions()
     }
 
-    /// Keys that came with a release. An older client ignores them without a word.
+    /// Rejects keys that are newer than the client, which would silently ignore them.
     fn check_keys(&self, client: &Version) -> Result<(), ConfigError> {
         let keys = [
             (
@@ -299,7 +293,7 @@ fn ascending(list: &'static str, blocks: impl Iterator<Item = u64>) -> Result<()
     Ok(())
 }
 
-/// Each fork that is there must have all before it, no later than itself. Muir Glacier may be absent.
+/// Checks that each configured fork has all its predecessors configured, at the same or an earlier block. Muir Glacier is optional.
 fn fork_order(forks: &Forks) -> Result<(), ConfigError> {
     let mut last: Option<(&'static str, Option<u64>)> = None;
     for (name, block, optional) in [

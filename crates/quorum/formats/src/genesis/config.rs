@@ -1,7 +1,7 @@
-//! The object `config` of a genesis file: the rules of the chain.
+//! The `config` object of a genesis file, which holds the rules of the chain.
 //!
-//! Block numbers at which a rule begins are absent when it never does. None of this is hashed, so a
-//! node with other rules joins without complaint and forks at the first block that differs.
+//! An activation block of `None` means that the rule never activates. The configuration is not hashed, so a node with different rules
+//! joins without an error and forks at the first block where the rules differ.
 
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
@@ -11,8 +11,7 @@ use crate::genesis::consensus::Consensus;
 use crate::genesis::transition::Transition;
 use crate::version::Version;
 
-/// The forks that the client knows, by the block at which each begins. There is no London: the
-/// newest client is based on geth 1.10.3.
+/// The activation block of each fork that the client supports. London is missing because the newest client is based on geth 1.10.3.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Forks {
     /// `homesteadBlock`.
@@ -33,58 +32,58 @@ pub struct Forks {
     pub istanbul: Option<u64>,
     /// `muirGlacierBlock`.
     pub muir_glacier: Option<u64>,
-    /// `berlinBlock`, from `GoQuorum` 22.1 on.
+    /// `berlinBlock`, supported since `GoQuorum` 22.1.
     pub berlin: Option<u64>,
 }
 
-/// The largest contract, in units of 1024 bytes.
+/// The contract size limit, in units of 1024 bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CodeSize {
     /// The client's default of 24.
     Default,
-    /// `maxCodeSize` and `maxCodeSizeChangeBlock`: before 2.6.0. Later clients refuse to `init`.
+    /// `maxCodeSize` and `maxCodeSizeChangeBlock`, for clients before 2.6.0. Later clients reject them in `geth init`.
     Single {
-        /// 24 to 128.
+        /// The limit, from 24 to 128.
         size: u64,
-        /// From which block on.
+        /// The first block that the limit applies to.
         from: u64,
     },
-    /// `maxCodeSizeConfig`, from 2.6.0 on: pairs of a block, ascending, and a size of 24 to 128. From 22.4.1 on the client
-    /// warns of it at each contract, and wants `contractsizelimit` in a transition.
+    /// `maxCodeSizeConfig`, supported since 2.6.0: pairs of a block and a limit from 24 to 128, sorted by block. Since 22.4.1, the
+    /// client logs a warning for each contract and recommends `contractsizelimit` in a transition.
     PerBlock(Vec<(u64, u64)>),
 }
 
-/// The object `config`.
+/// The `config` object of a genesis file.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ChainConfig {
-    /// The number that a transaction is signed for.
+    /// The chain ID, which transaction signatures include.
     pub chain_id: u64,
-    /// Ethereum's own rules.
+    /// The activation blocks of the Ethereum forks.
     pub forks: Forks,
-    /// The largest contract.
+    /// The contract size limit.
     pub code_size: CodeSize,
     /// `privacyEnhancementsBlock`: needs Tessera 1.0.0 or later on every node.
     pub privacy_enhancements: Option<u64>,
     /// `privacyPrecompileBlock`: privacy marker transactions.
     pub privacy_precompile: Option<u64>,
-    /// `isMPS`: several private states on one node. Never changes after the first block.
+    /// `isMPS`: enables multiple private states on one node. It cannot change after the genesis block.
     pub multiple_private_states: bool,
-    /// `enableGasPriceBlock`: gas costs something from this block on.
+    /// `enableGasPriceBlock`: the first block in which gas has a price.
     pub gas_price: Option<u64>,
-    /// `qip714Block`: permissions by contract.
+    /// `qip714Block`: the first block with contract-based permissioning.
     pub permissions: Option<u64>,
-    /// `txnSizeLimit`: 32 to 128 KB; 64 when absent.
+    /// `txnSizeLimit`: the transaction size limit, from 32 to 128 KB. Defaults to 64.
     pub transaction_size_limit: Option<u64>,
-    /// The consensus from the first block on.
+    /// The initial consensus.
     pub consensus: Consensus,
-    /// Changes at later blocks, ascending.
+    /// Rule changes at later blocks, sorted by block.
     pub transitions: Vec<Transition>,
-    /// Further keys, written last and as they stand.
+    /// Extra keys, written last and unchanged.
     pub extra: Map<String, Value>,
 }
 
 impl Default for Forks {
-    /// All up to Istanbul from the first block on, as the original writes them.
+    /// Activates all forks up to Istanbul at block 0, as qubernetes does.
     fn default() -> Self {
         Self {
             homestead: Some(0),
@@ -101,12 +100,12 @@ impl Default for Forks {
     }
 }
 
-/// The largest contract that the original allows, in units of 1024 bytes.
+/// The contract size limit that qubernetes sets, in units of 1024 bytes.
 const CODE_SIZE: u64 = 32;
 
 impl CodeSize {
-    /// What the original writes for a client of this version; compared as numbers, so that 10.0 and
-    /// 20.10 are later than 2.6. Where the limit is a transition, this is the default.
+    /// Returns the setting that qubernetes writes for this client version, or `Default` if the client takes the limit from a
+    /// transition. Versions compare numerically, so 10.0 and 20.10 are later than 2.6.
     #[must_use]
     pub fn of_version(client: &Version) -> Self {
         if has_code_size_in_transitions(client) {
@@ -124,8 +123,8 @@ fn has_code_size_in_transitions(client: &Version) -> bool {
 }
 
 impl ChainConfig {
-    /// What the original writes for a client and a privacy manager of these versions. Without a
-    /// privacy manager, or with one before 1.0.0, privacy enhancements are off.
+    /// Creates the configuration that qubernetes writes for these client and privacy manager versions. Privacy enhancements are enabled
+    /// only with a privacy manager of 1.0.0 or later.
     #[must_use]
     pub fn new(
         chain_id: u64,
@@ -156,7 +155,7 @@ impl ChainConfig {
 }
 
 impl Serialize for ChainConfig {
-    /// Keys in the order in which the original writes them, later ones after them.
+    /// Writes the keys in the same order as qubernetes, followed by newer keys.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
         let forks = &self.forks;

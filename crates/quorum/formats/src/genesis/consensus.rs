@@ -1,8 +1,8 @@
-//! The fragment of a genesis file that belongs to the consensus.
+//! The consensus section of a genesis file.
 //!
-//! Istanbul has two spellings: the object `istanbul` of every version, and `ibft` of 22.4 and later,
-//! where periods moved from the command line into the file. QBFT is `qbft` in those, and before them
-//! (21.7 on) `istanbul` with `testQBFTBlock`. The original's `qibftBlock` was never in a release.
+//! Istanbul has two forms. Every version reads the `istanbul` object. Version 22.4 added `ibft`, which moves the periods from the
+//! command line into the file. QBFT uses `qbft` since 22.4, and `istanbul` with `testQBFTBlock` since 21.7. No release reads the
+//! `qibftBlock` key that qubernetes writes.
 
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
@@ -15,54 +15,52 @@ use crate::extra_data::istanbul::Istanbul;
 use crate::genesis::{ISTANBUL_MIX_HASH, RAFT_MIX_HASH};
 use crate::quantity::Quantity;
 
-/// Blocks after which pending votes are dropped.
+/// The default epoch length: the number of blocks after which pending votes are dropped.
 pub const EPOCH: u64 = 30_000;
 
-/// The object `istanbul`.
+/// The `istanbul` object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct IstanbulConfig {
-    /// When present, written first: the original's key for a later switch to QBFT. No released
-    /// client reads it.
+    /// The key that qubernetes uses for a later switch to QBFT. If set, it is written first. No released client reads it.
     #[serde(rename = "qibftBlock", skip_serializing_if = "Option::is_none")]
     pub qibft_block: Option<u64>,
-    /// Blocks after which pending votes are dropped.
+    /// The number of blocks after which pending votes are dropped.
     pub epoch: u64,
-    /// Who proposes: 0 round robin, 1 sticky.
+    /// The proposer policy: 0 for round robin, 1 for sticky.
     pub policy: u64,
-    /// From this block on ceil(2N/3) confirmations are wanted, not 2F + 1, which of 2, 3 and 6 validators is half or less:
-    /// both halves of a network that is cut in two then make blocks. Unlike in `ibft` and `qbft`, absent means never.
+    /// The first block that needs ceil(2N/3) confirmations instead of 2F + 1. With 2, 3 or 6 validators, 2F + 1 is not a majority, so
+    /// both sides of a network partition can produce blocks. Unlike in `ibft` and `qbft`, `None` means never.
     #[serde(rename = "ceil2Nby3Block", skip_serializing_if = "Option::is_none")]
     pub ceil_2n_by_3_block: Option<u64>,
-    /// From this block on the consensus is QBFT (clients of 21.7 and later). At 0 the genesis block
-    /// already has QBFT's extra data.
+    /// The first block that uses QBFT (clients 21.7 and later). If it is 0, the genesis block has QBFT extra data.
     #[serde(rename = "testQBFTBlock", skip_serializing_if = "Option::is_none")]
     pub test_qbft_block: Option<u64>,
 }
 
-/// What `ibft` and `qbft` share. Seconds throughout.
+/// The settings that `ibft` and `qbft` share. All durations are in seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BftConfig {
-    /// Blocks after which pending votes are dropped.
+    /// The number of blocks after which pending votes are dropped.
     #[serde(rename = "epochlength")]
     pub epoch_length: u64,
-    /// Between two blocks.
+    /// The time between blocks.
     #[serde(rename = "blockperiodseconds")]
     pub block_period: u64,
-    /// Between two blocks of which the second is empty.
+    /// The time before an empty block is produced.
     #[serde(
         rename = "emptyblockperiodseconds",
         skip_serializing_if = "Option::is_none"
     )]
     pub empty_block_period: Option<u64>,
-    /// Until a round is given up; at 0 the flag of the client says it, or its default of 10 seconds.
+    /// The round timeout. If it is 0, the client uses its command-line flag, which defaults to 10 seconds.
     #[serde(rename = "requesttimeoutseconds")]
     pub request_timeout: u64,
-    /// Who proposes: 0 round robin, 1 sticky.
+    /// The proposer policy: 0 for round robin, 1 for sticky.
     pub policy: u64,
-    /// From this block on ceil(2N/3) confirmations are wanted, not 2F + 1.
+    /// The first block that needs ceil(2N/3) confirmations instead of 2F + 1.
     #[serde(rename = "ceil2Nby3Block", skip_serializing_if = "Option::is_none")]
     pub ceil_2n_by_3_block: Option<u64>,
-    /// The contract that holds the validators. The extra data then names none.
+    /// The contract that manages the validators. If set, the extra data lists no validators.
     #[serde(
         rename = "validatorcontractaddress",
         skip_serializing_if = "Option::is_none"
@@ -70,10 +68,10 @@ pub struct BftConfig {
     pub validator_contract: Option<Address>,
 }
 
-/// The object `qbft`.
+/// The `qbft` object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Default)]
 pub struct QbftConfig {
-    /// What it shares with `ibft`.
+    /// The settings shared with `ibft`.
     #[serde(flatten)]
     pub bft: BftConfig,
     /// `blockheader` or `contract`.
@@ -82,23 +80,23 @@ pub struct QbftConfig {
         skip_serializing_if = "Option::is_none"
     )]
     pub selection_mode: Option<SelectionMode>,
-    /// Validators of the mode `blockheader`, besides those of the extra data.
+    /// Validators for the `blockheader` mode, listed separately from the extra data.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub validators: Vec<Address>,
-    /// Wei for each block.
+    /// The reward per block, in wei.
     #[serde(
         rename = "blockReward",
         skip_serializing_if = "Option::is_none",
         serialize_with = "decimal"
     )]
     pub block_reward: Option<Quantity>,
-    /// Who gets the reward.
+    /// Selects the recipient of the block reward.
     #[serde(rename = "beneficiaryMode", skip_serializing_if = "Option::is_none")]
     pub beneficiary_mode: Option<BeneficiaryMode>,
-    /// Who gets it in the mode `fixed`.
+    /// The recipient of the block reward in the `fixed` mode.
     #[serde(rename = "miningBeneficiary", skip_serializing_if = "Option::is_none")]
     pub mining_beneficiary: Option<Address>,
-    /// The longest that a round may take after several that failed.
+    /// The upper limit of the round timeout, which grows after each failed round.
     #[serde(
         rename = "maxRequestTimeoutSeconds",
         skip_serializing_if = "Option::is_none"
@@ -106,7 +104,7 @@ pub struct QbftConfig {
     pub max_request_timeout: Option<u64>,
 }
 
-/// Where QBFT has its validators from.
+/// The source of the QBFT validator set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SelectionMode {
@@ -116,24 +114,24 @@ pub enum SelectionMode {
     Contract,
 }
 
-/// Who gets the reward of a block. The words are those that client 24.4.1 compares with.
+/// The recipient of the block reward. The serialized names match client 24.4.1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum BeneficiaryMode {
     /// The proposer.
     Validator,
-    /// One account.
+    /// The account in `miningBeneficiary`.
     Fixed,
 }
 
-/// The object `clique`.
+/// The `clique` object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct CliqueConfig {
-    /// Seconds between blocks; at 0 a block is made only when there are transactions.
+    /// Seconds between blocks. If it is 0, a block is produced only when there are transactions.
     pub period: u64,
-    /// Blocks after which pending votes are dropped.
+    /// The number of blocks after which pending votes are dropped.
     pub epoch: u64,
-    /// Seconds that a block may be ahead of the clock.
+    /// How many seconds a block's timestamp may be ahead of the local clock.
     #[serde(
         rename = "allowedFutureBlockTime",
         skip_serializing_if = "Option::is_none"
@@ -144,20 +142,20 @@ pub struct CliqueConfig {
 /// A consensus and its settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Consensus {
-    /// `istanbul`: IBFT of every version, QBFT by `testQBFTBlock`.
+    /// `istanbul`: IBFT in every client version, or QBFT if `testQBFTBlock` is set.
     Istanbul(IstanbulConfig),
-    /// `ibft`, of 22.4 and later.
+    /// `ibft`, supported since 22.4.
     Ibft(BftConfig),
-    /// `qbft`, of 22.4 and later.
+    /// `qbft`, supported since 22.4.
     Qbft(QbftConfig),
     /// `clique`.
     Clique(CliqueConfig),
-    /// No object: Raft is asked for on the command line.
+    /// Raft, which has no genesis object. A command-line flag enables it.
     Raft,
 }
 
 impl Default for IstanbulConfig {
-    /// What the original writes.
+    /// Returns the values that qubernetes writes.
     fn default() -> Self {
         Self {
             qibft_block: None,
@@ -170,7 +168,7 @@ impl Default for IstanbulConfig {
 }
 
 impl Default for BftConfig {
-    /// The client's own defaults.
+    /// Returns the client's defaults.
     fn default() -> Self {
         Self {
             epoch_length: EPOCH,
@@ -185,7 +183,7 @@ impl Default for BftConfig {
 }
 
 impl Default for CliqueConfig {
-    /// What the original writes.
+    /// Returns the values that qubernetes writes.
     fn default() -> Self {
         Self {
             period: 0,
@@ -196,7 +194,7 @@ impl Default for CliqueConfig {
 }
 
 impl Consensus {
-    /// The extra data of the genesis block with these validators or, for Clique, signers.
+    /// Encodes the extra data of a genesis block with these validators or Clique signers.
     #[must_use]
     pub fn extra_data(&self, members: &[Address]) -> Vec<u8> {
         let qbft = |members: &[Address]| Bft::genesis(Dialect::Qbft, members.to_vec()).encode();
@@ -210,8 +208,8 @@ impl Consensus {
         }
     }
 
-    /// The validators or signers in the extra data of a genesis block; nothing when it is that of
-    /// another consensus.
+    /// Decodes the validators or signers from the extra data of a genesis block. Returns `None` if the data belongs to another
+    /// consensus.
     #[must_use]
     pub fn members(&self, extra_data: &[u8]) -> Option<Vec<Address>> {
         let qbft = || match Bft::decode(extra_data) {
@@ -229,7 +227,7 @@ impl Consensus {
         }
     }
 
-    /// The difficulty of the genesis block.
+    /// Returns the difficulty of the genesis block.
     #[must_use]
     pub const fn difficulty(&self) -> u64 {
         match self {
@@ -238,7 +236,7 @@ impl Consensus {
         }
     }
 
-    /// The mix hash of the genesis block.
+    /// Returns the mix hash of the genesis block.
     #[must_use]
     pub const fn mix_hash(&self) -> [u8; 32] {
         match self {
@@ -247,7 +245,7 @@ impl Consensus {
         }
     }
 
-    /// Writes the one key of the consensus; none for Raft.
+    /// Writes the consensus object into `map`. Writes nothing for Raft.
     pub(crate) fn serialize_entry<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error> {
         match self {
             Self::Istanbul(config) => map.serialize_entry("istanbul", config),
@@ -259,7 +257,7 @@ impl Consensus {
     }
 }
 
-// serde gives a reference.
+// serde passes the field by reference.
 #[allow(clippy::ref_option)]
 pub(crate) fn decimal<S: Serializer>(
     value: &Option<Quantity>,

@@ -1,6 +1,6 @@
-//! What a genesis file of others says to those who join: chain, consensus, first members, hash.
+//! Extracts the chain ID, consensus, initial members and hash from the genesis file of an existing network.
 //!
-//! The file itself is kept byte for byte; nothing is made from this summary but checks and arguments.
+//! The file itself is stored unchanged. The summary is used only for checks and command-line arguments.
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use crate::extra_data::istanbul::Istanbul;
 use crate::genesis::besu::setting;
 use crate::genesis::block::{Block, BlockError, BlockHash, File, Object};
 
-/// The consensus of a genesis file, by the key that its configuration has.
+/// The consensus of a genesis file, identified by its key in `config`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// `istanbul`, with IBFT from the first block on.
@@ -28,46 +28,43 @@ pub enum Kind {
     Raft,
 }
 
-/// Where a client has the first validators or signers from.
+/// The source of the initial validators or signers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberSource {
     /// The extra data.
     ExtraData,
-    /// The list `validators` of the configuration, which counts more than the extra data.
+    /// The `validators` list in `config`, which takes precedence over the extra data.
     List,
     /// A contract, whose storage is not read here.
     Contract(Address),
 }
 
-/// The summary.
+/// The facts from a genesis file that a joining node needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
-    /// The number that transactions are signed for; usually the id of the network too.
+    /// The chain ID, which is usually also the network ID.
     pub chain_id: Option<u64>,
     /// The consensus from the first block on; `None` if the file has no `config`.
     pub consensus: Option<Kind>,
-    /// The first block under QBFT, when the network changes to it later.
+    /// The first QBFT block, if the network switches to QBFT after genesis.
     pub qbft_from: Option<u64>,
-    /// Validators (addresses of node keys) or, for Clique, signers (addresses of accounts); none when a contract has them.
+    /// The validators (node key addresses) or Clique signers (account addresses). Empty if a contract manages them.
     pub members: Vec<Address>,
-    /// Where the members are from.
+    /// The source of `members`.
     pub member_source: MemberSource,
-    /// Whether a block needs the confirmation of 2F + 1 validators from the first one on: see
+    /// Whether the chain starts with a quorum of 2F + 1 validators. See
     /// [`IstanbulConfig::ceil_2n_by_3_block`](super::consensus::IstanbulConfig::ceil_2n_by_3_block).
     pub two_f_plus_one: bool,
-    /// The first block with privacy enhancements: every privacy manager must know them.
+    /// The first block with privacy enhancements, which every privacy manager must then support.
     pub privacy_enhancements: Option<u64>,
     /// The gas limit of block 0.
     pub gas_limit: u64,
-    /// The fingerprint of the network.
+    /// The hash of the genesis block, which identifies the network.
     pub hash: BlockHash,
 }
 
 impl Summary {
-    /// Reads a genesis file.
-    ///
-    /// # Errors
-    /// When it is no genesis file: see [`Block::parse`].
+    /// Parses a genesis file. Fails if the file is invalid; see [`Block::parse`].
     pub fn parse(json: &str) -> Result<Self, BlockError> {
         let file = File::parse(json)?;
         check_quotes(&file)?;
@@ -174,7 +171,8 @@ impl Kind {
     }
 }
 
-/// Where QBFT has its first validators from, and those of a list. A transition at block 0 counts more than the object `qbft`.
+/// Returns the source of the initial QBFT validators, and their addresses if the source is a list. A transition at block 0 overrides
+/// the `qbft` object.
 fn qbft_members(config: &Object<'_>) -> Result<(MemberSource, Vec<Address>), BlockError> {
     let transitions = config.get("transitions")?.and_then(Value::as_array);
     let first = transitions
@@ -198,7 +196,7 @@ fn qbft_members(config: &Object<'_>) -> Result<(MemberSource, Vec<Address>), Blo
             .filter(|address| *address != Address::default())
             .or(contract);
         let validators = rules.get("validators")?.and_then(Value::as_array);
-        // The client takes the list of the object before that of a transition.
+        // The client prefers the list in the `qbft` object to the list in a transition.
         if listed.is_empty() {
             listed = validators
                 .into_iter()

@@ -1,4 +1,4 @@
-//! The published blocks, made anew and read back, and their hashes.
+//! Tests that regenerate and parse published genesis blocks, and compare their hashes.
 
 use serde_json::{Value, json};
 
@@ -25,7 +25,7 @@ fn validators() -> Vec<Address> {
         .collect()
 }
 
-/// The accounts of the seven demonstration nodes, as they stand in the extra data of Clique.
+/// Returns the accounts of the seven example nodes, in the order of the Clique extra data.
 fn accounts() -> Vec<Address> {
     crate::vectors::addresses(&cases("clique_extraData")[0], "signers")
 }

@@ -1,7 +1,7 @@
 //! One entry of `transitions`: rules that change at a later block (clients of 22.4 and later).
 //!
-//! A value that is absent stays as it was. The client reads the list in ascending order and stops at
-//! the first entry that is still to come.
+//! A setting that an entry omits keeps its previous value. The client reads the list in ascending order and stops at the first entry
+//! for a future block.
 
 use serde::Serialize;
 
@@ -9,23 +9,23 @@ use crate::address::Address;
 use crate::genesis::consensus::{SelectionMode, decimal};
 use crate::quantity::Quantity;
 
-/// A consensus that a network changes to.
+/// The consensus that a transition switches to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Algorithm {
     /// Istanbul.
     Ibft,
-    /// QBFT. There is no way back.
+    /// QBFT. A network cannot switch back to Istanbul.
     Qbft,
 }
 
-/// Who gets the reward of a block, as a transition says it: in other words than `qbft` does.
+/// The recipient of the block reward in a transition. The serialized names differ from those in the `qbft` object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TransitionBeneficiary {
     /// The proposer.
     Validators,
-    /// One account.
+    /// The account in `miningBeneficiary`.
     Fixed,
 }
 
@@ -34,92 +34,92 @@ pub enum TransitionBeneficiary {
 pub struct Transition {
     /// The first block under the new rules.
     pub block: u64,
-    /// Another consensus.
+    /// The consensus to switch to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub algorithm: Option<Algorithm>,
-    /// Blocks after which pending votes are dropped.
+    /// The number of blocks after which pending votes are dropped.
     #[serde(rename = "epochlength", skip_serializing_if = "Option::is_none")]
     pub epoch_length: Option<u64>,
     /// Seconds between two blocks.
     #[serde(rename = "blockperiodseconds", skip_serializing_if = "Option::is_none")]
     pub block_period: Option<u64>,
-    /// Seconds between two blocks of which the second is empty.
+    /// Seconds before an empty block is produced.
     #[serde(
         rename = "emptyblockperiodseconds",
         skip_serializing_if = "Option::is_none"
     )]
     pub empty_block_period: Option<u64>,
-    /// Seconds until a round is given up.
+    /// The round timeout in seconds.
     #[serde(
         rename = "requesttimeoutseconds",
         skip_serializing_if = "Option::is_none"
     )]
     pub request_timeout: Option<u64>,
-    /// The largest contract, 24 to 128 KB. Not together with `maxCodeSizeConfig`.
+    /// The contract size limit, from 24 to 128 KB. It cannot be combined with `maxCodeSizeConfig`.
     #[serde(rename = "contractsizelimit", skip_serializing_if = "Option::is_none")]
     pub contract_size_limit: Option<u64>,
-    /// The contract that holds the validators; wants the mode `contract`.
+    /// The contract that manages the validators. Requires the `contract` mode.
     #[serde(
         rename = "validatorcontractaddress",
         skip_serializing_if = "Option::is_none"
     )]
     pub validator_contract: Option<Address>,
-    /// Validators of the mode `blockheader`.
+    /// The validators for the `blockheader` mode.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub validators: Vec<Address>,
-    /// Where validators come from.
+    /// The source of the validator set.
     #[serde(
         rename = "validatorselectionmode",
         skip_serializing_if = "Option::is_none"
     )]
     pub selection_mode: Option<SelectionMode>,
-    /// Permissions by contract.
+    /// Enables contract-based permissioning.
     #[serde(
         rename = "enhancedPermissioningEnabled",
         skip_serializing_if = "Option::is_none"
     )]
     pub permissions: Option<bool>,
-    /// Privacy enhancements.
+    /// Enables privacy enhancements.
     #[serde(
         rename = "privacyEnhancementsEnabled",
         skip_serializing_if = "Option::is_none"
     )]
     pub privacy_enhancements: Option<bool>,
-    /// Privacy marker transactions.
+    /// Enables privacy marker transactions.
     #[serde(
         rename = "privacyPrecompileEnabled",
         skip_serializing_if = "Option::is_none"
     )]
     pub privacy_precompile: Option<bool>,
-    /// Gas costs something.
+    /// Enables a nonzero gas price.
     #[serde(rename = "gasPriceEnabled", skip_serializing_if = "Option::is_none")]
     pub gas_price: Option<bool>,
-    /// The least gas limit that a miner aims at.
+    /// The minimum gas limit that a miner targets.
     #[serde(rename = "miner.gaslimit", skip_serializing_if = "Option::is_none")]
     pub miner_gas_limit: Option<u64>,
-    /// 2F + 1 confirmations instead of ceil(2N/3).
+    /// Requires 2F + 1 confirmations instead of ceil(2N/3).
     #[serde(rename = "2FPlus1Enabled", skip_serializing_if = "Option::is_none")]
     pub two_f_plus_one: Option<bool>,
-    /// The largest transaction, 32 to 128 KB.
+    /// The transaction size limit, from 32 to 128 KB.
     #[serde(
         rename = "transactionSizeLimit",
         skip_serializing_if = "Option::is_none"
     )]
     pub transaction_size_limit: Option<u64>,
-    /// Wei for each block.
+    /// The reward per block, in wei.
     #[serde(
         rename = "blockReward",
         skip_serializing_if = "Option::is_none",
         serialize_with = "decimal"
     )]
     pub block_reward: Option<Quantity>,
-    /// Who gets the reward.
+    /// Selects the recipient of the block reward.
     #[serde(rename = "beneficiaryMode", skip_serializing_if = "Option::is_none")]
     pub beneficiary_mode: Option<TransitionBeneficiary>,
-    /// Who gets it in the mode `fixed`.
+    /// The recipient of the block reward in the `fixed` mode.
     #[serde(rename = "miningBeneficiary", skip_serializing_if = "Option::is_none")]
     pub mining_beneficiary: Option<Address>,
-    /// The longest that a round may take, in seconds.
+    /// The upper limit of the round timeout, in seconds.
     #[serde(
         rename = "maxRequestTimeoutSeconds",
         skip_serializing_if = "Option::is_none"

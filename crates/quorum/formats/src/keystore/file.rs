@@ -28,7 +28,7 @@ pub(super) struct CipherParams {
     pub(super) iv: String,
 }
 
-/// Both derivations' parameters; those of the other one are absent.
+/// The parameters of scrypt or PBKDF2. The fields of the unused derivation are `None`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct KdfParams {
     #[serde(default, skip_serializing_if = "Option::is_none")]

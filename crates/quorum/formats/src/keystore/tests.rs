@@ -1,4 +1,4 @@
-//! Published files, files of known salt, and files that must not open.
+//! Tests with published files, files with a known salt, and files that must fail to decrypt.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! The sections around the nodes: `k8s`, `cakeshop`, `prometheus` and `config`.
+//! Parses the deployment sections: `k8s`, `cakeshop`, `prometheus` and `config`.
 
 use std::collections::BTreeMap;
 
@@ -72,7 +72,8 @@ fn ingress(service: &mut Section<'_>, remarks: &mut Remarks) -> Result<Ingress, 
     Ok(read)
 }
 
-/// Either flat or below `PVC`; with `PVC` there, what stands flat beside it is not read.
+/// Parses the storage settings, which are either directly under `storage` or under `storage.PVC`. If `PVC` exists, the settings next to
+/// it are ignored.
 fn storage(k8s: &mut Section<'_>, remarks: &mut Remarks) -> Result<Storage, QubernetesError> {
     let mut flat = k8s.section("storage")?;
     flat.ignored("Type", "ignored: only PVCs are supported", remarks);

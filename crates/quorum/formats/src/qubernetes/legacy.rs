@@ -1,8 +1,8 @@
-//! The schema before 0.1.3: one setting for all nodes, and the nodes in a file of their own.
+//! The schema before 0.1.3, in which all nodes share their settings and a separate file lists the nodes.
 //!
-//! It is no longer read by the original, but still stands in its documents and tests, in two
-//! versions: some settings moved from the outer `quorum` into the inner one. Ports and folders could
-//! be set there; they are fixed now, and every other value is reported.
+//! Qubernetes no longer reads this schema, but its documentation and tests still use it. There are two variants, because some settings
+//! moved from the outer `quorum` section to the inner one. Ports and directories were configurable in this schema. They are now fixed,
+//! and a different value is reported as ignored.
 
 use plugin_yaml::{Kind, Node};
 
@@ -16,7 +16,7 @@ use crate::qubernetes::section::{IgnoredKey, Section};
 
 const FIXED: &str = "ignored: no longer configurable";
 
-/// Whether a file is of this schema: `nodes` is a map with a number, or `quorum` stands at the top.
+/// Returns whether a file uses the legacy schema: it has no `genesis`, and either `nodes` is a map or `quorum` is a top-level key.
 pub(super) fn is_legacy(root: &Node) -> bool {
     let numbered = root
         .get("nodes")
@@ -159,7 +159,7 @@ pub(super) fn read(root: &Node, nodes: Option<&Node>) -> Result<Qubernetes, Qube
     })
 }
 
-/// Line, name and folder of keys of each node in `nodes.yaml`.
+/// Returns the line, name and key directory of each node in `nodes.yaml`.
 fn named(
     root: &Node,
     remarks: &mut Vec<IgnoredKey>,
@@ -176,7 +176,7 @@ fn named(
     Ok(names)
 }
 
-/// A setting that is gone: fine where it says what holds now, reported where it does not.
+/// Checks a setting that is no longer configurable, and reports it as ignored if it differs from the fixed value `now`.
 fn fixed(
     section: &mut Section<'_>,
     key: &'static str,

@@ -1,4 +1,4 @@
-//! What a `qubernetes.yaml` says, with the defaults of the original filled in.
+//! The parsed content of `qubernetes.yaml`, with the defaults of qubernetes filled in.
 
 use std::collections::BTreeMap;
 
@@ -8,37 +8,37 @@ use crate::address::Address;
 use crate::enode::Enode;
 use crate::qubernetes::IgnoredKey;
 
-/// A whole file.
+/// A parsed `qubernetes.yaml`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Qubernetes {
-    /// The chain.
+    /// The chain-wide settings.
     pub genesis: Genesis,
-    /// Its nodes, in order: Raft ids and validators follow it.
+    /// The nodes. Their order determines the Raft IDs and the order of the validators.
     pub nodes: Vec<NodeEntry>,
     /// Nodes of the same chain in other clusters.
     pub external_nodes: Vec<ExternalNode>,
-    /// The objects around the nodes.
+    /// The Kubernetes settings.
     pub k8s: Kubernetes,
-    /// The explorer, when there is one.
+    /// The Cakeshop explorer, if enabled.
     pub cakeshop: Option<Cakeshop>,
-    /// The monitoring, when there is some.
+    /// Prometheus monitoring, if enabled.
     pub prometheus: Option<Prometheus>,
-    /// Files that are there already.
+    /// The paths of existing files.
     pub existing: ExistingFiles,
-    /// Whether the file was of the schema before 0.1.3.
+    /// Whether the file uses the schema before 0.1.3.
     pub legacy: bool,
-    /// Keys without effect.
+    /// The keys that have no effect.
     pub ignored_keys: Vec<IgnoredKey>,
 }
 
-/// A consensus by its name in the file.
+/// The consensus, as named in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConsensusKind {
-    /// `istanbul`, and `ibft`, which the original's documents say but its templates do not know.
+    /// `istanbul` or `ibft`. Qubernetes documents `ibft`, but its templates do not support it.
     Istanbul,
-    /// `qibft`: Istanbul that is to change to QBFT at `qibftBlock`.
+    /// `qibft`: Istanbul, with a switch to QBFT at `qibftBlock`.
     Qibft,
-    /// `qbft`: QBFT from `Test_QBFT_Block` on, Istanbul before it. Templates know it since 2021-09.
+    /// `qbft`: Istanbul before `Test_QBFT_Block`, then QBFT. The templates have supported it since September 2021.
     Qbft,
     /// `raft`.
     Raft,
@@ -53,27 +53,27 @@ pub struct Genesis {
     pub consensus: ConsensusKind,
     /// The block at which `qibft` or `qbft` changes to QBFT: `qibftBlock`, `Test_QBFT_Block`.
     pub qbft_block: Option<u64>,
-    /// The client's version, from which keys of the genesis file follow.
+    /// The client version, which determines the keys of the genesis file.
     pub quorum_version: String,
-    /// The privacy manager's version; two of the shipped examples lack it.
+    /// The privacy manager's version. Two examples in qubernetes omit it.
     pub tm_version: Option<String>,
-    /// The chain id.
+    /// The chain ID.
     pub chain_id: u64,
 }
 
-/// Where an image comes from.
+/// The repository and version of a container image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
     /// The version, which is the tag.
     pub version: String,
-    /// The repository, `quorumengineering` when the file says none.
+    /// The repository. Defaults to `quorumengineering`.
     pub repository: String,
     /// `Docker_Repo_Full`: the complete reference of the image, which qubernetes never pulls.
     pub full_reference: Option<String>,
 }
 
 impl Image {
-    /// The reference of the image that the original runs.
+    /// Returns the image reference that qubernetes runs.
     #[must_use]
     pub fn reference(&self, name: &str) -> String {
         match &self.full_reference {
@@ -83,10 +83,10 @@ impl Image {
     }
 }
 
-/// Which privacy manager.
+/// The kind of privacy manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Manager {
-    /// Tessera: whatever is not called Constellation.
+    /// Tessera. Any name other than Constellation selects it.
     Tessera,
     /// Constellation.
     Constellation,
@@ -95,26 +95,26 @@ pub enum Manager {
 /// The privacy manager of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PrivacyManager {
-    /// Which.
+    /// The kind of privacy manager.
     pub manager: Manager,
-    /// Its image.
+    /// The privacy manager's image.
     pub image: Image,
 }
 
 /// The section `geth` of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Geth {
-    /// Further arguments, as they stand: see [`startup_arguments`](Self::startup_arguments).
+    /// Extra arguments as one unsplit string. See [`startup_arguments`](Self::startup_arguments).
     pub startup_params: String,
-    /// How much the client says; 9 when the file says nothing.
+    /// The log level. Defaults to 9.
     pub verbosity: u8,
-    /// The id of the network, the chain id when the file says nothing.
+    /// The network ID. Defaults to the chain ID.
     pub network_id: u64,
 }
 
 impl Geth {
-    /// The further arguments as a shell would split them. They were pasted into a quoted string of
-    /// YAML, so a quotation mark stands there as `\"`.
+    /// Splits the extra arguments as a shell would. Qubernetes pasted them into a quoted YAML string, so quotation marks appear as
+    /// `\"`.
     #[must_use]
     pub fn startup_arguments(&self) -> Vec<String> {
         let text = self.startup_params.replace("\\\"", "\"");
@@ -140,15 +140,15 @@ impl Geth {
 /// An entry of `nodes`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeEntry {
-    /// The line on which it begins.
+    /// The line on which the entry starts.
     pub line: usize,
-    /// Its name: of its Service, and before `-deployment` and `-pvc`.
+    /// The node's name. It is also the name of its Service, and the prefix of `-deployment` and `-pvc`.
     pub name: String,
-    /// The folder of its keys, below [`ExistingFiles::key_dir_base`].
+    /// The node's key directory, relative to [`ExistingFiles::key_dir_base`].
     pub key_dir: String,
-    /// What its command line is made for; should be the chain's.
+    /// The consensus for the node's command line. It should match the chain's consensus.
     pub consensus: ConsensusKind,
-    /// The client.
+    /// The client's image.
     pub client: Image,
     /// The privacy manager.
     pub tm: PrivacyManager,
@@ -159,15 +159,15 @@ pub struct NodeEntry {
 /// An entry of `external_nodes`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExternalNode {
-    /// The line on which it begins; of no meaning where the entry is written.
+    /// The line on which the entry starts. Rendering ignores it.
     pub line: usize,
-    /// A label. Names of two clusters may be alike.
+    /// A display name. Nodes in different clusters can have the same name.
     pub name: Option<String>,
-    /// Which node, and where it is reached from here.
+    /// The node's ID, and its endpoint as seen from this cluster.
     pub enode: Enode,
-    /// Where its privacy manager is reached: `host:port`.
+    /// The `host:port` of the node's privacy manager.
     pub tm_url: Option<String>,
-    /// The address of its node key, for Istanbul.
+    /// The address of the node key, for Istanbul.
     pub address: Option<Address>,
 }
 
@@ -185,46 +185,46 @@ pub enum ServiceKind {
 /// How an Ingress is laid out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IngressStrategy {
-    /// One Ingress a node, with a host of its own.
+    /// One Ingress per node, each with its own host.
     OneToOne,
-    /// One Ingress with a path a node.
+    /// One Ingress with a path per node.
     OneToMany,
 }
 
 /// The section `Ingress`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ingress {
-    /// The layout. Without one the original makes no Ingress.
+    /// The layout. If it is not set, qubernetes creates no Ingress.
     pub strategy: Option<IngressStrategy>,
     /// The host, or the domain of the hosts.
     pub host: Option<String>,
-    /// Whether web sockets have a path too.
+    /// Whether to add a path for WebSocket connections.
     pub ws: bool,
 }
 
 /// The section `storageClass`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StorageClass {
-    /// The template; the original ships one, `eks-storage-class`.
+    /// The template name. Qubernetes includes only `eks-storage-class`.
     pub template: String,
     /// The name of the class.
     pub name: Option<String>,
-    /// A key for encryption.
+    /// The ID of the KMS key that encrypts the volumes.
     pub kms_key_id: Option<String>,
-    /// What becomes of a volume; `Delete` when the file says nothing.
+    /// The reclaim policy of the volumes. Defaults to `Delete`.
     pub reclaim_policy: String,
 }
 
 /// The section `storage`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Storage {
-    /// The size of each volume, `200Mi` when the file says nothing.
+    /// The size of each volume. Defaults to `200Mi`.
     pub capacity: String,
-    /// Annotations of each claim.
+    /// The annotations of each PVC.
     pub annotations: BTreeMap<String, String>,
-    /// The class of each claim.
+    /// The storage class of each PVC.
     pub class_name: Option<String>,
-    /// A class that is made.
+    /// A storage class to create.
     pub class: Option<StorageClass>,
 }
 
@@ -242,17 +242,17 @@ impl Default for Storage {
 /// The section `k8s`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Kubernetes {
-    /// One file a Deployment, not one for all.
+    /// Whether to write one file per Deployment instead of a single file.
     pub separate_files: bool,
     /// The namespace.
     pub namespace: Option<String>,
-    /// `securityContext` of the pods, as it stands.
+    /// The pods' `securityContext`, unchanged.
     pub security_context: Option<Value>,
     /// The kind of the nodes' Services.
     pub service: ServiceKind,
-    /// An Ingress, when there is one.
+    /// The Ingress settings, if any.
     pub ingress: Option<Ingress>,
-    /// Whether there are network policies.
+    /// Whether to create network policies.
     pub network_policy: bool,
     /// The nodes' volumes.
     pub storage: Storage,
@@ -272,55 +272,55 @@ impl Default for Kubernetes {
     }
 }
 
-/// The section `cakeshop`; without a version there is no explorer.
+/// The section `cakeshop`. The explorer is deployed only if it has a version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cakeshop {
     /// The version, which is the tag.
     pub version: String,
     /// The repository of the image.
     pub repository: String,
-    /// The kind of its Service.
+    /// The type of the explorer's Service.
     pub service: ServiceKind,
-    /// A fixed port on every machine.
+    /// A fixed `nodePort` for the Service.
     pub node_port: Option<u16>,
-    /// The host of an Ingress; without one it is any.
+    /// The Ingress, if any, with its host. An Ingress without a host matches every host.
     pub ingress: Option<Option<String>>,
 }
 
 /// The section `prometheus`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prometheus {
-    /// A fixed port on every machine.
+    /// A fixed `nodePort` for the Service.
     pub node_port: Option<u16>,
     /// Arguments of the client.
     pub geth_params: String,
 }
 
-/// The section `config`: files that already exist. Those that are absent here are generated.
+/// The section `config`, which lists existing files. Any file that it omits is generated.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ExistingFiles {
-    /// The folder of the folders of keys.
+    /// The parent of the nodes' key directories.
     pub key_dir_base: Option<String>,
-    /// The list of nodes.
+    /// The path of the node list.
     pub permissioned_nodes_file: Option<String>,
-    /// The genesis file.
+    /// The path of the genesis file.
     pub genesis_file: Option<String>,
     /// The folder of the privacy manager's templates.
     pub tessera_config_dir: Option<String>,
 }
 
-/// A file that holds nothing but nodes of another cluster, as the original's export writes it.
+/// A file that lists only the nodes of another cluster, as exported by qubernetes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExternalNodes {
-    /// The nodes.
+    /// The external nodes.
     pub nodes: Vec<ExternalNode>,
-    /// Keys without effect.
+    /// The keys that have no effect.
     pub ignored_keys: Vec<IgnoredKey>,
 }
 
 impl Qubernetes {
-    /// The entries of `external_nodes` with which another cluster joins these, as YAML. Addresses
-    /// are quoted, so that no reader takes them for numbers.
+    /// Renders `nodes` as the `external_nodes` YAML that another cluster needs to join them. Addresses are quoted, so that no parser
+    /// reads them as numbers.
     #[must_use]
     pub fn render_external(nodes: &[ExternalNode]) -> String {
         let mut lines = vec!["external_nodes:".to_owned()];

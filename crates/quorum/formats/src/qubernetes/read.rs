@@ -1,4 +1,4 @@
-//! The present schema.
+//! Parses the current schema of `qubernetes.yaml`.
 
 use std::collections::BTreeSet;
 
@@ -75,7 +75,7 @@ pub(super) fn read(root: &Node) -> Result<Qubernetes, QubernetesError> {
     })
 }
 
-/// A file of nodes of another cluster, and nothing else that has an effect.
+/// Parses a file that lists only the nodes of another cluster. Other sections are reported as ignored.
 pub(super) fn external(root: &Node) -> Result<ExternalNodes, QubernetesError> {
     let mut remarks = Remarks::new();
     let mut top = Section::root(root)?;
@@ -154,7 +154,7 @@ fn node_entry(
 ) -> Result<NodeEntry, QubernetesError> {
     let mut entry = Section::of(Some(node), &format!("/nodes/{index}"), node.line)?;
     let name = entry.required("Node_UserIdent")?;
-    // A name in another script is written in ASCII by whoever makes objects of it.
+    // A non-ASCII name is accepted here. The code that creates the objects converts it to ASCII.
     if name.is_ascii() && !is_label(&name) {
         return Err(QubernetesError::Invalid {
             line: node.line,
@@ -269,8 +269,8 @@ fn external_node(
     Ok(read)
 }
 
-/// An address, quoted or not. Unquoted it may have passed through a reader that took it for a
-/// number, and come back without its leading zeros or in decimal.
+/// Parses a quoted or unquoted address. Another YAML tool may have rewritten an unquoted address as a number, in decimal or without its
+/// leading zeros.
 fn address_of(node: LocatedNode<'_>, path: &str) -> Result<Option<Address>, QubernetesError> {
     let Kind::Scalar { text, plain } = &node.yaml.kind else {
         return Err(invalid(node, path, "an address"));
@@ -293,7 +293,7 @@ fn address_of(node: LocatedNode<'_>, path: &str) -> Result<Option<Address>, Qube
     }
 }
 
-/// A name that a Service can have.
+/// Returns whether `name` is a valid Service name.
 pub(super) fn is_label(name: &str) -> bool {
     (1..=63).contains(&name.len())
         && name.starts_with(|c: char| c.is_ascii_lowercase())

@@ -1,37 +1,35 @@
-//! A map of the file that records which of its keys were read.
+//! A YAML map that records which of its keys were read.
 //!
-//! Keys that were never read have no effect; they are reported at the end, with a reason where one is
-//! known.
+//! Keys that were never read have no effect. They are reported at the end, with a reason if one is known.
 
 use plugin_yaml::{Entry, Kind, Node};
 
 use crate::qubernetes::QubernetesError;
 
-/// A key without effect.
+/// A key that has no effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IgnoredKey {
-    /// The key, as a path: `/nodes/0/quorum/geth`.
+    /// The path of the key, such as `/nodes/0/quorum/geth`.
     pub path: String,
-    /// Its line, from 1.
+    /// The one-based line number.
     pub line: usize,
-    /// Why it has no effect.
+    /// Why the key has no effect.
     pub reason: String,
 }
 
 /// The reason for a key that qubernetes does not know.
 const UNKNOWN_KEY: &str = "ignored: not a qubernetes key";
 
-/// A value of the file and the line, from 1, that messages name for it.
+/// A YAML value with the one-based line number that messages report for it.
 #[derive(Clone, Copy)]
 pub(super) struct LocatedNode<'a> {
-    /// The line of its key; of an item of a list, or of the whole file, the line on which it begins.
+    /// The line of the value's key. For a list item or the whole file, the line on which the value starts.
     pub(super) line: usize,
-    /// The value.
     pub(super) yaml: &'a Node,
 }
 
 impl<'a> LocatedNode<'a> {
-    /// A value without a key.
+    /// Wraps a value that has no key.
     const fn item(yaml: &'a Node) -> Self {
         Self {
             line: yaml.mark.line,
@@ -47,7 +45,7 @@ impl<'a> LocatedNode<'a> {
     }
 }
 
-/// A map, or an absent one, which has no keys.
+/// A YAML map. A missing map acts as an empty map.
 pub(super) struct Section<'a> {
     entries: &'a [Entry],
     path: String,
@@ -56,12 +54,12 @@ pub(super) struct Section<'a> {
 }
 
 impl<'a> Section<'a> {
-    /// The map that is the whole file.
+    /// Returns the top-level map of the file.
     pub(super) fn root(yaml: &'a Node) -> Result<Self, QubernetesError> {
         Self::of(Some(LocatedNode::item(yaml)), "", 1)
     }
 
-    /// The map of a node, or of a list with one map in it; of nothing the empty map.
+    /// Creates a section from a map, or from a list that contains one map. A missing value gives an empty section.
     pub(super) fn of(
         node: Option<LocatedNode<'a>>,
         path: &str,
@@ -73,7 +71,7 @@ impl<'a> Section<'a> {
             Some(node) => match &node.yaml.kind {
                 Kind::Map(entries) => (entries.as_slice(), node.line),
                 Kind::List(items) if items.is_empty() => (&[][..], node.line),
-                // A list of one thing stands for it, and one thing for the list of it.
+                // A list with one item is equivalent to that item.
                 Kind::List(items) if items.len() == 1 => {
                     let only = items.first().map(|item| LocatedNode::item(item));
                     return Self::of(only, path, node.line);
@@ -89,7 +87,7 @@ impl<'a> Section<'a> {
         })
     }
 
-    /// Where a key of this map is.
+    /// Returns the full path of a key in this map.
     pub(super) fn path(&self, key: &str) -> String {
         format!("{}/{key}", self.path)
     }
@@ -98,7 +96,7 @@ impl<'a> Section<'a> {
         self.line
     }
 
-    /// The value of a key, when it is something.
+    /// Marks `key` as read and returns its value, or `None` if it is missing or null.
     pub(super) fn get(&mut self, key: &'static str) -> Option<LocatedNode<'a>> {
         self.used.push(key);
         let found = self.entries.iter().find(|entry| entry.key == key);
@@ -107,18 +105,18 @@ impl<'a> Section<'a> {
             .filter(|node| !node.yaml.is_null())
     }
 
-    /// Whether a key stands here, be it without a value.
+    /// Returns whether the map has `key`, even with a null value.
     pub(super) fn has(&self, key: &str) -> bool {
         self.entries.iter().any(|entry| entry.key == key)
     }
 
-    /// The map below a key.
+    /// Returns the map under `key`.
     pub(super) fn section(&mut self, key: &'static str) -> Result<Self, QubernetesError> {
         let path = self.path(key);
         Section::of(self.get(key), &path, self.line)
     }
 
-    /// The list below a key; of one thing the list of it, of nothing the empty list.
+    /// Returns the list under `key`. A single value becomes a list with one item, and a missing value becomes an empty list.
     pub(super) fn list(&mut self, key: &'static str) -> Vec<LocatedNode<'a>> {
         match self.get(key) {
             None => Vec::new(),
@@ -130,7 +128,7 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// A text, or a number as it was typed.
+    /// Returns a string value, or a number exactly as it was written.
     pub(super) fn text(&mut self, key: &'static str) -> Result<Option<String>, QubernetesError> {
         let Some(node) = self.get(key) else {
             return Ok(None);
@@ -141,7 +139,7 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// A text that is not empty.
+    /// Like `text`, but returns `None` for an empty string.
     pub(super) fn filled(&mut self, key: &'static str) -> Result<Option<String>, QubernetesError> {
         Ok(self.text(key)?.filter(|text| !text.is_empty()))
     }
@@ -185,7 +183,7 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// A word out of a few.
+    /// Looks up the value of `key` in `choices`. Fails if it matches none of them.
     pub(super) fn choice<T: Copy>(
         &mut self,
         key: &'static str,

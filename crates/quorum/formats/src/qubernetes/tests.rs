@@ -1,11 +1,11 @@
-//! The schema, its traps, and the schema before it.
+//! Tests for the current schema, its pitfalls, and the legacy schema.
 
 use serde_json::json;
 
 use super::*;
 use crate::vectors::vector;
 
-/// The four-node file that the original's generator writes, with the sections asked for.
+/// Returns the four-node file that qubernetes generates, with `sections` added.
 fn file(sections: &str) -> String {
     let mut text = String::from(
         "genesis:\n  consensus: istanbul\n  Quorum_Version: 2.7.0\n  Tm_Version: 0.10.6\n  Chain_Id: \"1000\"\n",
@@ -224,7 +224,7 @@ fn what_is_taken_for_something_else_is_reported() {
     let told: Vec<&str> = read
         .ignored_keys
         .iter()
-        .map(|it| it.path.as_str())
+        .map(|key| key.path.as_str())
         .collect();
     assert_eq!(told, ["/cakeshop/service", "/nodes/0/quorum/tm/Name"]);
 }

@@ -1,4 +1,4 @@
-//! The three shapes, key by key.
+//! Tests that check every key of the three configuration formats.
 
 use super::*;
 use crate::tessera_key::TesseraKey;

@@ -1,4 +1,4 @@
-//! What a client refuses, or would ignore.
+//! Tests for configurations that a client would reject or ignore.
 
 use super::*;
 use crate::genesis::consensus::{BftConfig, IstanbulConfig, QbftConfig};
