@@ -1,6 +1,6 @@
 //! The operation `accept`: checks that every node has peers, that all are on the same chain, and that contracts work.
 //!
-//! Contracts are tested where a node has an account that it sends transactions from.
+//! Contracts are tested only if a node has an account to send transactions from.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, join, join_all};
 use chain_plugin_sdk::descriptor::Operation;
@@ -34,7 +34,7 @@ struct Args {
     timeout: u64,
 }
 
-/// The operation for the descriptor of a client.
+/// Returns the descriptor entry of the `accept` operation.
 pub fn operation(summary: &str) -> Operation {
     Operation {
         name: "accept".to_owned(),
@@ -47,7 +47,7 @@ pub fn operation(summary: &str) -> Operation {
     }
 }
 
-/// Starts the operation.
+/// Starts the `accept` operation.
 pub fn start(
     topology: Topology,
     request: &Request,

@@ -1,11 +1,11 @@
-//! What explorer and monitor share: the chain has one pod of each, which connects to every node.
+//! Shared code for the explorer and the monitor. Each runs as one pod that connects to every node.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase, Volume};
 use chain_plugin_sdk::{Diagnostics, Subject};
 
 use crate::{Nodes, RELEASE, STACK};
 
-/// The descriptor of a plugin that has one container and image, both called `name`; `volume` is a name and a size.
+/// Builds the descriptor of a plugin with one container and one image, both called `name`. `volume` is the volume's name and size.
 pub fn descriptor(
     role: &str,
     name: &str,
@@ -37,10 +37,9 @@ pub fn descriptor(
     }
 }
 
-/// Calls `of` with each of our own nodes in the cluster of `here`, and with the host and port by which `here` reaches it.
+/// Calls `of` for each of this party's nodes in the same cluster as `here`, with the host and port that `here` connects to.
 ///
-/// # Errors
-/// A node has no such port.
+/// Fails if a node does not have `port`.
 pub fn map_own_nodes<T>(
     nodes: &Nodes,
     here: &Subject,

@@ -1,4 +1,4 @@
-//! What Istanbul, QBFT and IBFT 2 share: options, and the facts that follow from them.
+//! The options that Istanbul, QBFT and IBFT 2 share, and the facts derived from them.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::member::{self, MILLIS_PER_SECOND};
 const BY_TRANSITION: &str = "to change a running chain, add {block: FUTURE_BLOCK, {option}: {value}} to the client's option `transitions`; \
     Besu with Shanghai or later needs `time: UNIX_TIME` instead of `block`";
 
-/// The options.
+/// The options of a BFT consensus.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
@@ -43,7 +43,7 @@ pub struct Options {
     pub proposer_policy: ProposerPolicy,
 }
 
-/// The facts about the chain. `extra_data` encodes the validators for the genesis block.
+/// Computes the consensus facts for the chain. `extra_data` encodes the validators for the genesis block.
 pub fn configured(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -53,7 +53,7 @@ pub fn configured(
     configured_with_transition(nodes, at, kind, None, extra_data)
 }
 
-/// As [`configured`], for a chain that changes to QBFT at a block.
+/// Like [`configured`], for a chain that switches to QBFT at a later block.
 pub fn configured_with_transition(
     nodes: &Nodes,
     at: &CallContext<'_>,

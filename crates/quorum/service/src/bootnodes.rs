@@ -173,7 +173,7 @@ impl Bootnodes {
     pub fn discoverable(&self) -> impl Iterator<Item = &Enode> {
         self.enodes.iter().filter(|enode| {
             let endpoint = enode.endpoint.as_ref();
-            endpoint.is_some_and(|it| it.discovery_port.unwrap_or(it.port) != 0)
+            endpoint.is_some_and(|endpoint| endpoint.discovery_port.unwrap_or(endpoint.port) != 0)
         })
     }
 
@@ -181,7 +181,10 @@ impl Bootnodes {
     pub fn static_peers(&self, listed: &[Enode], raft_port: Option<u16>) -> Vec<Enode> {
         let is_new = |enode: &&Enode| listed.iter().all(|other| other.id != enode.id);
         let entries = self.enodes.iter().filter(is_new).filter_map(|enode| {
-            let mut endpoint = enode.endpoint.clone().filter(|it| it.port != 0)?;
+            let mut endpoint = enode
+                .endpoint
+                .clone()
+                .filter(|endpoint| endpoint.port != 0)?;
             (endpoint.discovery_port, endpoint.raft_port) = (Some(0), raft_port);
             Some(Enode::new(enode.id, endpoint))
         });
@@ -236,7 +239,7 @@ pub fn host_name(enode: &Enode) -> Option<&str> {
 pub fn advertised_host(nodes: &Nodes, node: &Subject) -> String {
     let listens_on = |port: u16| {
         let mut endpoints = node.endpoints.iter();
-        endpoints.any(|it| it.port == P2P && it.number == port)
+        endpoints.any(|endpoint| endpoint.port == P2P && endpoint.number == port)
     };
     let outside = nodes.address_outside(node, P2P);
     let address = outside

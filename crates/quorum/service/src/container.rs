@@ -1,4 +1,4 @@
-//! Parts of descriptors that the plugins share: ports, resource requests, items, needs.
+//! Descriptor parts that the plugins share: ports, resource requests, kept items and needs.
 
 use chain_plugin_sdk::descriptor::KeptSpec;
 
@@ -8,7 +8,7 @@ pub use plugin_pods::descriptor::{need, text_item as item};
 /// How long a client may take to start: one week. A database migration or a block import begins again after a kill.
 pub const STARTUP_SECONDS: u32 = 604_800;
 
-/// The descriptor's entry for an item that is kept for each node.
+/// Returns the descriptor entry for an item that is stored for each node.
 pub fn kept(name: &str, secret: bool) -> KeptSpec {
     KeptSpec {
         name: name.to_owned(),

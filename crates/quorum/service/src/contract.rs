@@ -1,8 +1,8 @@
-//! A contract that shows whether the chain works: deployed, written, and read by every node.
+//! Tests the chain by deploying a contract, writing a value to it, and reading the value on every node.
 //!
-//! A private contract is for this node and the next one: they must read what was written, and the others nothing at all.
-//! The nonce of the deployment is stored before the transaction is sent, and the contract's address follows from it. So
-//! after an interrupted run or a lost answer the existing contract is found, and no second one is deployed.
+//! A private contract is shared between the deploying node and the next node. Both must read the value, and the other nodes must read
+//! nothing. The deployment's nonce, which determines the contract's address, is stored before the transaction is sent. After an
+//! interruption or a lost response, the test therefore finds the existing contract instead of deploying a second one.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, join_all};
 use chain_plugin_sdk::{Act, Diagnostics, Failure, Host, Report, Request, Response, Topology};
@@ -24,18 +24,18 @@ use crate::{Nodes, PRIVACY, rpc, timeout};
 /// The value that is written after the deployment.
 const SECOND_VALUE: u64 = INITIAL_VALUE + 1;
 
-/// Milliseconds between two requests for the same thing.
+/// The polling interval in milliseconds.
 const POLL_INTERVAL_MS: u32 = 1000;
 
-/// How often clearing the stored deployment is tried.
+/// The maximum number of attempts to clear the stored deployment.
 const MAX_CLEAR_ATTEMPTS: u8 = 3;
 
-/// The stored state of a run that has not ended.
+/// The stored state of an unfinished run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct PendingDeployment {
     /// The account that deploys.
     from: String,
-    /// The nonce of its transaction.
+    /// The nonce of the deployment transaction.
     nonce: u64,
     private: bool,
 }
@@ -44,13 +44,13 @@ struct PendingDeployment {
 pub(crate) struct Contract {
     /// The node that deploys.
     node: String,
-    /// All nodes of one's own, and whether they must be able to read.
+    /// This party's nodes, each with whether it must be able to read the contract.
     readers: Vec<(String, bool)>,
-    /// Keys of the other nodes that a private contract is for; empty for a public one.
+    /// The public keys of the other recipients of a private contract. Empty for a public contract.
     private_for: Vec<TesseraPublicKey>,
-    /// The deployment of this run, or of an interrupted one.
+    /// The deployment of this run or of an interrupted run.
     pending: Option<PendingDeployment>,
-    /// Whether it is known to be stored.
+    /// Whether `pending` is known to be stored.
     is_stored: bool,
     deadline_ms: u64,
 }
@@ -88,7 +88,7 @@ impl Contract {
         private: bool,
         deadline_ms: u64,
     ) -> Result<Self, Diagnostics> {
-        let ids: Vec<String> = nodes.own().map(|it| it.id.clone()).collect();
+        let ids: Vec<String> = nodes.own().map(|subject| subject.id.clone()).collect();
         let place = ids.iter().position(|id| id == node).unwrap_or_default();
         let next = ids
             .iter()
@@ -111,7 +111,7 @@ impl Contract {
         let pending: Option<PendingDeployment> = host
             .state(node)
             .and_then(|state| serde_json::from_str(&state).ok());
-        let pending = pending.filter(|it| it.private == private);
+        let pending = pending.filter(|deployment| deployment.private == private);
         let readers = ids.iter().map(|id| {
             let can_read = !private || id == node || Some(id) == next;
             (id.clone(), can_read)
@@ -270,12 +270,12 @@ impl Contract {
         }
     }
 
-    /// Checks that the nodes with access read the value, and the others nothing.
+    /// Checks that the nodes with access read `wanted`, and that the other nodes read nothing.
     fn compare(&self, contract: Address, answers: &[RpcResult], wanted: u64) -> Result<(), String> {
         for ((id, can_read), answer) in self.readers.iter().zip(answers) {
             let answer = match answer {
                 Ok(answer) => answer.as_str().and_then(value),
-                // A node without a part in a private contract may refuse to be asked.
+                // A node that is not a party to a private contract may reject the call.
                 Err(RpcError::Refused(_)) if !*can_read => None,
                 Err(error) => return Err(format!("{id}: {}", error.message())),
             };

@@ -58,7 +58,7 @@ pub fn operation(container: &str) -> Operation {
     .changing(Changes::Network)
 }
 
-/// Starts the operation.
+/// Starts the operation that removes a transaction from the nodes' pools.
 pub fn start(
     topology: Topology,
     request: &Request,

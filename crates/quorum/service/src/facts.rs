@@ -1,7 +1,7 @@
-//! The facts by which roles know of each other, and their JSON schemas.
+//! The facts that plugins of different roles exchange, and their JSON schemas.
 //!
-//! They hold general terms: a block period, a vote, a public key. How these become flags or files is up to the plugin of the
-//! client, so that another client works with the same consensus.
+//! Facts are client-neutral values, such as a block period or a public key. The client plugin turns them into flags and files, so one
+//! consensus plugin works with several clients.
 
 use std::collections::BTreeMap;
 
@@ -13,100 +13,100 @@ use serde_json::{Value, json};
 
 use crate::{CHAIN, CONSENSUS, PRIVACY};
 
-/// What the client says about a node.
+/// The client's facts about a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClientFacts {
-    /// Public key by which peers know it: 128 hex digits.
+    /// The public key that identifies the node to its peers: 128 hex digits.
     pub node_id: String,
-    /// Address of the node key: its name as a validator.
+    /// The address of the node key, which identifies the node as a validator.
     pub node_address: String,
-    /// Address of its account: funded in the genesis block, and its name as a signer. Absent for another party's node whose
-    /// address was read from a file of another tool.
+    /// The address of the node's account, which the genesis block funds and which signs Clique blocks. `None` for another party's node
+    /// that was imported from another tool's file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account_address: Option<String>,
-    /// The URL at which the other nodes of the chain reach it.
+    /// The URL that the other nodes of the chain connect to.
     pub enode: String,
 }
 
-/// What the client says about the chain.
+/// The client's facts about the chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClientChain {
-    /// The number that transactions are signed for.
+    /// The chain ID, which transaction signatures include.
     pub chain_id: u64,
-    /// The number by which peers know the network.
+    /// The network ID, which peers compare when they connect.
     pub network_id: u64,
     /// Hash of block 0: `0x` and 64 hex digits.
     pub genesis_hash: String,
-    /// Whether the genesis block has privacy enhancements; then a client starts only with a privacy manager that has them.
+    /// Whether the genesis block enables privacy enhancements. If so, a client starts only with a privacy manager that supports them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub privacy_enhancements: Option<bool>,
-    /// Whether an existing genesis file contains the block period. Absent for a file that was made for the client's version.
+    /// Whether an existing genesis file contains the block period. `None` for a file that was generated for the client's version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub period_in_genesis: Option<bool>,
-    /// The method of its JSON-RPC that lists the members of the consensus: addresses, or objects with a `nodeId`.
+    /// The JSON-RPC method that lists the consensus members, as addresses or as objects with a `nodeId`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members_method: Option<String>,
 }
 
-/// The methods of a client's JSON-RPC with which members of the consensus are voted on.
+/// A client's JSON-RPC methods for voting on consensus members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VoteMethods {
     /// Takes a block, and lists the addresses of the members.
     pub list: String,
-    /// The votes that the node has not cast yet: a map from address to whether it is to become a member.
+    /// Returns the node's pending votes: a map from address to `true` (add) or `false` (remove).
     pub pending: String,
-    /// Takes an address, and whether it is to become a member.
+    /// Proposes a vote. Takes an address and `true` (add) or `false` (remove).
     pub propose: String,
-    /// Takes the address whose pending vote is dropped.
+    /// Discards the pending vote for an address.
     pub discard: String,
-    /// How many of the last blocks each member made. Only older releases call it, which other parties may still run.
+    /// The method that counts each member's recent blocks. Only older releases call it, but other parties may still run them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
 }
 
-/// What the client may say about the chain beside [`ClientChain`].
+/// Optional client facts about the chain, in addition to [`ClientChain`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClientVotes {
-    /// How members are voted on. Absent: by the methods of GoQuorum.
+    /// The voting methods. Defaults to GoQuorum's methods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub votes: Option<VoteMethods>,
 }
 
-/// What the client may say about a node beside [`ClientFacts`]: what it works with.
+/// Optional client facts about a node, in addition to [`ClientFacts`]: the consensus protocols and roles that the client supports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClientSupport {
-    /// The kinds of consensus that it knows. Absent: it says so itself when it meets another.
+    /// The supported consensus protocols. If `None`, the client plugin rejects an unsupported protocol itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub consensus: Option<Vec<String>>,
-    /// The other roles of the stack that it works with, but for the consensus. Absent: all.
+    /// The supported roles, apart from the consensus. `None` means all roles.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub roles: Option<Vec<String>>,
 }
 
-/// With which of a node's two identities it takes part in the consensus.
+/// How the consensus identifies a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Identity {
-    /// With its node key.
+    /// By its node key.
     Node,
-    /// With its account.
+    /// By its account.
     Account,
-    /// With neither: members are known by a number, such as a Raft ID.
+    /// By a number, such as a Raft ID.
     Number,
 }
 
-/// Who proposes the next block.
+/// How the proposer of the next block is chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProposerPolicy {
-    /// Each in turn.
+    /// The validators take turns.
     RoundRobin,
-    /// The same one until it fails.
+    /// The same validator proposes until it fails.
     Sticky,
 }
 
@@ -114,45 +114,45 @@ pub enum ProposerPolicy {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GenesisFields {
-    /// `0x` and hex digits.
+    /// The difficulty, as `0x` and hex digits.
     pub difficulty: String,
-    /// `0x` and 64 hex digits.
+    /// The mix hash, as `0x` and 64 hex digits.
     pub mix_hash: String,
-    /// `0x` and hex digits.
+    /// The extra data, as `0x` and hex digits.
     pub extra_data: String,
 }
 
-/// What the consensus says about the chain.
+/// The consensus plugin's facts about the chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConsensusFacts {
-    /// Which one: `istanbul`, `qbft`, `raft`, `clique`, ...
+    /// The protocol, such as `istanbul`, `qbft`, `raft` or `clique`.
     pub kind: String,
-    /// Milliseconds between two blocks; 0 for one only when there are transactions.
+    /// Milliseconds between blocks, or 0 if only transactions trigger a block.
     pub block_period_ms: u64,
-    /// Milliseconds between two blocks of which the second is empty.
+    /// Milliseconds before an empty block is produced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub empty_block_period_ms: Option<u64>,
-    /// Milliseconds until a round without a block is given up.
+    /// The round timeout in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_timeout_ms: Option<u64>,
-    /// Blocks after which pending votes are dropped.
+    /// The number of blocks after which pending votes are dropped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch_length: Option<u64>,
-    /// Who proposes the next block.
+    /// How the proposer of the next block is chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proposer_policy: Option<ProposerPolicy>,
-    /// With which of its identities a member takes part.
+    /// How the consensus identifies its members.
     pub identity: Identity,
-    /// The addresses of the first members, in the order of the extra data; none where members are known by a number.
+    /// The addresses of the initial members, in the order of the extra data. Empty if members are identified by number.
     pub members: Vec<String>,
-    /// The first block under QBFT, where the chain changes to it.
+    /// The first QBFT block, if the chain switches to QBFT.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub qbft_from_block: Option<u64>,
-    /// The founders' numbers by the public keys of their nodes, where members are known by a number.
+    /// The initial members' numbers, by node ID, if members are identified by number.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub numbers: BTreeMap<String, u16>,
-    /// Its fields of the genesis block.
+    /// The fields of the genesis block that the consensus determines.
     pub genesis: GenesisFields,
     /// How many members must run, if `kind` does not imply it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -175,40 +175,40 @@ impl ConsensusFacts {
     }
 }
 
-/// What the consensus says about a node.
+/// The consensus plugin's facts about a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConsensusNode {
-    /// Which consensus the node is set to; it must be that of the chain.
+    /// The node's consensus protocol, which must match the chain's.
     pub kind: String,
-    /// Whether the genesis block, or the first list of members, names it.
+    /// Whether the node is in the genesis block or the initial member list.
     pub founder: bool,
-    /// The number that the members gave to a node that was added later, where members are known by a number.
+    /// The number that was assigned to the node when it joined later, if members are identified by number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_number: Option<u16>,
 }
 
-/// What the privacy manager says about the chain.
+/// The privacy manager's facts about the chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PrivacyChain {
-    /// Whether all of them support party protection and private state validation.
+    /// Whether all privacy managers support party protection and private state validation.
     pub privacy_enhancements: bool,
 }
 
-/// What the privacy manager says about a node.
+/// The privacy manager's facts about a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PrivacyNode {
-    /// The key by which private payloads are addressed to the node: 32 bytes in base64.
+    /// The public key that private payloads are addressed to: 32 bytes in base64.
     pub public_key: String,
-    /// The name of its socket on the volume that the stack declares for it; empty for one that has none. A client that speaks to
-    /// it by the socket alone cannot use it then.
+    /// The name of the privacy manager's socket on the stack's socket volume. Empty if it has no socket; a client that only supports
+    /// sockets then cannot use it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub socket: String,
 }
 
-/// The result of a provision call that has facts and no new items to keep.
+/// Returns a provision result with these facts and no new items to store.
 pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     Provisioned {
         keep: Vec::new(),
@@ -217,13 +217,13 @@ pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     }
 }
 
-/// Facts as JSON with sorted keys.
+/// Serializes facts as JSON with sorted keys.
 pub fn text<T: Serialize>(facts: &T) -> String {
-    // Through a value, whose maps are sorted.
+    // Converting to a `Value` first sorts the keys.
     serde_json::to_value(facts).unwrap_or_default().to_string()
 }
 
-/// The facts of a role about a subject; nothing when no plugin fills the role, or it gave none.
+/// Returns a role's facts about a subject, or `None` if no plugin fills the role or the plugin provided no facts.
 pub fn optional<T: DeserializeOwned>(
     at: &CallContext<'_>,
     subject: &str,
@@ -235,7 +235,7 @@ pub fn optional<T: DeserializeOwned>(
     at.fact(subject, role).map(Some)
 }
 
-/// The facts of a role about a subject, as an operation sees them; nothing when there are none, or they do not fit.
+/// Returns a role's facts about a subject during an operation, or `None` if they are missing or do not deserialize as `T`.
 pub fn known<T: DeserializeOwned>(host: &dyn Host, subject: &str, role: &str) -> Option<T> {
     let (_, text) = host.facts(subject, role).into_iter().next()?;
     serde_json::from_str(&text).ok()
@@ -264,12 +264,12 @@ fn boolean(description: &str) -> Value {
     json!({"type": "boolean", "description": description})
 }
 
-/// A whole number from `least` on.
+/// Returns the schema of an integer of at least `least`.
 fn number(least: u8, description: &str) -> Value {
     json!({"type": "integer", "minimum": least, "description": description})
 }
 
-/// JSON schema of a role's facts about a kind of subject; null when it has none. Further properties are allowed.
+/// Returns the JSON schema of a role's facts about a kind of subject, or null if it has no facts. The schema allows extra properties.
 pub fn schema(role: &str, kind: &str) -> Value {
     let (properties, required) = match (role, kind) {
         (crate::CLIENT, "node") => (
@@ -341,7 +341,7 @@ pub fn schema(role: &str, kind: &str) -> Value {
     json!({"type": "object", "properties": properties, "required": required})
 }
 
-/// How members are voted on.
+/// Returns the schema of [`VoteMethods`].
 fn votes() -> Value {
     let method = |description: &str| json!({"type": "string", "description": description});
     json!({
@@ -357,7 +357,7 @@ fn votes() -> Value {
     })
 }
 
-/// What the consensus says about the chain.
+/// Returns the schema properties of [`ConsensusFacts`].
 fn consensus() -> Value {
     json!({
         "kind": string("^[a-z][a-z0-9]*$", "consensus protocol: istanbul, qbft, ibft2, raft or clique"),

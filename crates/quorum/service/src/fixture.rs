@@ -1,4 +1,4 @@
-//! Chains for the tests of the plugins: nodes in a topology, and the keys of the published vectors about them.
+//! Test fixtures for the plugins: topologies whose nodes use the keys from the published vectors.
 
 use chain_plugin_sdk::{Endpoint, Request, Subject, TestHost, Topology};
 use quorum_formats::node_key::NodeKey;
@@ -10,7 +10,7 @@ use crate::{CHAIN, CLIENT, RELEASE, STACK};
 /// When the chain of [`topology`] was created, in milliseconds since 1970.
 pub const BORN: u64 = 1_700_000_000_000;
 
-/// The chain and its nodes; the last `late` of them were added later.
+/// Returns a topology with `nodes` nodes, of which the last `late` were added after the chain was created.
 pub fn topology(nodes: u32, late: u32) -> Topology {
     let mut subjects = vec![Subject {
         id: CHAIN.to_owned(),
@@ -43,7 +43,7 @@ pub fn topology(nodes: u32, late: u32) -> Topology {
     }
 }
 
-/// One node.
+/// Returns the subject of one node. A `late` node was added after the chain was created.
 pub fn node(ordinal: u32, late: bool) -> Subject {
     let endpoint = |port: &str, number: u16| Endpoint {
         port: port.to_owned(),
@@ -75,7 +75,7 @@ pub fn node(ordinal: u32, late: bool) -> Subject {
     }
 }
 
-/// A chain with a pod beside its nodes, whose kind is its name.
+/// Returns a topology with one extra pod, whose kind is `role`.
 pub fn with_auxiliary_pod(nodes: u32, role: &str) -> Topology {
     let mut topology = topology(nodes, 0);
     let mut pod = node(9, false);
@@ -84,13 +84,15 @@ pub fn with_auxiliary_pod(nodes: u32, role: &str) -> Topology {
     topology
 }
 
-/// A chain of three nodes, of which two are another party's: one is reached from outside at `address` on `port` and has no
-/// other port, the last one has none at all.
+/// Returns a topology with three nodes, of which the last two belong to another party. The second node has only `port`, with the
+/// external address `address`. The third node has no ports.
 pub fn with_foreign_nodes(port: &str, address: &str) -> Topology {
     let mut topology = topology(3, 0);
     for (index, subject) in topology.subjects.iter_mut().skip(2).enumerate() {
         subject.foreign = true;
-        subject.endpoints.retain(|it| it.port == port && index == 0);
+        subject
+            .endpoints
+            .retain(|endpoint| endpoint.port == port && index == 0);
         for endpoint in &mut subject.endpoints {
             endpoint.outside = Some(address.to_owned());
         }
@@ -98,7 +100,7 @@ pub fn with_foreign_nodes(port: &str, address: &str) -> Topology {
     topology
 }
 
-/// What an operation of a role is started with.
+/// Returns the request that starts an operation of a role.
 pub fn request(role: &str, operation: &str, subject: &str, args: &Value) -> Request {
     Request {
         operation: operation.to_owned(),
@@ -113,7 +115,7 @@ pub fn request(role: &str, operation: &str, subject: &str, args: &Value) -> Requ
     }
 }
 
-/// The published key number `index`.
+/// Returns the node key at `index` in the published vectors.
 pub fn key(index: u32) -> NodeKey {
     let all: Value = serde_json::from_str(include_str!(
         "../../../../tests/fixtures/quorum/vectors.json"
@@ -131,7 +133,7 @@ pub fn key(index: u32) -> NodeKey {
     }
 }
 
-/// What the client says about node number `index`: its node key is that vector's, its account the one after.
+/// Returns the client's facts about node `index`. Its node key is key `index`, and its account is key `index + 1`.
 pub fn client(index: u32) -> ClientFacts {
     let node = key(index);
     ClientFacts {
@@ -145,7 +147,7 @@ pub fn client(index: u32) -> ClientFacts {
     }
 }
 
-/// A host that knows the client's facts about so many nodes.
+/// Returns a test host with the client's facts about `nodes` nodes.
 pub fn host(nodes: u32) -> TestHost {
     (0..nodes).fold(TestHost::new(), |host, index| {
         let facts = serde_json::from_str(&text(&client(index))).unwrap_or_default();

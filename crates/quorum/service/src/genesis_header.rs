@@ -1,4 +1,4 @@
-//! The fields that forks from London on add to the header of block 0, and so to its hash: as Besu's `GenesisState` sets them.
+//! The fields that London and later forks add to the header of block 0, which change its hash. Mirrors Besu's `GenesisState`.
 
 use chain_plugin_sdk::Diagnostics;
 use quorum_formats::genesis::besu::{self, setting};
@@ -11,7 +11,7 @@ use crate::fault::{at as fault_at, refuse};
 
 const PATH: &str = "/genesis";
 
-/// The forks that begin at a time, in their order. One that a file leaves out begins with the next.
+/// The forks that activate at a timestamp, in order. A fork that the file omits activates together with the next fork.
 const FORKS: [&str; 5] = [
     "shanghaiTime",
     "cancunTime",
@@ -20,23 +20,23 @@ const FORKS: [&str; 5] = [
     "amsterdamTime",
 ];
 
-/// The base fee of block 0 when the file names none: 1 gwei (EIP-1559).
+/// The default base fee of block 0: 1 gwei (EIP-1559).
 const BASE_FEE: u64 = 1_000_000_000;
 
-/// The root of no withdrawals: that of an empty trie (EIP-4895).
+/// The root of an empty withdrawal list, which is the empty trie root (EIP-4895).
 const NO_WITHDRAWALS: &str = "0x56e81f171bcc55a6ff8345e692c0f86e5b48e01b996cadc001622fb5e363b421";
 
-/// The hash of no requests: SHA-256 of nothing (EIP-7685).
+/// The hash of an empty request list, which is the SHA-256 of empty input (EIP-7685).
 const NO_REQUESTS: &str = "0xe3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
-/// The fields after the nonce, for the `block` of a genesis `file`.
+/// Returns the header fields that follow the nonce, for the `block` of a genesis `file`.
 pub fn later_fields(file: &Value, block: &Block) -> Result<Vec<Item>, Diagnostics> {
     let fork = |name: &str| setting(setting(file, "config")?, name)?.as_u64();
     let holds = |name: &str| {
-        let mut from_it = FORKS.into_iter().skip_while(|it| *it != name);
-        from_it
+        let mut later_forks = FORKS.into_iter().skip_while(|candidate| *candidate != name);
+        later_forks
             .find_map(fork)
-            .is_some_and(|it| it <= block.timestamp)
+            .is_some_and(|time| time <= block.timestamp)
     };
     if holds("amsterdamTime") {
         let message = "cannot compute the genesis hash: amsterdamTime is active at block 0";

@@ -1,11 +1,14 @@
-//! What the plugins of the stack `quorum` share, and those of `evm`, which has the same roles and facts.
+//! Shared code for the plugins of the `quorum` and `evm` stacks, which have the same roles and facts.
 //!
-//! Plugins learn of each other by facts (`facts`), never by each other's flags: a consensus tells the block period and the
-//! validators, a privacy manager its socket, and the client turns that into flags of its own version. `nodes` has the nodes
-//! of the chain, `rpc` the JSON-RPC of a client. Nothing here depends on one implementation of a role. Operations that clients have
-//! in common, such as votes (`vote`, `validators`) and acceptance (`accept`), ask by the methods that the client names.
-//! `metrics` tells where clients serve metrics, and what they mean. `transitions` are rules that change at a later block, and
-//! `transition_check` asks whether that block lies ahead. `probe` reads the state of running nodes for health checks and repairs.
+//! Plugins exchange facts (`facts`), never flags. For example, the consensus provides the block period and the validators, and the
+//! privacy manager provides its socket. The client plugin turns these into flags for its own version. Nothing here depends on a
+//! specific implementation of a role.
+//!
+//! - `nodes` lists the nodes of the chain, and `rpc` calls a client's JSON-RPC methods.
+//! - `vote`, `validators` and `accept` are operations that all clients share. They call the methods listed in the client's facts.
+//! - `metrics` describes the clients' metrics and alerts.
+//! - `transitions` are rule changes at a later block, and `transition_check` verifies that this block is in the future.
+//! - `probe` reads the state of running nodes for health checks and repairs.
 
 pub mod accept;
 pub mod admission;
@@ -60,22 +63,22 @@ pub use topology_extra::Extra;
 /// The name of the stack.
 pub const STACK: &str = "quorum";
 
-/// The release of the stack that these plugins belong to, named after the last one of GoQuorum.
+/// The stack release that these plugins belong to. It is named after the last GoQuorum release.
 pub const RELEASE: &str = "v24.4.1";
 
-/// The stack of the same roles whose usual client is Besu. It takes the plugins of [`STACK`], too.
+/// The stack that has the same roles but defaults to Besu. It also accepts the plugins of [`STACK`].
 pub const EVM: &str = "evm";
 
-/// The release of the stack [`EVM`]: its roles and their facts, whatever the release of a client.
+/// The release of the [`EVM`] stack. It versions the roles and their facts, independently of client releases.
 pub const EVM_RELEASE: &str = "v1";
 
-/// The role under which the stack plugin itself is found.
+/// The role of the stack plugin itself.
 pub const STACK_ROLE: &str = "stack";
 
-/// The role that holds keys and makes blocks.
+/// The role of the blockchain client, which holds the keys and produces blocks.
 pub const CLIENT: &str = "client";
 
-/// The role that says who may make the next block.
+/// The role of the consensus, which decides which node produces the next block.
 pub const CONSENSUS: &str = "consensus";
 
 /// The role of a privacy manager, which sends private payloads directly between nodes.
@@ -87,21 +90,20 @@ pub const EXPLORER: &str = "explorer";
 /// The role that collects metrics.
 pub const MONITOR: &str = "monitor";
 
-/// The volume of a node, for the chain and the database of the privacy manager. The stack declares it.
+/// A node's volume for the chain data and the privacy manager's database. The stack declares it.
 pub const DATA_VOLUME: &str = "data";
 
-/// The volume in memory in which the privacy manager's socket lies, so that none is left over from an earlier pod. The
-/// stack declares it.
+/// The volume for the privacy manager's socket. It is in memory, so that an earlier pod leaves no stale socket. The stack declares it.
 pub const SOCKET_VOLUME: &str = "socket";
 
-/// The name of the port at which peers connect to a client.
+/// The name of the client's peer-to-peer port.
 pub const P2P: &str = "p2p";
 
 /// The name of the port of Raft's transport.
 pub const RAFT_ENDPOINT: &str = "raft";
 
-/// The port of Raft's transport, which stands in every enode of GoQuorum: with it the client keeps the host names of its peers,
-/// also while they do not resolve.
+/// The port of Raft's transport. Every GoQuorum enode includes it, because the client then accepts peer host names that do not resolve
+/// yet.
 pub const RAFT_PORT: u16 = 50401;
 
 /// The port on which clients serve metrics.

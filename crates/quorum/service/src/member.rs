@@ -1,4 +1,4 @@
-//! What the plugins of the role `consensus` share: a descriptor without a container, and the first members.
+//! Shared code for the plugins of the `consensus` role: the descriptor and the initial members.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use chain_plugin_sdk::{
@@ -16,10 +16,10 @@ use crate::fault::{refuse, refuse_with};
 use crate::nodes::is_initial_validator;
 use crate::{CHAIN, CLIENT, CONSENSUS, Nodes, RELEASE, STACK};
 
-/// Options are in seconds, facts in milliseconds.
+/// The factor that converts options (seconds) to facts (milliseconds).
 pub const MILLIS_PER_SECOND: u64 = 1000;
 
-/// The descriptor of a consensus; it has no container of its own, the client runs it.
+/// Builds the descriptor of a consensus plugin. It has no container, because the client runs the consensus.
 pub fn descriptor(name: &str, summary: &str, options: Value) -> Descriptor {
     Descriptor {
         name: name.to_owned(),
@@ -46,7 +46,7 @@ pub fn descriptor(name: &str, summary: &str, options: Value) -> Descriptor {
     }
 }
 
-/// The facts about a node, of a consensus whose members are known by address.
+/// Returns the facts about a node, for a consensus that identifies its members by address.
 pub fn provisioned(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -60,7 +60,7 @@ pub fn provisioned(
     }))
 }
 
-/// Refuses a consensus that the client of a node does not know, where the client says which ones it knows.
+/// Fails if a node's client lists its supported consensus protocols and `kind` is not among them.
 pub fn check_client(nodes: &Nodes, at: &CallContext<'_>, kind: &str) -> Result<(), Diagnostics> {
     for node in nodes.own() {
         let Some(known) = facts::known::<ClientSupport>(at.host, &node.id, CLIENT)
@@ -68,8 +68,11 @@ pub fn check_client(nodes: &Nodes, at: &CallContext<'_>, kind: &str) -> Result<(
         else {
             continue;
         };
-        if !known.iter().any(|it| it == kind) {
-            let client = nodes.extra.service(CLIENT).map(|it| it.plugin.as_str());
+        if !known.iter().any(|supported| supported == kind) {
+            let client = nodes
+                .extra
+                .service(CLIENT)
+                .map(|service| service.plugin.as_str());
             let message = format!(
                 "client {} supports {}, not {kind}",
                 client.unwrap_or(&node.name),
@@ -85,7 +88,7 @@ pub fn check_client(nodes: &Nodes, at: &CallContext<'_>, kind: &str) -> Result<(
     Ok(())
 }
 
-/// The nodes that are validators from the first block on, in their order.
+/// Returns the nodes that are validators in the genesis block, in order.
 pub fn founders(nodes: &Nodes) -> Vec<&Subject> {
     nodes
         .founders()
@@ -93,7 +96,7 @@ pub fn founders(nodes: &Nodes) -> Vec<&Subject> {
         .collect()
 }
 
-/// Their addresses. A node of another party without an address is refused: the genesis block must name it.
+/// Returns the addresses of the initial validators. Fails if another party's node has no address, because the genesis block needs it.
 pub fn addresses(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -141,7 +144,7 @@ pub fn addresses(
         .collect()
 }
 
-/// The fields of the genesis block as text.
+/// Formats the consensus fields of the genesis block as hex strings.
 pub fn genesis_fields(difficulty: u64, mix_hash: &[u8; 32], extra_data: &[u8]) -> GenesisFields {
     GenesisFields {
         difficulty: format!("{difficulty:#x}"),
@@ -156,7 +159,7 @@ fn to_hex(bytes: &[u8]) -> String {
         .fold("0x".to_owned(), |text, byte| text + &format!("{byte:02x}"))
 }
 
-/// The result about the chain.
+/// Wraps the chain's consensus facts and notes in the result of the configure phase.
 pub fn configured(facts: &ConsensusFacts, notes: Vec<Diagnostic>) -> Configured {
     Configured {
         files: Vec::<Blob>::new(),
@@ -166,7 +169,7 @@ pub fn configured(facts: &ConsensusFacts, notes: Vec<Diagnostic>) -> Configured 
     }
 }
 
-/// A warning when a Byzantine consensus of `count` validators tolerates no malicious one, or no loss at all.
+/// Returns a warning if `count` validators are too few for a BFT consensus to tolerate one Byzantine fault.
 pub fn fault_tolerance_warning(count: usize) -> Option<Diagnostic> {
     let message = match count {
         0 | 4.. => return None,

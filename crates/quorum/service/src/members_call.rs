@@ -1,4 +1,4 @@
-//! How a client is asked who takes part in the consensus. Its facts name the method.
+//! The JSON-RPC call that lists the consensus members. The client's facts provide the method name.
 
 use chain_plugin_sdk::{Diagnostics, Host};
 use serde_json::{Value, json};
@@ -7,8 +7,8 @@ use crate::facts::{ClientChain, ClientVotes, VoteMethods, known};
 use crate::fault::refuse_with;
 use crate::{CHAIN, CLIENT, Nodes};
 
-/// Refuses a chain that another party configured for the other client. `is_besu` tells which client this chain runs. The
-/// clients need different genesis files, and only Besu names its voting methods.
+/// Rejects a chain that another party configured for a different client. `is_besu` indicates which client this chain runs. The clients
+/// need different genesis files, and only Besu's facts include voting methods.
 pub fn check_same_client(nodes: &Nodes, host: &dyn Host, is_besu: bool) -> Result<(), Diagnostics> {
     let call = MembersCall::of(host).filter(|_| nodes.all().any(|node| node.foreign));
     if call.is_none_or(|call| call.miner_is_author == is_besu) {
@@ -23,15 +23,16 @@ pub fn check_same_client(nodes: &Nodes, host: &dyn Host, is_besu: bool) -> Resul
 /// The call that lists the members: addresses, or objects with a `nodeId`.
 #[derive(Debug)]
 pub struct MembersCall {
-    /// Its method.
+    /// The JSON-RPC method.
     pub method: String,
-    /// Its parameters.
+    /// The method's parameters.
     pub params: Value,
-    /// Whether the `miner` of a block is the member that made it. In blocks of GoQuorum it may be someone who is voted on.
+    /// Whether a block's `miner` field is the member that produced the block. In GoQuorum, the field may hold the target of a vote.
     pub miner_is_author: bool,
 }
 
-/// For `latest`, Besu lists the validators that have signed the newest block, without the effect of a vote in that block.
+/// Returns the block parameter that selects the current validators. For `latest`, Besu's QBFT lists the validators of the newest block,
+/// without the effect of a vote in that block.
 fn newest_block(method: &str) -> Value {
     json!([if method == "qbft_getValidatorsByBlockNumber" {
         "pending"
@@ -41,9 +42,9 @@ fn newest_block(method: &str) -> Value {
 }
 
 impl MembersCall {
-    /// The call for the chain's client; none if it names no method.
+    /// Returns the call for the chain's client, or `None` if its facts have no such method.
     pub fn of(host: &dyn Host) -> Option<Self> {
-        // Methods that list voters take a block; of others only those of GoQuorum do.
+        // The listing methods of voting APIs take a block parameter. Among the other methods, only GoQuorum's do.
         let votes = known::<ClientVotes>(host, CHAIN, CLIENT).and_then(|client| client.votes);
         if let Some(votes) = votes {
             return Some(Self {

@@ -1,5 +1,5 @@
-//! The hook `metrics` of clients: what they tell Prometheus, and when somebody should look at it. Clients differ in the names of
-//! their metrics; port and path are those of the client's own port.
+//! The clients' `metrics` hook, which describes their Prometheus metrics and alerts. Metric names differ between clients. The port and
+//! path come from the client's metrics port.
 
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::metrics::{Alert, Answer, Endpoint, Panel};
@@ -14,26 +14,25 @@ use crate::{CHAIN, CLIENT, CONSENSUS, MONITOR, Nodes, descriptor};
 /// The name of the operation.
 pub const NAME: &str = "metrics";
 
-/// The path at which GoQuorum serves metrics, and with it each client whose port names no other.
+/// GoQuorum's metrics path. It is also the default for any client whose port declares no path.
 pub const USUAL_PATH: &str = "/debug/metrics/prometheus";
 
-/// What it tells, in one line.
 const SUMMARY: &str = "show the block height, peers and transactions of each client";
 
-/// Blocks that may be missing before somebody is told.
+/// The alert for a halted chain fires after this many block periods without a block.
 const MISSING_BLOCKS: u64 = 20;
 
-/// The shortest time without a block that counts, in seconds: metrics are read once or twice a minute.
+/// The minimum time without a block before the alert fires, in seconds. Metrics are scraped only once or twice a minute.
 const SHORTEST_SILENCE: u64 = 120;
 
 /// The names that a client gives to its metrics.
 #[derive(Debug, Clone, Copy)]
 pub struct MetricNames {
-    /// The number of its newest block.
+    /// The metric for the number of the latest block.
     pub height: &'static str,
-    /// With how many others it is connected.
+    /// The metric for the number of connected peers.
     pub peers: &'static str,
-    /// A count of transactions, after what it counts.
+    /// The title and the name of a metric that counts transactions.
     pub transactions: (&'static str, &'static str),
 }
 
@@ -88,7 +87,7 @@ pub fn describe(
     report(SUMMARY, &json!(answer), missing.into_iter().collect())
 }
 
-/// The operation for the descriptor of a client.
+/// Returns the descriptor entry of the `metrics` hook.
 pub fn operation() -> Operation {
     descriptor::metrics(SUMMARY)
 }
@@ -100,7 +99,7 @@ pub fn alerts(names: MetricNames, nodes: &Nodes, host: &dyn Host) -> Vec<Alert> 
         .own()
         .filter_map(|node| known::<ClientPace>(host, &node.id, CLIENT));
     let longest = paces.filter_map(|pace| pace.longest_period_ms).max();
-    let silence = consensus.and_then(|it| silence(&it, longest.unwrap_or_default()));
+    let silence = consensus.and_then(|facts| silence(&facts, longest.unwrap_or_default()));
     let MetricNames { height, peers, .. } = names;
     let alert = |name: &str, query: String, seconds: u32, summary: &str| Alert {
         name: name.to_owned(),
@@ -147,8 +146,8 @@ fn panels(names: MetricNames) -> Vec<Panel> {
     ]
 }
 
-/// Seconds without a block after which a chain stands still; none where blocks come with transactions alone. `longest_ms` is the
-/// longest time between two blocks that transitions bring.
+/// Returns the seconds without a block after which the chain counts as halted, or `None` if only transactions trigger blocks.
+/// `longest_ms` is the longest block period that any transition sets.
 fn silence(consensus: &ConsensusFacts, longest_ms: u64) -> Option<u64> {
     let period = consensus
         .block_period_ms
@@ -192,7 +191,7 @@ mod tests {
     fn blocks_are_missed_where_the_clock_makes_them() {
         let queries = |kind: &str, period: u64| {
             let alerts = answer(kind, period, &port("")).alerts.into_iter();
-            alerts.map(|it| it.query).collect::<Vec<_>>()
+            alerts.map(|alert| alert.query).collect::<Vec<_>>()
         };
         assert_eq!(
             queries("qbft", 1000)[0],

@@ -220,7 +220,7 @@ impl NetworkView {
         self.mismatches.get(id)
     }
 
-    /// The ID may also be the address of a peer that is not a member yet.
+    /// Returns a member's liveness. `id` may also be the address of a peer that is not a member yet.
     fn state(&self, id: &str) -> Liveness {
         match self.member(id) {
             Some(member) => member.state,
@@ -382,7 +382,7 @@ fn liveness(
     }
 }
 
-/// Raft has its own connections, which each member reports.
+/// Returns a Raft member's liveness and the reason, based on the Raft connections that the other members report.
 fn raft_liveness(probe: &ChainProbe, states: &[NodeState], id: &str) -> (Liveness, &'static str) {
     let entries = states.iter().flat_map(|state| &state.raft_members);
     let entries = entries.filter(|member| raft_member_id(probe, member) == id);

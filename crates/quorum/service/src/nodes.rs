@@ -1,4 +1,4 @@
-//! The nodes of a chain for the plugins of this stack: its founders, the plugins that fill its roles, and enode URLs.
+//! A chain's nodes as the plugins of this stack see them: the founders, the plugin of each role, and enode URLs.
 
 use std::ops::Deref;
 
@@ -26,7 +26,7 @@ impl Deref for Nodes {
 }
 
 impl Nodes {
-    /// Orders the nodes.
+    /// Creates the ordered node list from a topology.
     pub fn new(topology: Topology) -> Self {
         Self {
             extra: Extra::of(&topology),
@@ -34,7 +34,7 @@ impl Nodes {
         }
     }
 
-    /// Whether a node was created together with the chain, so that the genesis block may name it.
+    /// Returns whether a node was created together with the chain, so that the genesis block can list it.
     pub fn is_founder(&self, node: &Subject) -> bool {
         node.foreign
             || self
@@ -42,7 +42,7 @@ impl Nodes {
                 .is_ok_and(|chain| chain.born_ms == node.born_ms)
     }
 
-    /// The nodes that founded the chain.
+    /// Returns the nodes that were created together with the chain.
     pub fn founders(&self) -> impl Iterator<Item = &Subject> {
         self.all().filter(|node| self.is_founder(node))
     }
@@ -71,7 +71,7 @@ impl Nodes {
         self.chain_command(&format!("{words} --chain"))
     }
 
-    /// The same for a command that takes the chain as its argument, such as `kubectl chain status demo -n prod`.
+    /// Like `command`, for a command that takes the chain as its argument, such as `kubectl chain status demo -n prod`.
     pub fn chain_command(&self, words: &str) -> String {
         let namespace = self.chain().map_or("", |chain| &chain.namespace);
         format!(
@@ -86,8 +86,7 @@ pub fn party_of(id: &str) -> Option<&str> {
     Some(id.strip_prefix("node/")?.split_once('/')?.0)
 }
 
-/// Host and port by which the other nodes of the chain reach a port of a node: those outside of the cluster where the stack is set
-/// to them.
+/// Returns the host and port that the other nodes use to reach `port` of `node`. With `peersOutside`, this is the external address.
 fn address(nodes: &Nodes, node: &Subject, port: &str) -> Result<(String, u16), Diagnostics> {
     if !nodes.extra.peers_outside() {
         return nodes.address(None, node, port);
@@ -100,7 +99,7 @@ fn address(nodes: &Nodes, node: &Subject, port: &str) -> Result<(String, u16), D
     })
 }
 
-/// The enode URL of a node as every client reads it, with the TCP port alone: peers find each other by lists.
+/// Returns a node's enode URL with only the TCP port, which every client accepts. Peers find each other through static lists.
 pub fn plain_enode(nodes: &Nodes, node: &Subject, id: NodeId) -> Result<Enode, Diagnostics> {
     let mut enode = enode(nodes, node, id)?;
     if let Some(endpoint) = &mut enode.endpoint {
@@ -109,11 +108,14 @@ pub fn plain_enode(nodes: &Nodes, node: &Subject, id: NodeId) -> Result<Enode, D
     Ok(enode)
 }
 
-/// The enode URL by which the other nodes of a GoQuorum chain reach a node, with the port of Raft. With addresses outside of the
-/// cluster, that is the outer one too.
+/// Returns the enode URL that other GoQuorum nodes use to reach `node`, including the Raft port. With `peersOutside`, the Raft port is
+/// the external port too.
 pub fn enode(nodes: &Nodes, node: &Subject, id: NodeId) -> Result<Enode, Diagnostics> {
     let (host, port) = address(nodes, node, P2P)?;
-    let has_raft = node.endpoints.iter().any(|it| it.port == RAFT_ENDPOINT);
+    let has_raft = node
+        .endpoints
+        .iter()
+        .any(|endpoint| endpoint.port == RAFT_ENDPOINT);
     let raft = match address(nodes, node, RAFT_ENDPOINT) {
         Ok((_, port)) => port,
         Err(why) if has_raft && nodes.extra.peers_outside() => return Err(why),
@@ -135,13 +137,13 @@ pub fn min_peers(nodes: &Nodes, node: &Subject) -> u8 {
     u8::from(!from_outside && nodes.own().any(is_older))
 }
 
-/// One of the node's own options, which the stack passes along in its `extra`.
+/// Returns a per-node option, which the stack stores in the node's `extra`.
 pub fn node_option(node: &Subject, name: &str) -> Option<Value> {
     let extra: Value = serde_json::from_str(&node.extra).ok()?;
     extra.get("options")?.get(name).cloned()
 }
 
-/// Whether a node is a validator from the first block on; it is unless its options say `validator: false`.
+/// Returns whether a node is an initial validator, which is the case unless it has the option `validator: false`.
 pub fn is_initial_validator(node: &Subject) -> bool {
     node_option(node, "validator") != Some(Value::Bool(false))
 }
@@ -152,7 +154,7 @@ mod tests {
     use crate::fixture;
     use serde_json::json;
 
-    /// A chain whose nodes know each other by their addresses outside, as far as they have some.
+    /// Returns a chain with `peersOutside`, in which the given ports have external addresses.
     fn outside(ports: &[(&str, u16)]) -> Nodes {
         let mut topology = fixture::topology(2, 0);
         topology.extra = json!({"options": {"peersOutside": true}}).to_string();
@@ -161,7 +163,10 @@ mod tests {
             raft.port = RAFT_ENDPOINT.to_owned();
             node.endpoints.push(raft);
             for (port, number) in ports {
-                let found = node.endpoints.iter_mut().find(|it| it.port == *port);
+                let found = node
+                    .endpoints
+                    .iter_mut()
+                    .find(|endpoint| endpoint.port == *port);
                 found.unwrap().outside = Some(format!("192.0.2.7:{number}"));
             }
         }

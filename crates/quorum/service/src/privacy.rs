@@ -1,4 +1,4 @@
-//! What the two privacy managers share: an X25519 key for each node, ports, folders, a descriptor.
+//! Shared code for the two privacy managers: each node's X25519 key, ports, directories and the descriptor.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
@@ -13,23 +13,23 @@ use crate::facts::{self, PrivacyNode};
 use crate::fault::at as fault_at;
 use crate::{CHAIN, DATA_VOLUME, PRIVACY, RELEASE, SOCKET_VOLUME, STACK};
 
-/// The private key in its file.
+/// The name of the private key file.
 pub const KEY: &str = "tm.key";
-/// The public key. Public items can be read on later runs, so this one also tells that the key exists.
+/// The name of the public key file. Later runs can read public items, so its presence also shows that the key pair exists.
 pub const PUBLIC_KEY: &str = "tm.pub";
 /// The name of the socket.
 pub const SOCKET: &str = "tm.ipc";
-/// The port at which peers connect.
+/// The name of the port for peer connections.
 pub const PEERS: &str = "tm";
 
-/// The folder of its database in its container.
+/// The database directory in the container.
 pub const DATA: &str = "/etc/quorum/qdata/tm";
-/// Where the socket appears in its container.
+/// The socket directory in the container.
 pub const SOCKETS: &str = "/run/quorum";
-/// Where the keys appear in its container.
+/// The key directory in the container.
 pub const KEYS: &str = "/etc/quorum/keys";
 
-/// The descriptor, without options.
+/// Builds the descriptor of a privacy manager, without options.
 pub fn descriptor(name: &str, summary: &str, image: &str, memory: &str) -> Descriptor {
     Descriptor {
         name: name.to_owned(),
@@ -67,7 +67,7 @@ pub struct ImportedKey {
     key: Option<String>,
 }
 
-/// The key of a node: made when the node is created, or given by the user. Later runs read its public half only.
+/// Generates or imports a node's key when the node is created. Later runs read only the public key.
 pub fn provisioned(at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
     let (keep, public) = if let Some(text) = at.kept_text(PUBLIC_KEY) {
         let public: TesseraPublicKey = text.parse().map_err(fault_at(PUBLIC_KEY, ""))?;
@@ -95,7 +95,7 @@ pub fn provisioned(at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
     })
 }
 
-/// Gives the container its volumes, its keys, the start script, and the list of peers that all nodes share.
+/// Mounts the volumes, the keys, the start script and the shared peer list in the container.
 pub fn bind_files(
     builder: RenderedBuilder,
     at: &CallContext<'_>,
@@ -129,7 +129,7 @@ pub fn bind_files(
             mounted,
             roll,
         )
-        // It is read at the start only; peers that are added later connect by themselves.
+        // The list is read only at startup. Peers that are added later open the connection themselves.
         .bind(
             container,
             &format!("/etc/quorum/peers/{list}"),
@@ -139,7 +139,7 @@ pub fn bind_files(
         )
 }
 
-/// A probe of the port at which peers connect.
+/// Returns a TCP probe for the peer port.
 pub fn probe(period: u32, failures: u32) -> Value {
     serde_json::json!({
         "tcpSocket": {"port": PEERS},

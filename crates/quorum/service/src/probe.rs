@@ -45,7 +45,7 @@ const MAX_RECOVERED_BLOCKS: u64 = 4;
 pub struct NodeState {
     /// The id of the node.
     pub id: String,
-    /// The number of its newest block.
+    /// The number of the node's latest block.
     pub height: u64,
     /// The timestamp of that block, in milliseconds since 1970. Meaningless for Raft, which counts nanoseconds.
     pub time_ms: u64,
@@ -94,7 +94,7 @@ pub enum Progress {
 /// What an operation needs to query the nodes of a chain.
 #[derive(Debug)]
 pub struct ChainProbe {
-    /// The nodes.
+    /// The nodes of the chain.
     pub nodes: Nodes,
     /// The facts of the consensus.
     pub consensus: ConsensusFacts,

@@ -3,7 +3,7 @@
 use chain_plugin_sdk::descriptor::Operation;
 use plugin_pods::descriptor::quorum;
 
-/// The hook `quorum` for the descriptor: the operation that lists the members.
+/// Returns the descriptor entry of the `quorum` hook, which lists the members.
 pub fn hook(name: &str, summary: &str) -> Operation {
     quorum(name, summary, &["node"])
 }

@@ -1,23 +1,23 @@
-//! The members of Raft as a node lists them: the answer of `raft_cluster`.
+//! Parses the result of `raft_cluster`, a node's list of Raft members.
 
 use chain_plugin_sdk::quorum::{Group, Liveness};
 use chain_verdict::{Change, Outcome, View, judge};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// A member.
+/// A member of the Raft cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Member {
-    /// Its Raft ID.
+    /// The member's Raft ID.
     #[serde(rename = "raftId")]
     pub number: u16,
-    /// Its public key: 128 hex digits.
+    /// The member's public key: 128 hex digits.
     pub node_id: String,
     /// `minter`, `verifier` or `learner`; empty while there is no leader.
     #[serde(default)]
     pub role: String,
-    /// Whether the answering node is connected to it; old clients do not tell.
+    /// Whether the queried node is connected to the member. Old clients omit this field.
     #[serde(rename = "nodeActive", default)]
     pub active: Option<bool>,
 }
@@ -28,7 +28,7 @@ impl Member {
         self.role != "learner"
     }
 
-    /// Whether the answering node is connected to the member, or does not tell.
+    /// Whether the queried node is connected to the member. Also `true` if the client omits the field.
     pub fn is_active(&self) -> bool {
         self.active != Some(false)
     }
@@ -68,8 +68,8 @@ pub fn has_leader(members: &[Member]) -> bool {
     members.iter().any(is_leader)
 }
 
-/// The members in an answer. Nothing when it is no list, or an empty one: a node that is no member itself lists nobody, which
-/// says nothing about the others.
+/// Parses the member list. Returns `None` if the result is invalid or empty. A node that is not a member returns an empty list, which
+/// reveals nothing about the cluster.
 pub fn read(answer: &Value) -> Option<Vec<Member>> {
     let members: Vec<Member> = serde_json::from_value(answer.clone()).ok()?;
     (!members.is_empty()).then_some(members)

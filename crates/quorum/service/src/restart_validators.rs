@@ -25,7 +25,7 @@ pub const NAME: &str = "restart-validators";
 /// The time that the validators have to restart and produce a block.
 const RESUME_TIMEOUT_MS: u64 = 300_000;
 
-/// How many blocks a running chain may add after the validators were told to stop.
+/// How many blocks a running chain may add after the validators receive the stop signal.
 const BLOCKS_DURING_SHUTDOWN: u64 = 2;
 
 /// The entry for the descriptor of a client that runs in `container`.

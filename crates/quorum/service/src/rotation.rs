@@ -246,7 +246,7 @@ pub fn start(
     }
 }
 
-/// `old` is the node's identity as a peer, if that identity changes.
+/// Plans the rotation of a node's key. `old` is the node's current peer identity, if that identity changes.
 async fn plan(
     runner: &StepRunner,
     probe: &ChainProbe,

@@ -1,7 +1,7 @@
-//! JSON-RPC requests of operations to a client: over HTTP, to the port that is open to clients.
+//! Sends JSON-RPC requests from operations to a client's HTTP port.
 //!
-//! The methods are the same in every version, so neither console nor shell is needed. After a broken connection it is not
-//! known whether the request was carried out: check before sending it again.
+//! The methods are the same in every version, so neither a console nor a shell is needed. If a connection breaks, the node may still
+//! have executed the request, so check before you retry.
 
 use std::collections::BTreeMap;
 
@@ -12,20 +12,20 @@ use serde_json::{Value, json};
 use crate::operation::step;
 use crate::{CLIENT, Extra};
 
-/// Milliseconds that a node may take to answer.
+/// The default request timeout in milliseconds.
 pub const REQUEST_TIMEOUT_MS: u32 = 15_000;
 
-/// Why there is no result.
+/// An error from a JSON-RPC call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RpcError {
-    /// The node did not answer, or not in JSON-RPC; whether it did what it was asked for is not known.
+    /// The node sent no valid JSON-RPC response. It may or may not have executed the request.
     Unreachable(String),
     /// The node answered with this error message.
     Refused(String),
 }
 
 impl RpcError {
-    /// The error message.
+    /// Returns the error message.
     pub fn message(&self) -> &str {
         match self {
             Self::Unreachable(message) | Self::Refused(message) => message,
@@ -43,7 +43,7 @@ pub struct Client {
     pub runner: StepRunner,
     /// The name of the JSON-RPC port.
     pub port: String,
-    /// Milliseconds that a node may take to answer.
+    /// The request timeout in milliseconds.
     pub timeout_ms: u32,
 }
 
@@ -114,23 +114,23 @@ impl Client {
     }
 }
 
-/// The name of the port at which the client of a chain answers.
+/// Returns the name of the client's JSON-RPC port.
 pub fn port(topology: &Topology) -> String {
     Extra::of(topology)
         .port(CLIENT, "rpc")
         .map_or_else(|| "rpc".to_owned(), |port| port.name.clone())
 }
 
-/// An HTTP request that calls a method.
+/// Builds an HTTP request that calls one method.
 pub fn request(port: &str, method: &str, params: &Value) -> Act {
     let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
     post(port, &body)
 }
 
-/// One HTTP request that calls several methods, each at most once.
+/// Builds one HTTP request that calls several methods. Each method may appear only once.
 pub fn batch(port: &str, calls: &[(&str, Value)]) -> Act {
     let calls = calls.iter().map(|(method, params)| {
-        // The method is its own id, so that no table of numbers is needed.
+        // The method name serves as the request ID, so responses need no lookup table.
         json!({"jsonrpc": "2.0", "id": method, "method": method, "params": params})
     });
     post(port, &calls.collect())
@@ -148,7 +148,7 @@ fn post(port: &str, body: &Value) -> Act {
     })
 }
 
-/// The result in the answer to a [`request`].
+/// Extracts the result from the response to a [`request`].
 pub fn result(outcome: Option<&Outcome>) -> Result<Value, RpcError> {
     let unreachable = |why: String| RpcError::Unreachable(why);
     let outcome = outcome.ok_or_else(|| unreachable("the host returned no result".to_owned()))?;
@@ -174,14 +174,14 @@ pub fn result(outcome: Option<&Outcome>) -> Result<Value, RpcError> {
     })
 }
 
-/// The results in the answer to a [`batch`], by method. Calls that the node refused are not there.
+/// Extracts the results from the response to a [`batch`], by method. Calls that the node rejected are omitted.
 pub fn results(outcome: &Outcome) -> Result<BTreeMap<String, Value>, RpcError> {
     let response = outcome
         .answer
         .as_ref()
         .map_err(|failure| RpcError::Unreachable(failure.message.clone()))?;
     let Ok(Value::Array(answers)) = serde_json::from_slice(&response.body) else {
-        // A client that takes no batch, or is none, says so in a single answer.
+        // A client without batch support, or a server that is not a client, sends a single error response.
         let why = result(Some(outcome)).err();
         let unknown = || {
             RpcError::Unreachable(
@@ -197,7 +197,7 @@ pub fn results(outcome: &Outcome) -> Result<BTreeMap<String, Value>, RpcError> {
     Ok(answers.collect())
 }
 
-/// A number as nodes write it: `0x` and hex digits.
+/// Parses a JSON-RPC quantity: `0x` and hex digits.
 pub fn quantity(value: &Value) -> Option<u64> {
     let digits = value.as_str()?.strip_prefix("0x")?;
     u64::from_str_radix(digits, 16).ok()

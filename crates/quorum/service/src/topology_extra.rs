@@ -1,4 +1,4 @@
-//! The topology's `extra`: which plugin fills which role, and the stack's options.
+//! The topology's `extra` field, which holds the plugin of each role and the stack's options.
 
 use chain_plugin_sdk::Topology;
 use chain_plugin_sdk::descriptor::Port;
@@ -6,38 +6,38 @@ use chain_plugin_sdk::spec::ServiceSpec;
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The option of the stack with which nodes reach each other by their addresses outside of the cluster.
+/// The stack option that makes nodes connect to each other through their external addresses.
 pub const PEERS_OUTSIDE: &str = "peersOutside";
 
-/// The topology's `extra`.
+/// The parsed `extra` field of a topology.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct Extra {
-    /// Filled roles with the ports of their plugins.
+    /// The roles that have a plugin, with each plugin's ports.
     pub services: Vec<ServiceSpec>,
     /// The stack's options.
     pub options: Value,
-    /// How the user wants the chain to be reached.
+    /// The `expose` section of the user's spec.
     pub expose: Value,
 }
 
 impl Extra {
-    /// Reads it; the default when it does not have this form.
+    /// Parses the topology's `extra` field. Returns the default value if the field is malformed.
     pub fn of(topology: &Topology) -> Self {
         serde_json::from_str(&topology.extra).unwrap_or_default()
     }
 
-    /// Whether nodes use their addresses outside of the cluster also among themselves.
+    /// Returns whether nodes connect to each other through their external addresses.
     pub fn peers_outside(&self) -> bool {
         self.options.get(PEERS_OUTSIDE) == Some(&Value::Bool(true))
     }
 
-    /// The plugin that fills a role.
+    /// Returns the plugin that fills a role.
     pub fn service(&self, role: &str) -> Option<&ServiceSpec> {
         self.services.iter().find(|service| service.role == role)
     }
 
-    /// The port of a role with a certain purpose: `rpc`, `metrics`, ...
+    /// Returns the role's port with this purpose, such as `rpc` or `metrics`.
     pub fn port(&self, role: &str, purpose: &str) -> Option<&Port> {
         self.service(role)?
             .ports

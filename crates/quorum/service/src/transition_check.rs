@@ -1,8 +1,8 @@
-//! The hook `before-change` of clients: whether changed transitions lie so far ahead that all nodes know them in time.
+//! The clients' `before-change` hook, which checks that all nodes can load a changed transition before it activates.
 //!
-//! A node that comes to the block of a transition without knowing it goes on by the old rules, and parts from the others. So the
-//! chain is asked for its height, and a block that is past, or that comes before all nodes have restarted, is refused with the
-//! first one that is possible.
+//! A node that reaches a transition's block without knowing the transition keeps the old rules and forks. The hook therefore queries
+//! the chain's height. It rejects a block that is in the past or is due before all nodes have restarted, and reports the earliest safe
+//! block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,22 +25,22 @@ use crate::{CHAIN, CONSENSUS, Nodes, rpc};
 /// The name of the operation.
 pub const NAME: &str = "check-transitions";
 
-/// Milliseconds that a node may take to answer; short, since a user waits for the command.
+/// The request timeout in milliseconds. It is short because a user is waiting for the command.
 const REQUEST_TIMEOUT_MS: u32 = 5_000;
 
 /// How many nodes are asked for the height.
 const MAX_ASKED_NODES: usize = 3;
 
-/// Milliseconds that the restart of a node may take. Nodes restart one after the other.
+/// The time allowed for one node's restart, in milliseconds. Nodes restart one at a time.
 pub const RESTART_MS: u64 = 60_000;
 
-/// The shortest time between two blocks that is assumed, where the consensus makes them when there are transactions.
+/// The shortest block period to assume if only transactions trigger blocks.
 const LEAST_PERIOD_MS: u64 = 50;
 
-/// The call of `getValidators()`.
+/// The call data of `getValidators()`.
 const GET_VALIDATORS: &str = "0xb7ab4db5";
 
-/// The operation for the descriptor of a client.
+/// Returns the descriptor entry of the hook.
 pub fn operation() -> Operation {
     Operation {
         name: NAME.to_owned(),
@@ -59,20 +59,25 @@ pub fn start(
     let asked: Arguments = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
     let options: Value = serde_json::from_str(&what.options).map_err(fault_at("options", ""))?;
     let before = transitions::read(&asked.before)?;
-    // Without options to compare with, nothing has changed.
+    // Without previous options to compare with, treat the transitions as unchanged.
     let after = match &asked.before {
         Value::Null => None,
         _ => transitions::read(&options)?,
     };
-    let is_dropped = after.is_none() && before.as_ref().is_some_and(|it| !it.is_empty());
+    let is_dropped = after.is_none()
+        && before
+            .as_ref()
+            .is_some_and(|transitions| !transitions.is_empty());
     let (before, after) = (by_start(before), by_start(after));
     let starts: BTreeSet<Start> = before.keys().chain(after.keys()).copied().collect();
     let changed = starts
         .into_iter()
         .filter(|start| before.get(start) != after.get(start));
     let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-    let period = consensus.map_or(MILLIS_PER_SECOND, |it| it.block_period_ms);
-    let periods = before.values().filter_map(|it| it.block_period);
+    let period = consensus.map_or(MILLIS_PER_SECOND, |facts| facts.block_period_ms);
+    let periods = before
+        .values()
+        .filter_map(|transition| transition.block_period);
     let period = periods
         .map(|seconds| seconds.saturating_mul(MILLIS_PER_SECOND))
         .fold(period, u64::min);
@@ -105,27 +110,29 @@ pub fn start(
 
 fn by_start(all: Option<Vec<Transition>>) -> BTreeMap<Start, Transition> {
     let all = all.unwrap_or_default();
-    all.into_iter().map(|it| (it.start(), it)).collect()
+    all.into_iter()
+        .map(|transition| (transition.start(), transition))
+        .collect()
 }
 
-/// What the check needs to know.
+/// The inputs of the check.
 struct Query {
     port: String,
     /// The current time in seconds.
     now: u64,
     /// The starts of the transitions that are new, changed or removed.
     changed: Vec<Start>,
-    /// The transitions that are asked for.
+    /// The requested transitions.
     after: BTreeMap<Start, Transition>,
-    /// Whether the option itself is not set any more.
+    /// Whether the `transitions` option was removed entirely.
     is_dropped: bool,
-    /// The shortest time between two blocks until now.
+    /// The shortest block period that the chain has had so far.
     period_ms: u64,
     /// How many nodes restart.
     restarting: u64,
-    /// Nodes that may be asked.
+    /// The ready nodes, which can be queried.
     ready: Vec<String>,
-    /// Addresses of all nodes as validators.
+    /// The validator addresses of all nodes.
     validators: BTreeSet<Address>,
     /// Whether other parties have nodes.
     has_others: bool,
@@ -162,7 +169,11 @@ impl Query {
             }
         };
         let mut notes = self.check_starts(height)?;
-        for transition in self.changed.iter().filter_map(|it| self.after.get(it)) {
+        for transition in self
+            .changed
+            .iter()
+            .filter_map(|start| self.after.get(start))
+        {
             if let Some(contract) = &transition.validator_contract {
                 self.check_contract(&runner, contract).await?;
             }
@@ -174,7 +185,7 @@ impl Query {
         let lines: Vec<String> = self
             .changed
             .iter()
-            .map(|it| self.line(*it, height))
+            .map(|start| self.line(*start, height))
             .collect();
         Ok(report(lines.join("\n"), notes))
     }
@@ -222,7 +233,7 @@ impl Query {
         Ok(notes)
     }
 
-    /// Refuses a contract by which too few validators would have a node for the chain to go on.
+    /// Fails if too few of the contract's validators belong to known nodes to form a quorum.
     async fn check_contract(&self, runner: &StepRunner, contract: &str) -> Result<(), Diagnostics> {
         let params = json!([{"to": contract, "data": GET_VALIDATORS}, "latest"]);
         let answer = self.ask(runner, "eth_call", &params).await;
@@ -238,7 +249,7 @@ impl Query {
         let named = addresses(answer.as_str().unwrap_or_default());
         let present = named
             .iter()
-            .filter(|it| self.validators.contains(it))
+            .filter(|address| self.validators.contains(address))
             .count();
         let needed = Needed::TwoThirds.of(named.len());
         if named.is_empty() {
@@ -263,13 +274,13 @@ impl Query {
         Ok(())
     }
 
-    /// The height of the chain, or why nobody says it.
+    /// Returns the chain's height, or an error message if no node reports it.
     async fn height(&self, runner: &StepRunner) -> Result<u64, String> {
         let answer = self.ask(runner, "eth_blockNumber", &json!([])).await?;
         rpc::quantity(&answer).ok_or_else(|| format!("invalid block number {answer}"))
     }
 
-    /// The answer of the first node that gives one.
+    /// Calls `method` on each ready node in turn, and returns the first successful result.
     async fn ask(
         &self,
         runner: &StepRunner,
@@ -288,11 +299,12 @@ impl Query {
         Err(last)
     }
 
-    /// What changes at a block, for the plan.
+    /// Formats the line of the plan that describes the changes at `start`.
     fn line(&self, start: Start, height: u64) -> String {
         let rules = match self.after.get(&start) {
             Some(transition) => {
-                let rules: Vec<String> = transition.rules().into_iter().map(|it| it.1).collect();
+                let rules: Vec<String> =
+                    transition.rules().into_iter().map(|rule| rule.1).collect();
                 rules.join(", ")
             }
             None => "transition canceled".to_owned(),
@@ -331,7 +343,8 @@ fn report(text: String, notes: Diagnostics) -> Report {
     }
 }
 
-/// The addresses in the result of `getValidators()`: words of 32 bytes, of which the first two are a place and a length.
+/// Decodes the addresses that `getValidators()` returns. The result consists of 32-byte words, of which the first two are an offset and
+/// a length.
 fn addresses(result: &str) -> Vec<Address> {
     let digits = result.trim_start_matches("0x").as_bytes();
     let words = digits.chunks_exact(64).skip(2);

@@ -1,7 +1,7 @@
-//! Rules that change at a later block: the option `transitions` of clients, and how it gets into a genesis file.
+//! The clients' `transitions` option, which changes rules at a later block by extending the genesis file.
 //!
-//! The genesis file of a chain is made once. Each client adds the transitions to a copy of its configuration, in its own form, and
-//! its nodes read that copy. The hash of block 0 covers no configuration, so the chain stays the same one.
+//! A chain's genesis file is generated only once. Each client plugin adds the transitions to a copy, in the client's own format, and
+//! the nodes read that copy. The hash of block 0 does not cover the configuration, so the chain's identity does not change.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -23,7 +23,7 @@ pub const FILE: &str = "genesis-with-transitions.json";
 /// The earliest time that options accept, in seconds since 1970. Besu would read a small number as a block number.
 pub const FIRST_TIME: u64 = 1_500_000_000;
 
-/// A larger genesis file is rewritten without indentation, which could make it exceed the size limit of a rendered file.
+/// The largest genesis file that is rewritten with indentation. Indenting a larger file could exceed the size limit of a rendered file.
 const MAX_INDENTED_BYTES: usize = 4 << 20;
 
 /// When a transition activates.
@@ -44,7 +44,7 @@ impl fmt::Display for Start {
     }
 }
 
-/// Rules that change at a block. What is absent stays as it was.
+/// Rules that change at a block. A field that is `None` keeps its previous value.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Transition {
@@ -56,24 +56,24 @@ pub struct Transition {
     /// Seconds between two blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub block_period: Option<u64>,
-    /// Seconds between two blocks of which the second is empty; 0 makes empty blocks as often as others.
+    /// Seconds before an empty block is produced. 0 uses the normal block period.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub empty_block_period: Option<u64>,
-    /// The least gas limit of a block.
+    /// The minimum gas limit of a block.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gas_limit: Option<u64>,
-    /// The largest contract, in units of 1024 bytes.
+    /// The contract size limit, in units of 1024 bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contract_size: Option<u64>,
-    /// Another consensus.
+    /// The consensus to switch to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub consensus: Option<String>,
-    /// Address of the contract that says who the validators are.
+    /// The address of the contract that manages the validators.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub validator_contract: Option<String>,
 }
 
-/// The option, as it stands among those of a client.
+/// The `transitions` key of a client's options.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Given {
@@ -86,16 +86,17 @@ impl Transition {
         self.time.map_or(Start::Block(self.block), Start::Time)
     }
 
-    /// The keys that are set, each with what it changes in words.
+    /// Returns the keys that are set, each with a description of its change.
     pub fn rules(&self) -> Vec<(&'static str, String)> {
         let all = [
             (
                 "blockPeriod",
-                self.block_period.map(|it| format!("a block every {it} s")),
+                self.block_period
+                    .map(|seconds| format!("a block every {seconds} s")),
             ),
             (
                 "emptyBlockPeriod",
-                self.empty_block_period.map(|it| match it {
+                self.empty_block_period.map(|period| match period {
                     0 => "empty blocks at the normal block period".to_owned(),
                     seconds => format!("an empty block every {seconds} s"),
                 }),
@@ -103,22 +104,24 @@ impl Transition {
             (
                 "gasLimit",
                 self.gas_limit
-                    .map(|it| format!("a gas limit of at least {it}")),
+                    .map(|limit| format!("a gas limit of at least {limit}")),
             ),
             (
                 "contractSize",
                 self.contract_size
-                    .map(|it| format!("contracts of up to {it} KiB")),
+                    .map(|size| format!("contracts of up to {size} KiB")),
             ),
             (
                 "consensus",
-                self.consensus.as_ref().map(|it| format!("consensus {it}")),
+                self.consensus
+                    .as_ref()
+                    .map(|kind| format!("consensus {kind}")),
             ),
             (
                 "validatorContract",
                 self.validator_contract
                     .as_ref()
-                    .map(|it| format!("validators from contract {it}")),
+                    .map(|address| format!("validators from contract {address}")),
             ),
         ];
         all.into_iter()
@@ -127,7 +130,7 @@ impl Transition {
     }
 }
 
-/// The schema of the option. One for all clients: each refuses by name what it does not know.
+/// Returns the schema of the option. All clients share it, and each client rejects the keys that it does not support.
 pub fn schema() -> Value {
     let most = 9_007_199_254_740_991_u64;
     let number = |least: u64, most: u64, description: &str| json!({"type": "integer", "minimum": least, "maximum": most, "description": description});
@@ -154,8 +157,8 @@ pub fn schema() -> Value {
     })
 }
 
-/// The transitions among a client's options, in the order of their starts. Nothing when the option is not set: a chain that never
-/// had one is rendered as if there were no such option.
+/// Parses the transitions in a client's options, sorted by start. Returns `None` if the option is not set, so that the rendered output
+/// of such a chain is unaffected.
 pub fn read(options: &Value) -> Result<Option<Vec<Transition>>, Diagnostics> {
     if options.is_null() {
         return Ok(None);
@@ -164,13 +167,19 @@ pub fn read(options: &Value) -> Result<Option<Vec<Transition>>, Diagnostics> {
     let Some(mut all) = given.transitions else {
         return Ok(None);
     };
-    if all.iter().any(|it| (it.block > 0) == it.time.is_some()) {
+    if all
+        .iter()
+        .any(|transition| (transition.block > 0) == transition.time.is_some())
+    {
         let message = "a transition must have either `block` or `time`";
         return Err(refuse("transitions", PATH, message));
     }
     all.sort_by_key(Transition::start);
     let mut starts = BTreeSet::new();
-    match all.iter().find(|it| !starts.insert(it.start())) {
+    match all
+        .iter()
+        .find(|transition| !starts.insert(transition.start()))
+    {
         None => Ok(Some(all)),
         Some(twice) => Err(refuse_with(
             "transitions",
@@ -181,13 +190,13 @@ pub fn read(options: &Value) -> Result<Option<Vec<Transition>>, Diagnostics> {
     }
 }
 
-/// The transitions of this call.
+/// Parses the transitions in the options of this call.
 pub fn of(at: &CallContext<'_>) -> Result<Option<Vec<Transition>>, Diagnostics> {
     let options: Value = at.options()?;
     read(&options)
 }
 
-/// A genesis file with a changed `config`. Its block is checked to be the same.
+/// Applies `change` to the `config` of a genesis file, and verifies that block 0 is unchanged.
 pub fn with_config(
     text: &str,
     change: impl FnOnce(&mut Map<String, Value>) -> Result<(), Diagnostics>,
@@ -220,7 +229,7 @@ pub fn with_config(
     Ok(changed)
 }
 
-/// Whether a number is no whole one of 64 bits, and so is rounded when it is read.
+/// Returns whether `value` contains a number that is not a 64-bit integer, and may therefore have been rounded during parsing.
 fn has_inexact_number(value: &Value) -> bool {
     match value {
         Value::Number(number) => number.is_f64(),
@@ -230,7 +239,7 @@ fn has_inexact_number(value: &Value) -> bool {
     }
 }
 
-/// Takes a value out of an object whose names clients read without regard to case.
+/// Removes a key from `object` and returns its value. Like the clients, it ignores the case of the key.
 pub fn take(object: &mut Map<String, Value>, name: &str) -> Option<Value> {
     let key = object
         .keys()
@@ -239,7 +248,7 @@ pub fn take(object: &mut Map<String, Value>, name: &str) -> Option<Value> {
     object.remove(&key)
 }
 
-/// Takes a list out of an object, as [`take`]; an empty one when there is none.
+/// Like [`take`], but for a list. Returns an empty list if the key is missing.
 pub fn take_list(object: &mut Map<String, Value>, name: &str) -> Vec<Value> {
     match take(object, name) {
         Some(Value::Array(list)) => list,
@@ -247,7 +256,7 @@ pub fn take_list(object: &mut Map<String, Value>, name: &str) -> Vec<Value> {
     }
 }
 
-/// The block of an entry in a client's own list of transitions.
+/// Returns the block number of an entry in a client's native transition list.
 pub fn block_of(entry: &Value) -> u64 {
     let mut all = entry.as_object().into_iter().flatten();
     all.find(|(key, _)| key.eq_ignore_ascii_case("block"))
@@ -263,7 +272,7 @@ mod tests {
     fn transitions_come_in_the_order_of_their_blocks_and_none_twice() {
         let options = json!({"transitions": [{"block": 9, "gasLimit": 5000}, {"block": 5, "blockPeriod": 2}]});
         let all = read(&options).unwrap().unwrap();
-        let blocks: Vec<u64> = all.iter().map(|it| it.block).collect();
+        let blocks: Vec<u64> = all.iter().map(|transition| transition.block).collect();
         assert_eq!(blocks, [5, 9]);
         assert_eq!(
             all[0].rules(),

@@ -152,7 +152,8 @@ fn reported(observed: &network::Member) -> Member {
     member
 }
 
-/// The pod is ready, so a node that has not answered may still vote.
+/// Returns the quorum entry of one of this party's nodes. A node that did not respond counts as unknown, because its pod is ready and
+/// it may still vote.
 fn own_member(observed: &network::Member, forks: &[Fork]) -> Member {
     let id = &observed.id;
     match forks.iter().find(|fork| fork.minority.contains(id)) {

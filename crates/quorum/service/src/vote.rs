@@ -1,12 +1,11 @@
-//! Votes for or against a validator: by every validator of one's own, until the chain has counted them.
+//! Adds or removes a validator by voting with all of this party's validators until the vote is decided.
 //!
-//! Each round lists the validators and the pending votes, votes where a vote is missing, and waits. So a request whose
-//! answer was lost is never repeated blindly, and a rerun continues where the last one stopped. When the vote is decided,
-//! proposals that are still pending are discarded: one that stays would count again in a later vote. The new list of
-//! validators is stored for the disruption budget.
+//! Each round lists the validators and the pending votes, casts the missing votes, and waits. A request with a lost response is
+//! therefore never repeated blindly, and a rerun continues where the last run stopped. Once the vote is decided, the pending proposals
+//! are discarded, because they would count again in a later vote. The new validator list is stored for the disruption budget.
 //!
-//! No vote is cast after which too few validators would run: neither to remove one while others are down, nor to add one
-//! that is down or catching up.
+//! A vote is refused if too few validators would be running afterward. This applies to removing a validator while others are down, and
+//! to adding a validator that is down or still syncing.
 
 mod ballots;
 mod waits;
@@ -33,17 +32,17 @@ use crate::{CHAIN, rpc, timeout, transitions};
 /// Milliseconds between two rounds.
 const POLL_INTERVAL_MS: u32 = 2000;
 
-/// How often discarding a pending vote is tried.
+/// The maximum number of attempts to discard a pending vote.
 const MAX_DISCARD_ATTEMPTS: u8 = 3;
 
-/// Rounds in a row without a quorum after which validators that do not answer are taken as down.
+/// After this many consecutive rounds without a quorum, validators that do not respond count as down.
 const MAX_QUORUM_FAILURES: u8 = 3;
 
 /// A vote on one address.
 #[derive(Debug)]
 pub(crate) struct Vote {
     methods: VoteMethods,
-    /// Whether the target is to become a validator; else it is to be removed.
+    /// `true` to add the target as a validator, `false` to remove it.
     join: bool,
     /// The address that is voted on.
     target: Address,
@@ -54,7 +53,7 @@ pub(crate) struct Vote {
     preparation: Option<Wait>,
     /// Whether to vote even if too few validators would run afterwards.
     allow_quorum_loss: bool,
-    /// Rounds in which too few validators would have run.
+    /// The number of rounds in which the vote would have left too few validators running.
     quorum_failures: u8,
     /// Until when the vote waits for the new validator to connect and to catch up.
     connect_by_ms: u64,
@@ -240,7 +239,7 @@ impl Vote {
         if let Some(message) = self.quorum_loss(view) {
             self.quorum_failures = self.quorum_failures.saturating_add(1);
             if self.quorum_failures < MAX_QUORUM_FAILURES {
-                // Only an answer may have been lost.
+                // The cause may be just one lost response, so try again.
                 return Ok(None);
             }
             let hint = "start these nodes and check their peers with `kubectl chain status --probe`, or add allowQuorumLoss=true, which halts the chain";
@@ -275,7 +274,7 @@ impl Vote {
             .map(Some)
     }
 
-    /// Votes with the validators that have no such vote pending.
+    /// Casts the vote on each validator that does not have it pending yet.
     async fn cast(&mut self, client: &Client, states: &[NodeState], top: &NodeState) {
         let proposal = (self.lowercase_target(), self.join);
         let missing = states.iter().filter(|state| {
@@ -330,7 +329,8 @@ impl Vote {
         Ok(report(text, &table, notes))
     }
 
-    /// GoQuorum refuses a longer branch only if it has started with other parties. That matters once they can commit alone.
+    /// Warns if the other parties can commit blocks alone. A GoQuorum node rejects a longer branch only if the chain already had other
+    /// parties when the node started.
     fn fork_warning(&self, members: &[String]) -> Option<Diagnostic> {
         let nodes = members
             .iter()
@@ -407,12 +407,13 @@ pub(crate) fn is_decided(report: &Report) -> bool {
     serde_json::from_str::<Value>(&report.table).is_ok_and(|table| table.get("in").is_some())
 }
 
-/// Refuses votes where a transition gives the validators to a contract. GoQuorum would still write them into blocks, which Besu
-/// never imports; one that is cast before the transition may be pending when it comes.
+/// Refuses to vote if a transition moves validator selection to a contract. GoQuorum would still write votes into blocks, and Besu
+/// never imports such blocks. Even a vote cast before the transition may still be pending when the transition activates.
 pub(crate) fn check_no_contract(what: &Request) -> Result<(), Diagnostics> {
     let options: Value = serde_json::from_str(&what.options).unwrap_or_default();
     let mut all = transitions::read(&options)?.into_iter().flatten();
-    let Some((block, contract)) = all.find_map(|it| Some((it.block, it.validator_contract?)))
+    let Some((block, contract)) =
+        all.find_map(|transition| Some((transition.block, transition.validator_contract?)))
     else {
         return Ok(());
     };

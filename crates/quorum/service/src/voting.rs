@@ -1,4 +1,4 @@
-//! What operations about votes share: the methods of the client, who votes by which address, and the validators that are stored.
+//! Shared code for the voting operations: the client's methods, each node's voting address, and the stored validator list.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,8 +56,8 @@ pub(crate) fn namespace(host: &dyn Host) -> Option<String> {
     Some(facts.get("rpcNamespace")?.as_str()?.to_owned())
 }
 
-/// The methods with which members are voted on: those that the client names, or else those of GoQuorum. None where members are
-/// not voted on.
+/// Returns the voting methods from the client's facts, with GoQuorum's methods as the default. Returns `None` if the consensus has no
+/// voting.
 pub(crate) fn methods(host: &dyn Host, identity: Identity) -> Option<VoteMethods> {
     let default = match identity {
         Identity::Node => "istanbul",
@@ -70,7 +70,7 @@ pub(crate) fn methods(host: &dyn Host, identity: Identity) -> Option<VoteMethods
     }))
 }
 
-/// The operations for the descriptor of a client: votes, and the hook `quorum` that lists the validators.
+/// Returns a client's descriptor entries for the voting operations and for the `quorum` hook, which lists the validators.
 pub fn operations() -> Vec<Operation> {
     let vote = |name: &str, summary: &str| {
         Operation {
@@ -105,7 +105,7 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// The address by which a node votes.
+/// Returns the address that a node votes with.
 pub fn voting_address(host: &dyn Host, node: &str, identity: Identity) -> Option<Address> {
     let facts: ClientFacts = known(host, node, CLIENT)?;
     let text = match identity {

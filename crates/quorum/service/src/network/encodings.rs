@@ -145,7 +145,8 @@ pub(super) async fn classify(
     }
 }
 
-/// A validator seals only proposals that it can read. So a seal from a release with one encoding shows the proposer's flag.
+/// Infers each proposer's encoding flag from the seals of its blocks. A validator seals only proposals that it can read, so a seal from
+/// a release that reads only one encoding reveals the flag.
 async fn learn_from_seals(
     runner: &StepRunner,
     probe: &ChainProbe,

@@ -73,7 +73,8 @@ impl Peers {
         };
         let mut heads: BTreeMap<String, Head<'_>> = BTreeMap::new();
         let entries = lists.into_iter();
-        for (node, entry) in entries.flat_map(|(state, list)| list.iter().map(|it| (&state.id, it)))
+        for (node, entry) in
+            entries.flat_map(|(state, list)| list.iter().map(|peer| (&state.id, peer)))
         {
             let id = peer_id(probe, entry).unwrap_or_default();
             peers
@@ -138,8 +139,8 @@ fn peer_id(probe: &ChainProbe, entry: &Value) -> Option<String> {
     }
 }
 
-/// Besu reports a peer's block number, or 0 until it knows the number. GoQuorum reports only the total difficulty, to which each
-/// BFT block adds 1. With another consensus, a greater difficulty only proves that the peer is ahead.
+/// Returns a peer's latest block. Besu reports the block number, or 0 until it is known. GoQuorum reports only the total difficulty, to
+/// which each BFT block adds 1. With another consensus, a greater difficulty only proves that the peer is ahead.
 fn head<'a>(entry: &'a Value, top: &NodeState, is_bft: bool) -> Option<Head<'a>> {
     let mut protocols = entry.get("protocols")?.as_object()?.values();
     let (status, hash) =

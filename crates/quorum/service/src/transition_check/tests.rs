@@ -1,4 +1,4 @@
-//! The check of changed transitions, with a chain of four nodes and a block every five seconds at block 1000.
+//! Tests for the transition check. The chain has four nodes, a block period of five seconds, and a height of 1000.
 
 use chain_plugin_sdk::{Act, Outcome, Response, Severity, Turn};
 
@@ -8,7 +8,7 @@ use crate::fixture;
 
 const CONTRACT: &str = "0x0000000000000000000000000000000000007777";
 
-/// The answer of a node to a method.
+/// Returns a node's response to `method`.
 fn answer(method: &str, validators: u32) -> Value {
     if method == "eth_blockNumber" {
         return json!("0x3e8");
@@ -21,7 +21,7 @@ fn answer(method: &str, validators: u32) -> Value {
     json!(format!("0x{:064x}{validators:064x}{words}", 32))
 }
 
-/// What the check says of a change from one list of transitions to another. The contract names so many validators.
+/// Runs the check on a change from `before` to `after`. The validator contract lists `validators` addresses.
 fn checked(
     before: &Value,
     after: &Value,
@@ -98,7 +98,7 @@ fn what_has_not_changed_asks_nobody() {
     let same = list(json!([{"block": 5, "blockPeriod": 2}]));
     let report = checked(&same, &same, &json!({"ready": []}), 4).unwrap();
     assert_eq!(report.text, "");
-    // As a user runs it: there is nothing to compare with.
+    // When a user runs the operation directly, there are no previous options to compare with.
     assert_eq!(
         checked(&Value::Null, &same, &json!({}), 4).unwrap().text,
         ""
@@ -121,7 +121,7 @@ fn a_block_in_the_past_or_before_all_nodes_have_restarted_is_refused_with_the_fi
         "{message}"
     );
     assert!(checked(&json!({}), &at(1049), &json!({}), 4).is_ok());
-    // One that holds already can neither change nor go.
+    // A transition that is already active cannot be changed or removed.
     for after in [
         list(json!([])),
         list(json!([{"block": 9, "blockPeriod": 3}])),
@@ -144,7 +144,7 @@ fn who_accepts_that_the_chain_stands_still_is_warned_and_the_past_stays() {
     let report = checked(&json!({}), &at(1010), &loss, 4).unwrap();
     assert_eq!(report.notes[0].severity, Severity::Warning);
     assert!(checked(&json!({}), &at(1000), &loss, 4).is_err());
-    // Nobody runs.
+    // No node is running.
     let nobody = json!({"ready": []});
     let fault = checked(&json!({}), &at(1010), &nobody, 4).unwrap_err();
     assert!(fault[0].message.ends_with("no node is ready"));
