@@ -40,7 +40,7 @@ const STORAGE_FLAGS: [&str; 9] = [
     "--Xchain-pruning",
 ];
 
-/// The entry for the descriptor.
+/// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     plugin_pods::descriptor::backup(NAME, "list the nodes that can be restored from one copy")
 }
@@ -63,7 +63,8 @@ pub fn describe(topology: Topology, host: &dyn Host) -> Result<Report, Diagnosti
     Ok(report(text, &json!(rules), Vec::new()))
 }
 
-/// A Raft log and a private state belong to one node. The volumes of third-party clients have an unknown layout.
+/// Returns the nodes that can be restored from one copy. Returns `None` with Raft or a privacy manager, whose data is specific to each
+/// node, and for third-party clients, whose volume layout is unknown.
 fn replicas(nodes: &Nodes, consensus: &str) -> Option<Replicas> {
     let client = nodes.extra.service(CLIENT)?.plugin.as_str();
     let is_shared = matches!(client, "besu" | "goquorum")

@@ -25,7 +25,7 @@ const USER: &str = "funded";
 /// How many nodes get a variable with their privacy key. The host limits the number of variables.
 const MAX_PRIVACY_KEYS: usize = 200;
 
-/// The entry for the descriptor.
+/// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     Operation {
         args: json!({"type": "object", "x-chain-addresses": true}),

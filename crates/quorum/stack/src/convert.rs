@@ -54,7 +54,7 @@ impl Client {
 
     /// The formats that the client's stack reads or writes. If a folder has files of several formats, the host takes the first.
     pub fn formats(self) -> Vec<Format> {
-        let owned = |words: &[&str]| words.iter().map(|it| (*it).to_owned()).collect();
+        let owned = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
         let format = |name: &str, detect: &[&str], keys: &[&str], read| Format {
             name: name.to_owned(),
             detect: owned(detect),
@@ -85,7 +85,7 @@ impl Client {
     /// The locations of the key files of [`formats`](Self::formats).
     pub fn key_locations(self) -> Vec<CompanionLocation> {
         let mut all = genesis_tool::LOCATIONS
-            .map(|it| (GENESIS_TOOL, it))
+            .map(|location| (GENESIS_TOOL, location))
             .to_vec();
         if self == Self::Besu {
             all.push((BESU_CONFIG, besu_config::GENERATED_KEYS));

@@ -15,28 +15,28 @@ use serde_json::{Value, json};
 
 use crate::{backup, connect, gate, health, options, status, test_transaction};
 
-/// What distinguishes the stacks that are made of this crate.
+/// The settings that differ between the stacks built from this crate.
 #[derive(Debug, Clone, Copy)]
 pub struct StackProfile {
-    /// Name of the plugin and of its stack.
+    /// The name of the plugin and of its stack.
     pub name: &'static str,
     /// One line for `plugin list`.
     pub summary: &'static str,
-    /// Its only release.
+    /// The stack's only release.
     pub release: &'static str,
-    /// The client when the user names none.
+    /// The default client.
     pub client: &'static str,
 }
 
 impl StackProfile {
-    /// The descriptor of the stack plugin. The consensus is QBFT when the user names none.
+    /// Builds the descriptor of the stack plugin. The default consensus is QBFT.
     pub fn descriptor(&self) -> Descriptor {
         crate::inherited::declare(descriptor(self))
     }
 }
 
 fn descriptor(profile: &StackProfile) -> Descriptor {
-    // In the order of their containers, with the plugin that fills each when the user says nothing.
+    // The roles in the order of their containers, each with its default plugin.
     let roles = [
         (PRIVACY, "", "optional"),
         (CLIENT, profile.client, "one"),
@@ -74,7 +74,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         ),
         on: [(Phase::Render, render)].into(),
         needs: vec![
-            // What the client works with; and for the converter, which writes the list of external nodes.
+            // Rendering checks which roles the client supports. The converter also needs the client's facts, to export the node list.
             need(Phase::Render, CLIENT, Phase::Provision, "node", true),
             need(Phase::Operate, CLIENT, Phase::Configure, CHAIN, true),
             need(Phase::Operate, CLIENT, Phase::Provision, "node", true),

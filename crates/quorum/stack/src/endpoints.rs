@@ -1,4 +1,4 @@
-//! The operation `endpoints`: where clients reach each node, inside the cluster and outside.
+//! The `endpoints` operation, which lists each node's addresses inside and outside the cluster.
 
 use chain_plugin_sdk::{Report, Topology};
 use quorum_service::Nodes;
@@ -16,7 +16,7 @@ pub fn list(topology: Topology) -> Report {
         .topology
         .subjects
         .iter()
-        .filter(|it| AUXILIARY_KINDS.contains(&it.kind.as_str()));
+        .filter(|subject| AUXILIARY_KINDS.contains(&subject.kind.as_str()));
     for subject in nodes.all().chain(auxiliary) {
         let mut ports = Map::new();
         for endpoint in &subject.endpoints {

@@ -1,7 +1,7 @@
-//! From the user's spec to subjects: the chain, its nodes, and the pods of explorer and monitor.
+//! Expands the user's spec into subjects: the chain, its nodes, and the explorer and monitor pods.
 //!
-//! Existing subjects keep their id, ordinal and time of creation. Any node may be removed: the genesis block and Raft's
-//! list of founders do not change.
+//! Existing subjects keep their ID, ordinal and creation time. Any node may be removed, because the genesis block and Raft's list of
+//! founders do not change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,11 +16,11 @@ use crate::exposure::{Exposure, ServiceType};
 use crate::names;
 use crate::options::{self, Options};
 
-/// Subjects beside the nodes that have a pod of their own; kind and name are those of the role that renders it.
+/// The kinds of subject, other than nodes, that have their own pod. Each takes its kind and name from the role that renders it.
 pub const AUXILIARY_KINDS: [&str; 2] = [EXPLORER, MONITOR];
 
 struct NewSubjects<'a> {
-    /// The folder of all chains of the stack.
+    /// The parent directory of all chains of the stack.
     root: &'a str,
     spec: &'a ExpandSpec,
     existing: &'a [Subject],
@@ -29,7 +29,7 @@ struct NewSubjects<'a> {
     exposure: Exposure,
 }
 
-/// All subjects of the chain. Their files lie below `root`, the name of the stack.
+/// Returns all subjects of the chain. Their files are under the directory `root`, which is the name of the stack.
 pub fn expand(
     root: &str,
     spec: &ExpandSpec,
@@ -68,7 +68,7 @@ pub fn expand(
     subjects.extend(
         existing
             .iter()
-            .filter(|it| it.foreign && it.kind == "node")
+            .filter(|subject| subject.foreign && subject.kind == "node")
             .cloned(),
     );
     Ok(subjects)
@@ -83,7 +83,7 @@ impl<'a> NewSubjects<'a> {
         self.next.get(kind).copied().unwrap_or(0)
     }
 
-    /// A subject of which the chain has one.
+    /// Builds a subject that exists only once per chain.
     fn single(&self, id: &str, kind: &str, name: &str, workload: Option<String>) -> Subject {
         let old = self.find(id);
         let folder = format!("{}/{}", self.root, self.spec.chain);
@@ -92,8 +92,8 @@ impl<'a> NewSubjects<'a> {
             kind: kind.to_owned(),
             name: name.to_owned(),
             parent: (kind != CHAIN).then(|| CHAIN.to_owned()),
-            ordinal: old.map_or_else(|| self.next(kind), |it| it.ordinal),
-            born_ms: old.map_or(self.now_ms, |it| it.born_ms),
+            ordinal: old.map_or_else(|| self.next(kind), |subject| subject.ordinal),
+            born_ms: old.map_or(self.now_ms, |subject| subject.born_ms),
             foreign: false,
             cluster: String::new(),
             namespace: self.spec.namespace.clone(),
@@ -144,15 +144,19 @@ impl<'a> NewSubjects<'a> {
                 hint,
             ));
         }
-        let setting = |key: &str| settings.and_then(|it| it.get(key)).and_then(Value::as_str);
+        let setting = |key: &str| {
+            settings
+                .and_then(|values| values.get(key))
+                .and_then(Value::as_str)
+        };
         let host = place.entry.host.as_deref().or_else(|| setting("host"));
         let service = names::workload(&self.spec.chain, &place.name);
         let ports = self
             .spec
             .services
             .iter()
-            .filter(|it| !AUXILIARY_KINDS.contains(&it.role.as_str()))
-            .flat_map(|it| &it.ports)
+            .filter(|spec| !AUXILIARY_KINDS.contains(&spec.role.as_str()))
+            .flat_map(|spec| &spec.ports)
             .filter(|port| port.reach != "pod");
         let endpoints = ports.map(|port| {
             let assigned = self.exposure.node_port(place.ordinal, &port.name);
@@ -197,7 +201,7 @@ impl<'a> NewSubjects<'a> {
     }
 }
 
-/// `host:port`, an IPv6 address in brackets.
+/// Formats `host:port`, with brackets around an IPv6 address.
 fn host_port(host: &str, number: u16) -> String {
     if host.contains(':') && !host.starts_with('[') {
         format!("[{host}]:{number}")

@@ -1,8 +1,8 @@
-//! How nodes are reached from outside of the cluster: by a second Service for each, beside the one for the inside.
+//! Exposes nodes outside the cluster. Each node gets an external Service in addition to its internal Service.
 //!
-//! Without a first port the cluster assigns the `NodePorts`. With one, each node has a block of eight ports, counted from
-//! the first port by the node's ordinal, and each named port has a fixed place in its block: adding a node never moves the
-//! ports of another. Whether a number lies in the cluster's range of `NodePorts` is checked by its API server.
+//! If the user sets no base port, the cluster assigns the `NodePorts`. Otherwise each node gets a block of eight ports, at an offset
+//! that depends on its ordinal. Each named port has a fixed position in the block, so adding a node never changes another node's ports.
+//! The API server checks that the numbers are in the cluster's `NodePort` range.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::descriptor::Port;
@@ -18,16 +18,16 @@ const PORTS_PER_NODE: u32 = 8;
 /// The names of the ports, in their order within a node's block.
 const PORT_ORDER: [&str; 6] = ["rpc", "ws", "p2p", "raft", "tm", "tm-third-party"];
 
-/// The type of the Services that are reached from outside.
+/// The type of the external Services.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServiceType {
-    /// There are no such Services.
+    /// No external Services are created.
     #[default]
     #[serde(rename = "ClusterIP")]
     ClusterIp,
-    /// At a port of every machine of the cluster.
+    /// Each port is exposed on every Kubernetes node.
     NodePort,
-    /// At an address of its own.
+    /// Each Service gets its own external address.
     LoadBalancer,
 }
 
@@ -35,10 +35,10 @@ pub enum ServiceType {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Exposure {
-    /// The type.
+    /// The type of the external Services.
     #[serde(rename = "type", deserialize_with = "or_default")]
     pub kind: ServiceType,
-    /// First port of the blocks of `NodePorts`.
+    /// The base port of the `NodePort` blocks.
     pub port: Option<u16>,
     /// The option `exposePeersOnly`.
     #[serde(skip)]
@@ -50,7 +50,7 @@ fn or_default<'de, D: serde::Deserializer<'de>>(from: D) -> Result<ServiceType, 
 }
 
 impl Exposure {
-    /// Reads `expose` of the user's file.
+    /// Parses the `expose` section of the user's file.
     pub fn of(expose: &Value) -> Result<Self, Diagnostics> {
         if expose.is_null() {
             return Ok(Self::default());
@@ -85,7 +85,7 @@ impl Exposure {
         self.peers_only && port.reach != "peers"
     }
 
-    /// The `NodePort` of a port of the node with this ordinal; nothing when the cluster assigns it.
+    /// Returns the `NodePort` for `port` of the node with this ordinal, or `None` if the cluster assigns it.
     pub fn node_port(&self, ordinal: u32, port: &str) -> Option<u16> {
         let base = u32::from(self.port?);
         let place = PORT_ORDER.iter().position(|name| *name == port)?;

@@ -45,7 +45,7 @@ const MAX_ROTATION_MS: u64 = 120_000;
 /// After this many overdue blocks in a row, the chain counts as halted. That is enough for three round changes.
 const MAX_MISSED_BLOCKS: u32 = 8;
 
-/// The entry for the descriptor.
+/// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     Operation {
         name: NAME.to_owned(),

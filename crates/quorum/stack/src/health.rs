@@ -43,7 +43,7 @@ const OUTAGES: [&str; 6] = [
     pool::CODE,
 ];
 
-/// The entry for the descriptor.
+/// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     Operation {
         // For the log, which shows a fork between parties.

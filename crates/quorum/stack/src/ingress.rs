@@ -1,9 +1,9 @@
-//! Ingresses to the JSON-RPC of the nodes: one for each under a host name of its own, or one for all by path. The Service
+//! Ingresses to the nodes' JSON-RPC: either one per node with its own host name, or one shared Ingress that routes by path. The Service
 //! `<chain>-rpc` is published like a node named `rpc`.
 //!
-//! The one for all nodes is rendered as one object, since Kubernetes gives the list of its paths to one field manager.
-//! Clients are started so that they answer at every path, and no Ingress controller has to rewrite any. One whose JSON-RPC answers
-//! at a single path names it in its port: it is then reached at that path, under the host name of its node.
+//! The shared Ingress is rendered as one object, because Kubernetes assigns its whole path list to one field manager. Clients are
+//! configured to respond on every path, so the Ingress controller need not rewrite paths. A client that serves JSON-RPC on only one
+//! path declares that path in its port, and is reached at that path under its node's host name.
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
@@ -15,7 +15,7 @@ use crate::options::{Ingress, Options};
 use crate::rpc_service::SUFFIX;
 use crate::{names, rpc_service};
 
-/// Refuses one Ingress for all nodes where paths cannot tell them apart.
+/// Rejects a shared Ingress if the client serves only one path, because paths then cannot distinguish the nodes.
 pub fn check(nodes: &Nodes, options: &Options) -> Result<(), Diagnostics> {
     let rpc = nodes.extra.port(CLIENT, "rpc");
     let only = rpc.map(|port| port.path.as_str()).unwrap_or_default();
@@ -32,7 +32,7 @@ pub fn check(nodes: &Nodes, options: &Options) -> Result<(), Diagnostics> {
     ))
 }
 
-/// The Ingress of one node, if each has one.
+/// Returns a node's own Ingress if the layout is `one-to-one`.
 pub fn of_node(nodes: &Nodes, node: &Subject, options: &Options) -> Option<Value> {
     if options.ingress != Ingress::OneToOne {
         return None;
@@ -59,7 +59,8 @@ fn backend(node: &Subject, port: &Port) -> Value {
     json!({"service": {"name": names::workload_of(node), "port": {"number": port.number}}})
 }
 
-/// The Ingress of all nodes in the chain's own namespace, if it is wanted, and a warning about nodes elsewhere.
+/// Returns the chain-wide Ingress, if enabled, and a warning about any nodes that it omits because they are outside the chain's
+/// namespace.
 pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagnostic>)> {
     match options.ingress {
         Ingress::None => return None,
@@ -141,7 +142,7 @@ fn path(port: &Port, prefix: &str) -> (String, &'static str) {
     }
 }
 
-/// The URL at which an Ingress routes to a port: of any ready node if possible, and otherwise of `node`. `scheme` is the scheme
+/// Returns the Ingress URL of a port. The URL routes to any ready node if possible, and otherwise to `node`. `scheme` is the scheme
 /// without TLS.
 pub fn url(
     nodes: &Nodes,

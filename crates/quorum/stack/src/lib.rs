@@ -1,9 +1,9 @@
-//! What the stack plugins `quorum` and `evm` do: both are one stack, with other defaults and another release.
+//! The shared implementation of the stack plugins `quorum` and `evm`, which differ only in their defaults and release.
 //!
-//! One pod per node: the client and, if the chain has one, a privacy manager beside it. The stack decides which subjects the
-//! chain has ([`Network::expand`]) and renders what belongs to no single role: Services, Ingresses, the `NetworkPolicy`, and the
-//! labels that they select pods by. It has the operations `status`, `health`, `test`, `observe`, `catch-up`, `connect` and `endpoints`. What differs between
-//! clients it knows by their facts and ports.
+//! Each node is one pod with the client and an optional privacy manager. The stack determines the chain's subjects
+//! ([`Network::expand`]) and renders the objects that belong to no single role: Services, Ingresses, the `NetworkPolicy`, and the pod
+//! labels that they select. It provides the operations `status`, `health`, `test`, `observe`, `catch-up`, `connect` and `endpoints`. It
+//! learns the differences between clients from their facts and ports.
 
 mod backup;
 mod connect;
@@ -53,7 +53,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// Opens a session.
+    /// Opens a session for a topology. Fails if the stack's options or the `expose` section are invalid.
     pub fn open(topology: Topology) -> Result<Self, Diagnostics> {
         let nodes = Nodes::new(topology);
         let options = Options::of(&nodes.extra.options)?;
@@ -64,7 +64,7 @@ impl Network {
         })
     }
 
-    /// All subjects of a chain. The files of the chain lie below the folder `root`.
+    /// Returns all subjects of a chain. The chain's files are under the directory `root`.
     pub fn expand(
         root: &str,
         spec: &ExpandSpec,
@@ -85,7 +85,7 @@ impl Network {
         inherited::genesis::configure(&self.nodes, at)
     }
 
-    /// The objects of a subject that belong to no single role.
+    /// Renders a subject's objects that belong to no single role.
     pub fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let subject = self.nodes.subject(&at.call.subject)?;
         let builder = inherited::render(RenderedBuilder::new(), &self.nodes, subject, at)?;
@@ -116,7 +116,7 @@ impl Network {
         if self.options.network_policy {
             let policy = policy::policy(&self.nodes, host);
             let mut clusters = self.nodes.clusters();
-            // Explorer and monitor run in the chain's own cluster.
+            // The explorer and the monitor run in the chain's primary cluster.
             clusters.insert("");
             for cluster in clusters {
                 builder = builder.object_in(cluster, &policy);

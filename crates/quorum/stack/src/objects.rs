@@ -1,6 +1,6 @@
-//! The Services of each pod: one for the inside of the cluster, whose name never changes, and one for the outside if wanted.
+//! The Services of each pod: an internal Service with a stable name, and an optional external Service.
 //!
-//! Metrics are never exposed to the outside.
+//! Metrics are never exposed outside the cluster.
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{RenderedBuilder, Subject};
@@ -12,16 +12,16 @@ use crate::expand::AUXILIARY_KINDS;
 use crate::exposure::{Exposure, ServiceType};
 use crate::{names, rpc_service};
 
-/// Label of all pods of a chain; the host's own, which every selector must have.
+/// The label that the host puts on all pods of a chain. Every selector must include it.
 const HOST_CHAIN: &str = "chain.dev/chain";
 
-/// Label of a subject's pod, by the name of its workload.
+/// The pod label that holds the name of the subject's workload.
 pub const NODE: &str = "quorum/node";
 
-/// Marks a Service that is reached from outside; the host adds the user's annotations for those.
+/// Marks an external Service. The host adds the user's annotations to Services with this mark.
 const EXPOSE: &str = "chain.dev/expose";
 
-/// The labels that select all pods of the chain, or those of one workload.
+/// Returns the labels that select all pods of the chain, or only the pods of one workload.
 pub fn selector(chain: &str, workload: Option<&str>) -> Value {
     match workload {
         Some(workload) => json!({HOST_CHAIN: chain, NODE: workload}),
@@ -29,7 +29,7 @@ pub fn selector(chain: &str, workload: Option<&str>) -> Value {
     }
 }
 
-/// The ports of a subject's pod that are reached from other pods.
+/// Returns the ports of a subject's pod that other pods can connect to.
 pub fn ports<'a>(nodes: &'a Nodes, subject: &'a Subject) -> impl Iterator<Item = &'a Port> {
     let is_auxiliary = AUXILIARY_KINDS.contains(&subject.kind.as_str());
     nodes
@@ -69,8 +69,8 @@ pub fn services(
     inside.extend(discovery_entry(&inside).filter(|_| discovery));
     let mut spec = json!({"type": "ClusterIP", "selector": selector, "ports": inside});
     if let (true, Some(spec)) = (subject.kind == "node", spec.as_object_mut()) {
-        // A peer that is refused is dialled again after 35 seconds, and validators that missed each other wait longer
-        // in each round: whether a node can be dialled must not depend on whether its JSON-RPC answers already.
+        // Peers must be able to dial a node before its JSON-RPC is ready. A refused connection is retried only after 35 seconds, and
+        // validators that miss each other wait longer in each round.
         spec.insert("publishNotReadyAddresses".to_owned(), json!(true));
     }
     builder = builder.object(&json!({

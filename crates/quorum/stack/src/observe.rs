@@ -1,5 +1,5 @@
-//! The hook `observe`: the newest block of each node, who made it, who takes part in the consensus, and who is connected with
-//! whom. Each node gets one request with several calls, and nobody waits for a block.
+//! The `observe` hook, which reports each node's latest block, its producer, the consensus members and the peer connections. It sends
+//! one batch request to each node and does not wait for new blocks.
 
 mod transactions;
 
@@ -18,19 +18,19 @@ use quorum_service::rpc;
 use quorum_service::{CHAIN, CONSENSUS, Nodes};
 use serde_json::{Value, json};
 
-/// Milliseconds that a node may take to answer.
+/// The request timeout in milliseconds.
 const REQUEST_TIMEOUT_MS: u32 = 4000;
 
-/// The newest block.
+/// The method that returns the latest block.
 const BLOCK: &str = "eth_getBlockByNumber";
 
-/// Who made the newest block, where GoQuorum's validators sign it.
+/// The method that returns the author of the latest block, for GoQuorum's BFT protocols.
 const SIGNERS: &str = "istanbul_getSignersFromBlock";
 
-/// The connections of a node.
+/// The method that lists a node's peers.
 const PEERS: &str = "admin_peers";
 
-/// The consensus that counts time in nanoseconds.
+/// The consensus whose block timestamps are in nanoseconds.
 const RAFT: &str = "raft";
 
 /// Starts the hook.
@@ -47,7 +47,7 @@ pub fn start(
         port,
         names: identities(&nodes, host),
         members: MembersCall::of(host),
-        in_nanoseconds: consensus.is_some_and(|it| it.kind == RAFT),
+        in_nanoseconds: consensus.is_some_and(|facts| facts.kind == RAFT),
         asked: nodes
             .own()
             .filter(|node| asked.observe.asks(&node.id))
@@ -58,15 +58,15 @@ pub fn start(
     Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
 
-/// What the requests need.
+/// The inputs of the hook's requests.
 struct Query {
     port: String,
-    /// Ids of nodes by their keys and addresses, in lower case.
+    /// Maps lowercase public keys and addresses to node IDs.
     names: BTreeMap<String, String>,
     members: Option<MembersCall>,
     in_nanoseconds: bool,
     args: Arguments,
-    /// Ids of the nodes to ask.
+    /// The IDs of the nodes to query.
     asked: Vec<String>,
 }
 
@@ -75,7 +75,7 @@ impl Query {
         let asked = self.asked.iter().map(|id| self.ask(&runner, id));
         let nodes = join_all(asked.collect::<Vec<_>>()).await;
         let nodes: BTreeMap<String, Node> = self.asked.iter().cloned().zip(nodes).collect();
-        let answering = nodes.values().filter(|it| it.fault.is_empty()).count();
+        let answering = nodes.values().filter(|node| node.fault.is_empty()).count();
         let batch = self.transactions(runner, &nodes).await;
         let answer = FullAnswer {
             observe: Answer {
@@ -146,7 +146,7 @@ impl Query {
 
     fn node(&self, id: &str, results: &BTreeMap<String, Value>) -> Node {
         let block = results.get(BLOCK);
-        let number = |key: &str| block.and_then(|it| rpc::quantity(it.get(key)?));
+        let number = |key: &str| block.and_then(|block| rpc::quantity(block.get(key)?));
         let Some(height) = number("number") else {
             return Node {
                 fault: "the node did not report its latest block".to_owned(),
@@ -170,23 +170,23 @@ impl Query {
             height,
             time_ms,
             part: part.unwrap_or_default().to_owned(),
-            leader: leader.and_then(|it| self.names.get(&it.to_ascii_lowercase()).cloned()),
+            leader: leader.and_then(|name| self.names.get(&name.to_ascii_lowercase()).cloned()),
         };
         let peers = results.get(PEERS).and_then(Value::as_array);
         Node {
             ledgers: [(String::new(), ledger)].into(),
-            peers: peers.map(|all| all.iter().filter_map(|it| self.peer(it)).collect()),
+            peers: peers.map(|all| all.iter().filter_map(|peer| self.peer(peer)).collect()),
             fault: String::new(),
         }
     }
 
-    /// Whether a key or an address is that of a node.
+    /// Returns whether the public key or address `name` belongs to the node `id`.
     fn is(&self, id: &str, name: &str) -> bool {
         let known = self.names.get(&name.to_ascii_lowercase());
         known.is_some_and(|known| known == id)
     }
 
-    /// What a node is among the members; none if it is no member.
+    /// Returns a node's role in the consensus, or `None` if it is not a member.
     fn part<'a>(&self, id: &str, members: &'a [Value]) -> Option<&'a str> {
         members.iter().find_map(|member| match member {
             Value::String(address) => self.is(id, address).then_some("validator"),
@@ -199,7 +199,7 @@ impl Query {
         })
     }
 
-    /// The id of a connected node, or the beginning of its key.
+    /// Returns the ID of a peer, or the first 16 digits of its key if the peer is unknown.
     fn peer(&self, peer: &Value) -> Option<String> {
         let url = peer.get("enode")?.as_str()?.strip_prefix("enode://")?;
         let key = url.split('@').next()?.to_ascii_lowercase();
@@ -208,14 +208,17 @@ impl Query {
     }
 }
 
-/// The member that makes all blocks, where members have roles.
+/// Returns the node ID of the Raft leader, which produces all blocks.
 fn minter(members: &[Value]) -> Option<&str> {
     let role = |member: &Value| member.get("role").and_then(Value::as_str) == Some("minter");
-    members.iter().find(|it| role(it))?.get("nodeId")?.as_str()
+    members
+        .iter()
+        .find(|member| role(member))?
+        .get("nodeId")?
+        .as_str()
 }
 
-/// Who made a block of a consensus in which signers take turns: a block has difficulty 2 when it was made by the one whose turn it
-/// was.
+/// Returns the signer of a Clique block if it signed in turn, which gives the block a difficulty of 2.
 fn in_turn(signers: &[Value], height: u64, difficulty: u64) -> Option<&str> {
     let turn = height.checked_rem(u64::try_from(signers.len()).ok()?)?;
     let signer = signers.get(usize::try_from(turn).ok()?)?;
@@ -229,7 +232,7 @@ mod tests {
 
     use super::*;
 
-    /// What two nodes say, each through an answer for each method; a node without any is silent.
+    /// Runs the hook on two nodes. `answer` provides each node's response to each method. A node without any response is unreachable.
     fn observed(
         client: &Value,
         kind: &str,
@@ -280,7 +283,7 @@ mod tests {
         serde_json::from_str(&report.table).unwrap()
     }
 
-    /// What a client says of the chain, with its method for members.
+    /// Returns the client's facts about the chain, with `method` as the method that lists the members.
     fn client(method: &str) -> Value {
         json!({"chainId": 1, "networkId": 1, "genesisHash": "0x0", "membersMethod": method})
     }

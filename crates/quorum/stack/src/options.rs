@@ -1,4 +1,4 @@
-//! The options of the stack, and those of a node.
+//! The options of the stack and of individual nodes.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
@@ -9,16 +9,16 @@ use serde_json::Value;
 /// The pattern of a host name or an object name.
 const DNS_NAME: &str = "^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$";
 
-/// How Ingresses lead to the nodes.
+/// How Ingresses route requests to the nodes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ingress {
-    /// Not at all.
+    /// No Ingress is created.
     #[default]
     None,
-    /// One for each node, under a host name of its own.
+    /// Each node has its own Ingress and host name.
     OneToOne,
-    /// One for all nodes, which are told apart by path.
+    /// All nodes share one Ingress, with a path for each node.
     OneToMany,
 }
 
@@ -77,7 +77,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Reads them; what does not fit together is refused.
+    /// Parses the options and rejects invalid combinations.
     pub fn of(value: &Value) -> Result<Self, Diagnostics> {
         let options: Self = if value.is_null() {
             Self::default()
@@ -121,11 +121,11 @@ impl Options {
     }
 }
 
-/// What may stand under `options` of a node.
+/// The keys allowed under a node's `options`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NodeOptions {
-    /// Whether it takes part in the consensus from the beginning.
+    /// Whether the node is an initial validator.
     #[allow(dead_code, reason = "read where it stands; here it is only checked")]
     pub validator: Option<bool>,
 }
@@ -134,14 +134,14 @@ pub struct NodeOptions {
 pub fn unquoted(options: &Value) -> Value {
     let mut options = options.clone();
     if let Some(value) = options.get_mut("validator")
-        && let Some(Ok(boolean)) = value.as_str().map(|it| it.to_lowercase().parse())
+        && let Some(Ok(boolean)) = value.as_str().map(|text| text.to_lowercase().parse())
     {
         *value = Value::Bool(boolean);
     }
     options
 }
 
-/// Checks the options of the node at a place in the user's list.
+/// Validates the options of the node at `index` in the user's list.
 pub fn check_node(options: &Value, index: usize) -> Result<(), Diagnostics> {
     if options.is_null() {
         return Ok(());

@@ -1,6 +1,6 @@
 //! The `NetworkPolicy` of the chain: its pods reach each other, DNS and the control plane of a service mesh, and everyone reaches the ports for clients.
 //!
-//! Egress is closed too, so DNS is named: without it a policy that is enforced breaks every host name of a peer.
+//! Egress is restricted too, so the policy allows DNS explicitly. Otherwise no peer's host name would resolve.
 
 use chain_plugin_sdk::Host;
 use chain_plugin_sdk::descriptor::Port;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::objects::selector;
 use crate::rpc_service;
 
-/// The policy.
+/// Builds the chain's `NetworkPolicy`.
 pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
     let chain = &nodes.topology.chain;
     let of_chain = json!({"podSelector": {"matchLabels": selector(chain, None)}});
@@ -51,8 +51,8 @@ pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
             {"port": 5353, "protocol": "UDP"}, {"port": 5353, "protocol": "TCP"},
         ]}),
     ];
-    // Pods of other parties, clusters and namespaces, and those reached by outside addresses, cannot be selected, and may
-    // listen on any port.
+    // A selector cannot match pods of other parties, clusters or namespaces, or pods that connect through external addresses. Those
+    // pods may also listen on any port.
     let is_spread = !nodes.in_one_namespace() || nodes.extra.peers_outside();
     if is_spread {
         ingress.push(json!({"ports": peers}));

@@ -1,8 +1,8 @@
-//! The hook `status`: what a node says about itself, whether it takes part in the consensus, and whether blocks are made.
+//! The `status` hook, which reports a node's state, whether it is a consensus member, and whether the chain produces blocks.
 //!
-//! Sends four JSON-RPC requests at once; the client's facts name the method that lists the members. Where the consensus makes
-//! blocks at regular times, it polls the height until that has grown, or until a new block is long overdue. Where that would
-//! take more than a minute, the age of the newest block tells.
+//! The hook sends four JSON-RPC requests concurrently. The client's facts provide the method that lists the members. If the consensus
+//! produces blocks at a fixed interval, the hook polls the height until it grows or a block is long overdue. If that would take more
+//! than a minute, it checks the age of the latest block instead.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, error};
@@ -15,10 +15,10 @@ use quorum_service::rpc::{self, RpcError};
 use quorum_service::{CHAIN, CLIENT, CONSENSUS};
 use serde_json::{Value, json};
 
-/// The columns of `kubectl chain status` that it fills.
+/// The columns that the hook adds to `kubectl chain status`.
 pub const COLUMNS: [&str; 4] = ["HEIGHT", "PEERS", "VALIDATOR", "SYNCING"];
 
-/// Milliseconds that a node may take for one answer.
+/// The request timeout in milliseconds.
 const REQUEST_TIMEOUT_MS: u32 = 5000;
 
 /// Starts the hook for one node.
@@ -41,16 +41,18 @@ pub fn start(all: Topology, what: Request, host: &dyn Host) -> AsyncOperation {
         subject: what.subject,
         members: MembersCall::of(host),
         names: names.collect(),
-        block_rate: consensus.as_ref().and_then(|it| BlockRate::of(it, pace)),
+        block_rate: consensus
+            .as_ref()
+            .and_then(|facts| BlockRate::of(facts, pace)),
     };
     AsyncOperation::new(what.now_ms, |runner| query.run(runner))
 }
 
-/// How often blocks are due, in milliseconds, where the consensus makes them at regular times.
+/// The expected block timing in milliseconds, for a consensus that produces blocks at a fixed interval.
 #[derive(Debug, Clone, Copy)]
 struct BlockRate {
     period: u64,
-    /// Time without a new block after which the chain has stalled.
+    /// The time without a new block after which the chain counts as stalled.
     max_gap: u64,
 }
 
@@ -63,7 +65,7 @@ impl BlockRate {
         })
     }
 
-    /// The error message for so many milliseconds without a block.
+    /// Returns the error message for `gap` milliseconds without a block.
     fn stalled(self, gap: u64) -> String {
         format!(
             "no block was produced in {} s; expected one every {} s",
@@ -73,12 +75,12 @@ impl BlockRate {
     }
 }
 
-/// What the requests about a node need.
+/// The inputs of the requests about one node.
 struct StatusQuery {
     subject: String,
     port: String,
     members: Option<MembersCall>,
-    /// Ids and addresses by which a list of members may name the node, in lower case.
+    /// The lowercase node ID and addresses that can identify the node in a member list.
     names: Vec<String>,
     block_rate: Option<BlockRate>,
 }
@@ -153,7 +155,7 @@ impl StatusQuery {
         rpc::result(Some(&outcome))
     }
 
-    /// Polls the height until it is above `first`. Returns the last height, and an error message when it did not grow.
+    /// Polls the height until it exceeds `first`. Returns the last height, and an error message if the height did not grow.
     async fn wait_for_new_block(
         &self,
         runner: &StepRunner,
@@ -177,14 +179,14 @@ impl StatusQuery {
         (Some(first), Some(block_rate.stalled(waited)))
     }
 
-    /// An error message when the newest block is too old. A minute more is allowed, since clocks differ.
+    /// Returns an error message if the latest block is too old. Allows an extra minute for clock skew.
     async fn overdue(&self, runner: &StepRunner, block_rate: BlockRate) -> Option<String> {
         let latest = json!(["latest", false]);
         let block = match self.ask(runner, "eth_getBlockByNumber", &latest).await {
             Ok(block) => block,
             Err(fault) => return Some(fault.message().to_owned()),
         };
-        // The time of block 0 is what its file says, and the first block is due at once.
+        // The timestamp of block 0 comes from the genesis file, so it says nothing about age. Block 1 is due immediately.
         if rpc::quantity(block.get("number")?)? == 0 {
             return Some("no block has been produced yet".to_owned());
         }
@@ -193,7 +195,7 @@ impl StatusQuery {
         (age > block_rate.max_gap.saturating_add(CLOCK_SKEW_MS)).then(|| block_rate.stalled(age))
     }
 
-    /// Whether a list of members names this node.
+    /// Returns the value of the `VALIDATOR` column for a member list: `yes`, `no` or `learner`.
     fn validator(&self, members: &Value) -> Option<&'static str> {
         let names = |text: &str| self.names.contains(&text.to_ascii_lowercase());
         let found = members.as_array()?.iter().find_map(|member| match member {
@@ -208,10 +210,12 @@ impl StatusQuery {
     }
 }
 
-/// Whether the members have roles, and none of them is the one that makes blocks.
+/// Returns whether the members have Raft roles but no leader.
 fn is_leaderless(members: &Value) -> bool {
     let members = members.as_array().into_iter().flatten();
-    let mut roles = members.filter_map(|it| it.get("role")?.as_str()).peekable();
+    let mut roles = members
+        .filter_map(|member| member.get("role")?.as_str())
+        .peekable();
     roles.peek().is_some() && roles.all(|role| role != "minter")
 }
 

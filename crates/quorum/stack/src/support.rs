@@ -1,4 +1,4 @@
-//! Refuses roles with which the client of the chain does not work, where the client says with which it does.
+//! Rejects roles that the chain's client does not support, if the client lists its supported roles.
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_service::facts::{ClientSupport, known};
@@ -21,7 +21,10 @@ pub fn check(nodes: &Nodes, at: &CallContext<'_>) -> Result<(), Diagnostics> {
     let Some(other) = other else {
         return Ok(());
     };
-    let client = nodes.extra.service(CLIENT).map(|it| it.plugin.as_str());
+    let client = nodes
+        .extra
+        .service(CLIENT)
+        .map(|service| service.plugin.as_str());
     let possible = if roles.is_empty() {
         "no other roles".to_owned()
     } else {

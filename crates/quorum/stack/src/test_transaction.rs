@@ -38,7 +38,7 @@ const RULES: [&str; 8] = [
     "method",
 ];
 
-/// The entry for the descriptor.
+/// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     Operation {
         secrets: vec![funded_account::KEY.to_owned()],
@@ -182,8 +182,8 @@ impl Test {
                 .is_some_and(|now| now.height > node.height)
     }
 
-    /// GoQuorum builds each block one period in advance. While it delays an empty block, it notices a transaction after more than
-    /// a round.
+    /// Returns the longest expected time until a transaction commits. GoQuorum builds each block one period in advance. While it delays
+    /// an empty block, it needs more than a round to notice a transaction.
     fn longest_latency_ms(&self) -> u64 {
         let timing = self.probe.timing;
         let delays = timing.idle_period_ms > Some(timing.period_ms);

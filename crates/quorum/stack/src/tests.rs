@@ -1,4 +1,4 @@
-//! Subjects, Services, Ingresses and the policy of chains.
+//! Tests for the subjects, Services, Ingresses and network policy of a chain.
 
 use super::*;
 use chain_plugin_sdk::spec::{NodeSpec, ServiceSpec};
@@ -44,7 +44,7 @@ fn spec(nodes: usize) -> ExpandSpec {
 }
 
 fn expand(spec: &ExpandSpec, born: &[Subject]) -> Result<Vec<Subject>, Diagnostics> {
-    let next = born.iter().filter(|it| it.kind == "node").count();
+    let next = born.iter().filter(|subject| subject.kind == "node").count();
     let next = [("node".to_owned(), u32::try_from(next).unwrap())].into();
     Network::expand("quorum", spec, born, &next, BORN + born.len() as u64)
 }
@@ -70,20 +70,23 @@ fn rendered(spec: &ExpandSpec, options: &Value, expose: &Value, subject: &str) -
 }
 
 fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
-    objects.iter().filter(|it| it["kind"] == kind).collect()
+    objects
+        .iter()
+        .filter(|object| object["kind"] == kind)
+        .collect()
 }
 
 #[test]
 fn nodes_have_names_services_and_endpoints() {
     let subjects = expand(&spec(2), &[]).unwrap();
-    let ids: Vec<&str> = subjects.iter().map(|it| it.id.as_str()).collect();
+    let ids: Vec<&str> = subjects.iter().map(|subject| subject.id.as_str()).collect();
     assert_eq!(ids, ["chain", "node/node0", "node/node1"]);
     let node = &subjects[2];
     assert_eq!(node.workload.as_deref(), Some("statefulset/demo-node1"));
     let ports: Vec<(&str, u16)> = node
         .endpoints
         .iter()
-        .map(|it| (it.port.as_str(), it.number))
+        .map(|endpoint| (endpoint.port.as_str(), endpoint.number))
         .collect();
     assert_eq!(
         ports,
@@ -108,7 +111,7 @@ fn a_node_more_or_less_leaves_the_others_as_they_were() {
     let less = expand(&two, &born).unwrap();
     let left: Vec<(&str, u32)> = less[1..]
         .iter()
-        .map(|it| (it.name.as_str(), it.ordinal))
+        .map(|subject| (subject.name.as_str(), subject.ordinal))
         .collect();
     assert_eq!(left, [("node0", 0), ("node2", 2)]);
 }
@@ -282,7 +285,7 @@ fn an_ingress_for_each_node_or_one_in_one_piece() {
 fn endpoints_are_told_with_what_the_cluster_has() {
     let spec = spec(2);
     let mut subjects = expand(&spec, &[]).unwrap();
-    // As the host fills it in: the server assigned a node port.
+    // Simulate the host, which fills in the `NodePort` that the API server assigned.
     subjects[1].endpoints[2].outside = Some("192.0.2.1:31234".to_owned());
     let topology = Topology {
         chain: "demo".to_owned(),
@@ -312,7 +315,7 @@ fn the_policy_lets_dns_out_and_only_clients_ports_in_from_anywhere() {
         let ports = rule["ports"].as_array().unwrap();
         ports
             .iter()
-            .map(|it| it["port"].as_u64().unwrap())
+            .map(|port| port["port"].as_u64().unwrap())
             .collect()
     };
     let open: Vec<&Value> = spec["ingress"]
@@ -339,7 +342,7 @@ fn the_policy_lets_dns_out_and_only_clients_ports_in_from_anywhere() {
     assert!(of_kind(&objects, "NetworkPolicy").is_empty());
 }
 
-/// A chain whose client answers JSON-RPC at one path alone.
+/// Returns the spec of a chain whose client serves JSON-RPC on only one path.
 fn with_rpc_path(nodes: usize) -> ExpandSpec {
     let mut spec = spec(nodes);
     spec.services[0].ports[0].path = "/".to_owned();

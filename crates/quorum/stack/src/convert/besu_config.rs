@@ -29,7 +29,10 @@ pub fn read(file: &Blob, generated: &Listing, notes: &mut Notes) -> Result<Value
     let count = node_count(section)?;
 
     let other_keys = |object: &Value, path: &str, known: &[&str]| -> Vec<String> {
-        let keys = object.as_object().into_iter().flat_map(|it| it.keys());
+        let keys = object
+            .as_object()
+            .into_iter()
+            .flat_map(|fields| fields.keys());
         let unknown = keys.filter(|key| !known.contains(&key.as_str()));
         unknown.map(|key| format!("{path}.{key}")).collect()
     };

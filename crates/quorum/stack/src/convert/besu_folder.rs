@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::genesis::Genesis;
 use super::{CODE, Client, Listing, Notes, list, node, text};
 
-/// The folder of the keys.
+/// The name of the key directory.
 pub const KEYS: &str = "keys";
 
 /// The size of a private key file: 64 hex digits, an optional `0x` and white space. A public key has 128 digits.
@@ -30,7 +30,10 @@ pub fn read(file: &Blob, listing: &Listing, notes: &mut Notes) -> Result<Value, 
     let is_listed = |folder: &str| {
         // A contract may hold the validators, and a folder may have been renamed. The client plugin checks the keys.
         let address = folder.parse::<Address>();
-        validators.is_empty() || address.ok().is_none_or(|it| validators.contains(&it))
+        validators.is_empty()
+            || address
+                .ok()
+                .is_none_or(|address| validators.contains(&address))
     };
     let mut entries = Vec::new();
     for (index, (folder, key)) in keys.iter().enumerate() {

@@ -68,7 +68,7 @@ impl Genesis {
         }
         let qbft_from = self
             .config("istanbul")
-            .and_then(|it| get(it, "testQBFTBlock"));
+            .and_then(|istanbul| get(istanbul, "testQBFTBlock"));
         Some(if has("qbft") || qbft_from.and_then(number) == Some(0) {
             "qbft"
         } else if has("ibft") || has("istanbul") {

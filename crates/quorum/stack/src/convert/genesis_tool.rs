@@ -51,7 +51,7 @@ pub fn read(
         let keyless: Vec<&str> = folders
             .iter()
             .copied()
-            .filter(|it| !with_tessera(it))
+            .filter(|folder| !with_tessera(folder))
             .collect();
         if !keyless.is_empty() {
             notes.info(format!(
@@ -135,7 +135,8 @@ fn entry(
     listing: &Listing,
     client: Client,
 ) -> Result<Value, Diagnostics> {
-    let file = |file: &str| Some(format!("{name}/{file}")).filter(|it| listing.contains_key(it));
+    let file =
+        |file: &str| Some(format!("{name}/{file}")).filter(|path| listing.contains_key(path));
     let required = |key: &str| {
         file(key).map(Value::from).ok_or_else(|| {
             refuse_with(

@@ -119,7 +119,8 @@ fn dialable(list: &Blob, notes: &mut Notes) -> Result<Vec<Enode>, Diagnostics> {
     Ok(enodes)
 }
 
-/// A list does not say which nodes vote, so none counts as a validator until the running chain reports it.
+/// Builds the subject for an entry. The list does not say which nodes vote, so no node counts as a validator until the running chain
+/// reports it.
 fn subject(enode: &Enode, name: &str, ordinal: u32) -> Value {
     let endpoints = enode.endpoint.iter().flat_map(|endpoint| {
         let ports = [

@@ -84,7 +84,10 @@ fn collect(object: &Value, path: &str, known: KnownKeys, unread: &mut Vec<String
         return;
     }
     for (key, value) in object.as_object().into_iter().flatten() {
-        if keys.iter().any(|it| it.eq_ignore_ascii_case(key)) {
+        if keys
+            .iter()
+            .any(|candidate| candidate.eq_ignore_ascii_case(key))
+        {
             collect(value, &format!("{path}{key}."), known, unread);
         } else {
             unread.push(format!("{path}{key}"));

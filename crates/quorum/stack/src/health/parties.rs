@@ -37,7 +37,7 @@ pub async fn fork(
     Some(error(PERMANENT, "", message).hint(fork_remedy(probe, other)))
 }
 
-/// The parties must choose a branch, so the remedy is not a command that is safe to paste.
+/// Returns the hint for a fork between parties. They must agree on a branch first, so the hint has no repair command to paste.
 pub fn fork_remedy(probe: &ChainProbe, other: &str) -> String {
     format!(
         "keep your branch with `{}`, and agree with {} on one branch; the side that gives up its branch runs `repair` for each of its nodes",

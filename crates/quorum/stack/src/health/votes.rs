@@ -55,7 +55,7 @@ pub async fn check(
     )
 }
 
-/// With IBFT 2.0, Besu lists the result of a vote only from the next block on.
+/// Returns whether an IBFT 2.0 vote has a majority but no effect yet. Besu lists the result only from the next block on.
 async fn has_just_passed(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -70,7 +70,8 @@ async fn has_just_passed(
     supporters(runner, probe, top, target, join).await.len() > top.validators.len() / 2
 }
 
-/// The remedy completes a harmless vote. For a harmful vote it is the opposite operation, which only discards the proposals.
+/// Returns the note about an unfinished vote. Its hint completes a harmless vote. For a harmful vote, the hint is the opposite
+/// operation, which only discards the proposals.
 fn unfinished(
     probe: &ChainProbe,
     view: &NetworkView,

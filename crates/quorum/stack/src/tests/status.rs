@@ -1,8 +1,8 @@
-//! What the hook `status` makes of the answers of a node.
+//! Tests for how the `status` hook interprets a node's responses.
 
 use super::*;
 
-/// A node that answers questions of JSON-RPC, or is silent when there is no answer.
+/// Runs the hook on a node whose JSON-RPC responses come from `answer`. `None` means that the node does not respond.
 fn status(
     subject: &str,
     chain: &[(&str, Value)],
@@ -21,8 +21,8 @@ fn status(
             Turn::Steps(steps) => steps,
             Turn::Done(report) => {
                 let errors = report.notes.into_iter();
-                let errors = errors.filter(|it| it.severity == Severity::Error);
-                let errors = errors.map(|it| it.message).collect();
+                let errors = errors.filter(|note| note.severity == Severity::Error);
+                let errors = errors.map(|note| note.message).collect();
                 return (from_str(&report.table).unwrap(), errors);
             }
             Turn::Failed(why) => panic!("{why:?}"),
@@ -55,7 +55,7 @@ fn status(
     }
 }
 
-/// What the client says of the chain, with its method for members.
+/// Returns the client's facts about the chain, with the method that lists the members.
 fn client_chain(members_method: &str) -> Value {
     json!({"chainId": 1, "networkId": 1, "genesisHash": "0x0", "membersMethod": members_method})
 }
@@ -102,7 +102,7 @@ fn a_height_that_stays_is_an_error_where_blocks_are_made_by_the_clock() {
     let stands = "no block was produced in 8 s; expected one every 2 s".to_owned();
     assert_eq!(play("qbft", 2000, 99), (json!("7"), vec![stands], 33));
     assert_eq!(play("qbft", 2000, 3), (json!("8"), Vec::new(), 3));
-    // Blocks of transactions alone: nobody knows when the next one is due.
+    // If only transactions trigger blocks, no block is ever overdue.
     assert_eq!(play("clique", 0, 99), (json!("7"), Vec::new(), 1));
     assert_eq!(play("raft", 50, 99), (json!("7"), Vec::new(), 1));
 }
