@@ -1,38 +1,37 @@
 //! Draws keys from a source of random bytes that the caller provides.
 //!
-//! A plugin has no random generator of its own: the host gives it random bytes. A draw that is not
-//! a valid key is discarded and repeated (rejection sampling), which keeps the distribution uniform.
-//! A source that never gives a valid key is an error, not an endless loop.
+//! A plugin has no random generator, so it gets random bytes from the host. Bytes that do not form a valid key are discarded and drawn
+//! again (rejection sampling), which keeps the distribution uniform. A source that never yields a valid key causes an error instead of
+//! an endless loop.
 
 use thiserror::Error;
 use zeroize::{Zeroize, Zeroizing};
 
-/// Where random bytes come from: called with the number of bytes wanted.
+/// A function that returns the requested number of random bytes.
 pub type EntropySource<'a> = dyn FnMut(u32) -> Vec<u8> + 'a;
 
-/// Draws before a source counts as broken. A good source gives an invalid key less than once in 2^32 draws.
+/// The number of draws after which a source counts as broken. A good source yields an invalid key less than once in 2^32 draws.
 const MAX_DRAWS: u32 = 64;
 
 /// Why no key could be drawn.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum EntropyError {
-    /// The source gave another number of bytes than it was asked for.
+    /// The source returned the wrong number of bytes.
     #[error("entropy source returned {got} bytes instead of {wanted}")]
     Length {
-        /// Bytes asked for.
+        /// The number of bytes requested.
         wanted: usize,
-        /// Bytes given.
+        /// The number of bytes returned.
         got: usize,
     },
-    /// The source gave only invalid keys, as a constant source does.
+    /// The source yielded only invalid keys, for example because it is constant.
     #[error("entropy source produced no valid key in {MAX_DRAWS} attempts")]
     NoValidKey,
 }
 
-/// Draws `N` bytes until `accept` makes something of them, which is returned.
+/// Draws `N` bytes repeatedly until `accept` returns a value, and returns that value.
 ///
-/// # Errors
-/// When the source gives another number of bytes than asked for, or nothing that is accepted.
+/// Fails if the source returns the wrong number of bytes, or if `accept` rejects every draw.
 pub fn draw<const N: usize, T>(
     source: &mut EntropySource<'_>,
     mut accept: impl FnMut(&[u8; N]) -> Option<T>,

@@ -1,8 +1,8 @@
 //! The address of an account or of a node: 20 bytes, printed with the checksum of EIP-55.
 //!
-//! Every node has two, and they are never interchangeable: that of its node key is the validator of
-//! Istanbul and QBFT, that of its account is funded in the genesis block and signs for Clique.
-//! Tools disagree about `0x` and about case, so both are read; only one form is ever written.
+//! Every node has two addresses, which are not interchangeable. The node key's address identifies an Istanbul or QBFT validator. The
+//! account's address is funded in the genesis block and signs Clique blocks. Tools differ in their use of `0x` and case, so the parser
+//! accepts all variants. The output always has one form.
 
 use core::fmt;
 use core::str::FromStr;
@@ -15,31 +15,31 @@ use crate::keccak::keccak256;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Address([u8; 20]);
 
-/// A text that is no address.
+/// An error from parsing an address.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AddressError {
-    /// Not 40 hex digits.
+    /// The text is not 40 hex digits.
     #[error("invalid address {0:?}: expected 40 hex digits with an optional 0x prefix")]
     Malformed(String),
-    /// In mixed case, but not in that of EIP-55: a digit is mistyped.
+    /// The text has mixed case that does not match the EIP-55 checksum, which indicates a typo.
     #[error("address {0:?} has an invalid EIP-55 checksum: expected {1}")]
     Checksum(String, Address),
 }
 
 impl Address {
-    /// The address of 20 bytes.
+    /// Creates an address from its 20 bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 20]) -> Self {
         Self(bytes)
     }
 
-    /// The address of a secp256k1 public key (64 bytes X || Y): the last 20 bytes of its Keccak-256.
+    /// Returns the address of a secp256k1 public key (64 bytes X || Y): the last 20 bytes of its Keccak-256 hash.
     #[must_use]
     pub fn of_public_key(public: &[u8; 64]) -> Self {
         Self::of_hashed(public)
     }
 
-    /// The last 20 bytes of the Keccak-256 of what an account is known by: a public key, or for a contract its creator and nonce.
+    /// Returns the last 20 bytes of the Keccak-256 hash of `data`, which is a public key or a contract's encoded creator and nonce.
     #[must_use]
     pub fn of_hashed(data: &[u8]) -> Self {
         let mut address = [0; 20];
@@ -49,10 +49,7 @@ impl Address {
         Self(address)
     }
 
-    /// Reads an address that a person typed: as `FromStr`, but mixed case must be that of EIP-55.
-    ///
-    /// # Errors
-    /// When the text is no address, or its checksum is wrong.
+    /// Parses an address that a user typed. Unlike `FromStr`, it also fails if mixed-case input does not match the EIP-55 checksum.
     pub fn checked(text: &str) -> Result<Self, AddressError> {
         let address: Self = text.parse()?;
         let digits = text.strip_prefix("0x").unwrap_or(text);
@@ -65,13 +62,13 @@ impl Address {
         }
     }
 
-    /// The 20 bytes.
+    /// Returns the 20 bytes of the address.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 20] {
         &self.0
     }
 
-    /// 40 lower-case hex digits without `0x`, as a keystore names its account.
+    /// Returns 40 lowercase hex digits without `0x`, the form that keystore files use.
     #[must_use]
     pub fn digits(&self) -> String {
         hex::encode(self.0)
@@ -81,7 +78,7 @@ impl Address {
 impl FromStr for Address {
     type Err = AddressError;
 
-    /// Reads 40 hex digits of any case after an optional `0x`; white space is refused.
+    /// Parses 40 hex digits of any case, with an optional `0x`. Rejects whitespace.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let digits = text
             .strip_prefix("0x")
@@ -113,7 +110,7 @@ impl fmt::Display for Address {
 }
 
 impl serde::Serialize for Address {
-    /// The same text as `Display`.
+    /// Serializes the address as its `Display` text.
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }

@@ -1,8 +1,7 @@
-//! The block that the client makes of a genesis file, and its hash: the fingerprint of a network.
+//! The block that a client builds from a genesis file, and its hash, which identifies the network.
 //!
-//! Nodes of another hash never become peers. It covers the accounts and the header, not `config`.
-//! Keys are read as the client reads them, without regard to case; two spellings of one key are
-//! refused, because which of them counts is the reader's whim.
+//! Nodes with different genesis hashes never become peers. The hash covers the accounts and the header, but not `config`. Like the
+//! client, the parser ignores the case of keys. It rejects two spellings of the same key, because parsers disagree on which one wins.
 
 mod file;
 
@@ -22,37 +21,37 @@ use crate::trie;
 
 pub use file::{Entries, File};
 
-/// The mix hash of Istanbul, QBFT and, by custom, Clique: by it the client knows the extra data for
-/// Istanbul's, and hashes the header without its seals.
+/// The mix hash of Istanbul and QBFT, and by convention also of Clique. With this value, the client treats the extra data as Istanbul's
+/// and omits the seals when it hashes the header.
 pub const ISTANBUL_MIX_HASH: [u8; 32] = *b"ctical byzantine fault tolerance";
 
-/// What a client takes for a gas limit of 0.
+/// The gas limit that a client uses if the file sets 0.
 const DEFAULT_GAS_LIMIT: u64 = 800_000_000;
 
-/// Why a text is no genesis file.
+/// An error from parsing a genesis file.
 #[derive(Debug, Error)]
 pub enum BlockError {
-    /// Not a JSON object.
+    /// The text is not a JSON object.
     #[error("the genesis file is not a JSON object: {}", shortened(.0))]
     Json(#[source] serde_json::Error),
-    /// A key that the client insists on.
+    /// A key that the client requires is missing.
     #[error("the genesis file has no {0}")]
     Missing(&'static str),
-    /// Two keys that differ in their case.
+    /// Two keys differ only in case.
     #[error("the genesis file has {0} twice, with different capitalization")]
     Ambiguous(&'static str),
-    /// A value of another form.
+    /// A value has the wrong format.
     #[error("the genesis file has an invalid {key}: {value}")]
     Invalid {
-        /// The key.
+        /// The key of the invalid value.
         key: &'static str,
-        /// What stands there.
+        /// The invalid value.
         value: String,
     },
 }
 
 impl BlockError {
-    /// The error about a value of another form. A long value is shortened.
+    /// Creates the error for an invalid value. A long value is shortened.
     #[must_use]
     pub fn invalid(key: &'static str, value: impl fmt::Display) -> Self {
         Self::Invalid {
@@ -103,12 +102,12 @@ fn shortened(value: &dyn fmt::Display) -> String {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct BlockHash(pub [u8; 32]);
 
-/// What an account has in the first block.
+/// The initial state of an account in the genesis block.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Allocation {
-    /// Wei.
+    /// The balance in wei.
     pub balance: Quantity,
-    /// The number of its transactions; 0 but in a copied state.
+    /// The account's transaction count. It is 0 unless the state was copied from another chain.
     pub nonce: u64,
     /// The code of a contract.
     pub code: Vec<u8>,
@@ -116,30 +115,30 @@ pub struct Allocation {
     pub storage: BTreeMap<[u8; 32], [u8; 32]>,
 }
 
-/// What a genesis file says of its block.
+/// The header and accounts of a genesis block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Block {
-    /// No block.
+    /// The parent hash, normally all zeros.
     pub parent_hash: [u8; 32],
-    /// Who was paid.
+    /// The beneficiary of the block.
     pub coinbase: Address,
-    /// 1, and 0 for Raft.
+    /// The difficulty, normally 0 for Raft and otherwise 1.
     pub difficulty: Quantity,
-    /// 0.
+    /// The block number, normally 0.
     pub number: u64,
-    /// Gas; at 0 the client takes its own default.
+    /// The gas limit. If it is 0, the client uses its default.
     pub gas_limit: u64,
-    /// 0.
+    /// The gas used, normally 0.
     pub gas_used: u64,
-    /// Seconds.
+    /// The timestamp in seconds.
     pub timestamp: u64,
-    /// The first validators or signers.
+    /// The extra data, which encodes the initial validators or signers.
     pub extra_data: Vec<u8>,
-    /// Which consensus the extra data is for.
+    /// The mix hash, which identifies the consensus.
     pub mix_hash: [u8; 32],
-    /// 0.
+    /// The nonce, normally 0.
     pub nonce: u64,
-    /// Accounts that have something from the beginning.
+    /// The accounts in the initial state.
     pub alloc: BTreeMap<Address, Allocation>,
 }
 
@@ -150,7 +149,7 @@ impl fmt::Display for BlockHash {
 }
 
 impl Allocation {
-    /// An account with so many wei.
+    /// Creates an account with this balance in wei.
     #[must_use]
     pub fn of(balance: Quantity) -> Self {
         Self {
@@ -161,18 +160,12 @@ impl Allocation {
 }
 
 impl Block {
-    /// Reads a genesis file.
-    ///
-    /// # Errors
-    /// When it is no JSON object, lacks what the client insists on, or holds a value of another form.
+    /// Parses a genesis file. Fails if it is not a JSON object, lacks a required key, or has an invalid value.
     pub fn parse(json: &str) -> Result<Self, BlockError> {
         Self::of_file(File::parse(json)?)
     }
 
-    /// Like [`Self::parse`], for a file that is already parsed.
-    ///
-    /// # Errors
-    /// If the file lacks a required key, or has a value of another form.
+    /// Like [`Self::parse`], for a file whose JSON is already parsed.
     pub fn of_file(file: File) -> Result<Self, BlockError> {
         let File { fields, allocs } = file;
         if allocs.is_empty() {
@@ -210,7 +203,7 @@ impl Block {
         })
     }
 
-    /// The root of the accounts.
+    /// Returns the root hash of the account trie.
     #[must_use]
     pub fn state_root(&self) -> [u8; 32] {
         trie::root(
@@ -220,20 +213,20 @@ impl Block {
         )
     }
 
-    /// The hash that the client gives the block. Under Istanbul's mix hash it leaves out what
-    /// validators add after agreeing; a fresh genesis block has none of it.
+    /// Returns the block hash as the client computes it. With the Istanbul mix hash, it omits the seals that validators add after
+    /// reaching consensus. A new genesis block has no such seals.
     #[must_use]
     pub fn hash(&self) -> BlockHash {
         self.hash_with(Vec::new())
     }
 
-    /// As [`Self::hash`], with the fields that forks from London on add after the nonce.
+    /// Like [`Self::hash`], but includes the fields that London and later forks add after the nonce.
     #[must_use]
     pub fn hash_with(&self, later_fields: Vec<Item>) -> BlockHash {
         self.header_hash(self.hashed_extra_data(), later_fields)
     }
 
-    /// As [`Self::hash_with`], but with the round and the seals of the extra data. Besu hashes block 0 this way.
+    /// Like [`Self::hash_with`], but includes the round and the seals of the extra data. Besu hashes block 0 this way.
     #[must_use]
     pub fn unfiltered_hash(&self, later_fields: Vec<Item>) -> BlockHash {
         self.header_hash(self.extra_data.clone(), later_fields)
@@ -319,7 +312,7 @@ fn read_account(account: &Object<'_>) -> Result<Allocation, BlockError> {
     })
 }
 
-/// 32 bytes of storage: an even number of hex digits, filled up on the left.
+/// Parses a 32-byte storage key or value from an even number of hex digits, padded with zeros on the left.
 fn slot(text: &str) -> Result<[u8; 32], BlockError> {
     let digits = text.strip_prefix("0x").unwrap_or(text);
     let given = hex::decode(digits).map_err(|_| BlockError::invalid("storage", text))?;
@@ -333,15 +326,12 @@ fn slot(text: &str) -> Result<[u8; 32], BlockError> {
     Ok(slot)
 }
 
-/// A JSON object whose keys are found without regard to case, as the client finds those of a genesis file.
+/// A JSON object with case-insensitive key lookup, which is how the client reads a genesis file.
 #[derive(Debug, Clone)]
 pub struct Object<'a>(pub &'a Map<String, Value>);
 
 impl<'a> Object<'a> {
-    /// The value under a key; nothing for `null`.
-    ///
-    /// # Errors
-    /// When two keys differ in their case alone.
+    /// Returns the value of `key`, or `None` if it is missing or null. Fails if two keys differ only in case.
     pub fn get(&self, key: &'static str) -> Result<Option<&'a Value>, BlockError> {
         let mut found = self.0.iter().filter(|(k, _)| k.eq_ignore_ascii_case(key));
         let first = found.next().map(|(_, value)| value);
@@ -351,10 +341,7 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// The object under a key.
-    ///
-    /// # Errors
-    /// When something else stands there.
+    /// Returns the object under `key`. Fails if the value is not an object.
     pub fn object(&self, key: &'static str) -> Result<Option<&'a Map<String, Value>>, BlockError> {
         self.get(key)?
             .map(|value| {
@@ -365,7 +352,7 @@ impl<'a> Object<'a> {
             .transpose()
     }
 
-    /// A number in a string, decimal or hexadecimal, or a plain JSON number. The empty string is 0.
+    /// Parses a JSON number, or a decimal or hex number in a string. The empty string is 0.
     fn number(&self, key: &'static str) -> Result<Option<Quantity>, BlockError> {
         let Some(value) = self.get(key)? else {
             return Ok(None);
@@ -380,10 +367,7 @@ impl<'a> Object<'a> {
             .ok_or_else(|| BlockError::invalid(key, value))
     }
 
-    /// The number below 2^64 under a key.
-    ///
-    /// # Errors
-    /// When something else stands there.
+    /// Returns the number under `key`. Fails if the value is not a number below 2^64.
     pub fn word(&self, key: &'static str) -> Result<Option<u64>, BlockError> {
         let number = self.number(key)?;
         number
@@ -409,7 +393,7 @@ impl<'a> Object<'a> {
             .ok_or_else(|| BlockError::invalid(key, value))
     }
 
-    /// Bytes of a fixed length; all zero when absent.
+    /// Parses exactly `N` bytes. Returns all zeros if the key is missing.
     fn array<const N: usize>(&self, key: &'static str) -> Result<[u8; N], BlockError> {
         match self.get(key)? {
             None => Ok([0; N]),

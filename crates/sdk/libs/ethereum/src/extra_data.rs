@@ -1,8 +1,8 @@
-//! The extra data of a block header, where each consensus keeps its validators.
+//! The extra data of a block header, in which each consensus stores its validators.
 //!
-//! Who the first validators are stands nowhere else in a genesis block. Istanbul and QBFT name them
-//! by the addresses of their node keys, Clique by those of their accounts; Raft names nobody.
-//! Their order is that of the configuration, one's own nodes first: nothing here sorts.
+//! A genesis block lists the initial validators nowhere else. Istanbul and QBFT use the addresses of node keys, Clique uses account
+//! addresses, and Raft has no list. This module never sorts the addresses: they stay in configuration order, with this party's nodes
+//! first.
 
 pub mod bft;
 pub mod clique;
@@ -13,36 +13,35 @@ use thiserror::Error;
 use crate::address::Address;
 use crate::rlp::{Item, RlpError};
 
-/// Bytes at the beginning that mean nothing.
+/// The length of the vanity, an arbitrary prefix that the consensus ignores.
 pub const VANITY_LENGTH: usize = 32;
 
-/// Bytes of a seal: a signature with its recovery id.
+/// The length of a seal, which is a signature with its recovery ID.
 pub const SEAL_LENGTH: usize = 65;
 
 /// The extra data of a Raft genesis block: 32 zero bytes.
 pub const RAFT: [u8; VANITY_LENGTH] = [0; VANITY_LENGTH];
 
-/// Why bytes are not the extra data of a consensus.
+/// An error from decoding extra data.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ExtraDataError {
-    /// Too few bytes for vanity and seal.
+    /// The data is too short to hold the vanity and the seal.
     #[error("extra data has {0} bytes, too few for its vanity and seal")]
     TooShort(usize),
-    /// Not the RLP that the consensus wants.
+    /// The data is not the RLP structure that the consensus expects.
     #[error("extra data is not valid RLP for {0}")]
     Rlp(&'static str, #[source] RlpError),
-    /// A Clique block whose signers are cut.
+    /// The Clique signer list ends with an incomplete address.
     #[error("extra data has {0} bytes of signers, not a multiple of 20")]
     Signers(usize),
-    /// A vanity that is no hex, or over 32 bytes.
+    /// The vanity is not hex, or is longer than 32 bytes.
     #[error("invalid vanity {0:?}: expected at most 32 bytes of hex")]
     Vanity(String),
 }
 
-/// A vanity of hex digits after an optional `0x`, filled up with zeros on the right to 32 bytes.
+/// Parses a hex vanity with an optional `0x`, and pads it with zeros on the right to 32 bytes.
 ///
-/// # Errors
-/// When the text is no hex, or longer than 32 bytes (other tools cut it without a word).
+/// Fails if the text is not hex or is longer than 32 bytes. Other tools silently truncate a long vanity.
 pub fn vanity(text: &str) -> Result<[u8; VANITY_LENGTH], ExtraDataError> {
     let refused = || ExtraDataError::Vanity(text.to_owned());
     let given = hex::decode(text.strip_prefix("0x").unwrap_or(text)).map_err(|_| refused())?;

@@ -1,8 +1,8 @@
-//! Keccak-256, the hash of everything in this family (not the later SHA-3, whose padding differs).
+//! Keccak-256, the hash function of Ethereum. It differs from the standardized SHA-3 in its padding.
 
 use sha3::{Digest, Keccak256};
 
-/// The hash of `data`.
+/// Returns the Keccak-256 hash of `data`.
 #[must_use]
 pub fn keccak256(data: &[u8]) -> [u8; 32] {
     Keccak256::digest(data).into()

@@ -1,9 +1,9 @@
-//! What the chains of the Ethereum family have in common: addresses, RLP, and the genesis block with its hash.
+//! Shared formats of Ethereum-based chains: addresses, RLP, and the genesis block with its hash.
 //!
-//! Whoever writes a client for such a stack gives the hash of block 0 as a fact, and [`genesis_hash`] makes it of the file that
-//! the client reads. The SDK has this crate as `ethereum`, by the feature of that name. It knows no plugins and has no entropy.
+//! A client plugin for such a chain must provide the hash of block 0 as a fact. [`genesis_hash`] computes it from the genesis file. The
+//! SDK re-exports this crate as `ethereum` if that feature is enabled. The crate does not depend on the plugin API and uses no entropy.
 //!
-//! Headers have the fifteen fields of the time before London, as `GoQuorum` writes them, and Besu without `londonBlock`.
+//! Headers have the fifteen pre-London fields. `GoQuorum` always uses this format, and Besu uses it without `londonBlock`.
 
 pub mod address;
 pub mod block;
@@ -13,7 +13,7 @@ pub mod quantity;
 pub mod rlp;
 
 mod trie;
-// The tests of two crates read the same vectors, and these here not all of them.
+// Two crates share these test vectors, and this crate uses only some of the helpers.
 #[cfg(test)]
 #[allow(dead_code)]
 #[path = "../../../../quorum/formats/src/vectors.rs"]
@@ -21,11 +21,10 @@ mod vectors;
 
 use block::{Block, BlockError, BlockHash};
 
-/// The hash of block 0 that a client makes of a genesis file. `Display` gives `0x` and 64 hex digits, as the fact `genesisHash` has
-/// it.
+/// Returns the hash of the block 0 that a client builds from a genesis file. `Display` formats it as `0x` and 64 hex digits, as the
+/// `genesisHash` fact requires.
 ///
-/// # Errors
-/// When the text is no genesis file: see [`Block::parse`].
+/// Fails if the file is invalid; see [`Block::parse`].
 pub fn genesis_hash(json: &str) -> Result<BlockHash, BlockError> {
     Ok(Block::parse(json)?.hash())
 }
@@ -35,7 +34,7 @@ mod tests {
     use super::*;
     use crate::vectors::{cases, text};
 
-    /// `customg` of `core/genesis_test.go` in go-ethereum, as a file.
+    /// The `customg` genesis from go-ethereum's `core/genesis_test.go`, as JSON.
     const PUBLISHED: &str = r#"{
         "difficulty": "0x20000",
         "gasLimit": "4712388",

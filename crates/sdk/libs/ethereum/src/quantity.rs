@@ -1,7 +1,7 @@
 //! Numbers of up to 256 bits, as genesis files write them: decimal, or hexadecimal after `0x`.
 //!
-//! Balances do not fit a machine word, and nothing here calculates with them: they are read, kept
-//! big-endian, and written. We do not use the parser of `ruint`, because it also accepts `0b`, `0o` and underscores.
+//! Balances do not fit in a machine word. They need no arithmetic here, so they are only parsed, stored big-endian and formatted. We do
+//! not use the parser of `ruint`, because it also accepts `0b`, `0o` and underscores.
 
 use core::fmt;
 use core::str::FromStr;
@@ -12,19 +12,19 @@ use thiserror::Error;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Quantity([u8; 32]);
 
-/// A text that is no such number.
+/// The error for text that is not a valid quantity.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("invalid quantity {0:?}: expected a decimal or 0x-prefixed hex number below 2^256")]
 pub struct QuantityError(String);
 
 impl Quantity {
-    /// The 32 bytes, big-endian.
+    /// Returns the number as 32 big-endian bytes.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
 
-    /// The number, when it fits 64 bits.
+    /// Returns the number if it fits in 64 bits.
     #[must_use]
     pub fn as_u64(&self) -> Option<u64> {
         let (high, low) = self.0.split_at(24);
@@ -34,7 +34,7 @@ impl Quantity {
         low.try_into().ok().map(u64::from_be_bytes)
     }
 
-    /// The last `N` bytes, when all before them are zero.
+    /// Returns the number as `N` big-endian bytes, if it fits.
     #[must_use]
     pub fn as_array<const N: usize>(&self) -> Option<[u8; N]> {
         let (high, low) = self.0.split_at_checked(32usize.checked_sub(N)?)?;
@@ -44,7 +44,7 @@ impl Quantity {
         low.try_into().ok()
     }
 
-    /// `0x` and hex digits without leading zeros, as the client writes numbers.
+    /// Formats the number as the client does: `0x` and hex digits without leading zeros.
     #[must_use]
     pub fn hex(&self) -> String {
         let digits = hex::encode(self.0);
@@ -54,7 +54,7 @@ impl Quantity {
         }
     }
 
-    /// Multiplies by `by` and adds `plus`; nothing when it no longer fits.
+    /// Multiplies by `by` and adds `plus`. Returns `None` on overflow.
     fn push(&mut self, by: u32, plus: u32) -> Option<()> {
         let mut carry = plus;
         for byte in self.0.iter_mut().rev() {
@@ -65,7 +65,7 @@ impl Quantity {
         (carry == 0).then_some(())
     }
 
-    /// Divides by ten; gives the remainder.
+    /// Divides by ten and returns the remainder.
     fn pop(&mut self) -> u8 {
         let mut rest = 0u32;
         for byte in &mut self.0 {

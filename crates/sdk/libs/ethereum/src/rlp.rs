@@ -6,16 +6,16 @@
 use alloy_rlp::Header;
 use thiserror::Error;
 
-/// Lists deeper than this are refused: nothing in this family nests more than four deep.
+/// The maximum nesting depth of lists. Real data nests at most four levels deep.
 const MAX_DEPTH: u8 = 16;
 
-/// Why bytes are no RLP item.
+/// An error from decoding RLP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum RlpError {
-    /// The bytes end within an item.
+    /// The data ends in the middle of an item.
     #[error("RLP data is truncated")]
     Truncated,
-    /// Bytes follow the item.
+    /// Extra bytes follow the item.
     #[error("RLP data has {0} trailing bytes")]
     Trailing(usize),
     /// A length, or a single byte, is not in its shortest form.
@@ -24,7 +24,7 @@ pub enum RlpError {
     /// Lists are nested more than 16 levels deep.
     #[error("RLP data is nested too deeply")]
     TooDeep,
-    /// A list stands where a string was expected, or the other way round, or of another length.
+    /// The item has an unexpected type (list or string) or length.
     #[error("RLP data is not a {0}")]
     Shape(&'static str),
 }
@@ -39,19 +39,19 @@ pub enum Item {
 }
 
 impl Item {
-    /// A string of bytes.
+    /// Creates a byte string.
     pub fn bytes(bytes: impl Into<Vec<u8>>) -> Self {
         Self::Bytes(bytes.into())
     }
 
-    /// A number: big-endian without leading zeros, so that 0 is the empty string.
+    /// Creates a number from big-endian bytes. Leading zeros are removed, so 0 becomes the empty string.
     #[must_use]
     pub fn number(big_endian: &[u8]) -> Self {
         let zeros = big_endian.iter().take_while(|byte| **byte == 0).count();
         Self::Bytes(big_endian.iter().skip(zeros).copied().collect())
     }
 
-    /// The encoding.
+    /// Encodes the item as RLP.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         match self {
@@ -70,10 +70,9 @@ impl Item {
         }
     }
 
-    /// Reads one item that is all of `data`.
+    /// Decodes one item that spans all of `data`.
     ///
-    /// # Errors
-    /// When the data is cut, goes on after the item, is not in its shortest form or nests too deep.
+    /// Fails if the data is truncated, has trailing bytes, is not canonical, or nests too deeply.
     pub fn decode(data: &[u8]) -> Result<Self, RlpError> {
         let (item, rest) = Self::read(data, 0)?;
         if rest.is_empty() {
@@ -108,10 +107,7 @@ impl Item {
         Ok((Self::List(items), rest))
     }
 
-    /// The string of bytes.
-    ///
-    /// # Errors
-    /// When it is a list.
+    /// Returns the bytes of a string. Fails if the item is a list.
     pub fn as_bytes(&self) -> Result<&[u8], RlpError> {
         match self {
             Self::Bytes(bytes) => Ok(bytes),
@@ -119,19 +115,13 @@ impl Item {
         }
     }
 
-    /// The string of exactly `N` bytes.
-    ///
-    /// # Errors
-    /// When it is a list or of another length.
+    /// Returns the bytes of a string of length `N`. Fails if the item is a list or has another length.
     pub fn as_array<const N: usize>(&self) -> Result<[u8; N], RlpError> {
         <[u8; N]>::try_from(self.as_bytes()?)
             .map_err(|_| RlpError::Shape("string of the expected length"))
     }
 
-    /// The list.
-    ///
-    /// # Errors
-    /// When it is a string.
+    /// Returns the items of a list. Fails if the item is a string.
     pub fn as_list(&self) -> Result<&[Self], RlpError> {
         match self {
             Self::List(items) => Ok(items),

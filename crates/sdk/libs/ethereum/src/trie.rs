@@ -1,4 +1,4 @@
-//! The root of a Merkle Patricia trie whose keys are hashes: the state, and a contract's storage.
+//! Computes the root of a Merkle Patricia trie with hashed keys, as used for the state and for contract storage.
 
 use std::collections::BTreeMap;
 

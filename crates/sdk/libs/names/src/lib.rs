@@ -1,7 +1,7 @@
-//! Converts names in any script to ASCII, the only letters that DNS, Kubernetes and certificates allow.
+//! Converts names in any writing system to ASCII, which DNS, Kubernetes and certificates require.
 //!
-//! The result depends on the name alone and never changes. It does not matter whether accents were typed as precomposed letters or
-//! as combining marks. Different names give different results. Names that are ASCII already stay as they are.
+//! The result depends only on the name and never changes. Precomposed accents and combining marks give the same result. Different names
+//! give different results. ASCII names are returned unchanged.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -9,11 +9,10 @@ use std::fmt::Write as _;
 use idna::AsciiDenyList;
 use idna::uts46::{DnsLength, Hyphens, Uts46};
 
-/// Longest label that is made; a longer one is cut, and ends in a hash of the whole name.
+/// The maximum length of a generated label. A longer label is truncated and ends with a hash of the full name.
 const MAX_LABEL: usize = 30;
 
-/// A domain name in its ASCII form (IDNA, Punycode): `磨坊.example` is `xn--ykqx41d.example`. None when it is not a valid
-/// domain name.
+/// Converts a domain name to ASCII (IDNA, Punycode): `磨坊.example` becomes `xn--ykqx41d.example`. Returns `None` if the name is invalid.
 pub fn domain(name: &str) -> Option<Cow<'_, str>> {
     if name.is_ascii() {
         return Some(Cow::Borrowed(name));
@@ -28,8 +27,8 @@ pub fn domain(name: &str) -> Option<Cow<'_, str>> {
         .ok()
 }
 
-/// A name as one DNS label, with a letter first and no two hyphens in a row: `磨坊` is `xn-ykqx41d`. A name in ASCII is returned
-/// as it is, whether it is a valid label or not.
+/// Converts a name to one DNS label that starts with a letter and has no consecutive hyphens: `磨坊` becomes `xn-ykqx41d`. An ASCII name
+/// is returned unchanged, even if it is not a valid label.
 pub fn label(name: &str) -> Cow<'_, str> {
     if name.is_ascii() {
         return Cow::Borrowed(name);
@@ -55,7 +54,7 @@ pub fn label(name: &str) -> Cow<'_, str> {
     Cow::Owned(made.replace("--", "-").trim_end_matches('-').to_owned())
 }
 
-/// FNV-1a: short and stable. It need not resist attacks.
+/// Computes the FNV-1a hash, which is short and stable. It need not resist attacks.
 fn hash(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |hash: u32, byte| {
         (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)

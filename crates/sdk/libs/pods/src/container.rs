@@ -1,14 +1,14 @@
-//! Parts of a container that look the same in all plugins.
+//! Parts of a container spec that are the same in all plugins.
 
 use chain_plugin_sdk::descriptor::Port;
 use serde_json::{Value, json};
 
-/// The default resource requests of a container.
+/// Builds the default resource requests of a container.
 pub fn requests(cpu: &str, memory: &str) -> Value {
     json!({"requests": {"cpu": cpu, "memory": memory}})
 }
 
-/// A port in a descriptor.
+/// Builds a port entry for a descriptor.
 pub fn port(name: &str, number: u16, reach: &str, purpose: &str) -> Port {
     Port {
         name: name.to_owned(),
@@ -19,7 +19,7 @@ pub fn port(name: &str, number: u16, reach: &str, purpose: &str) -> Port {
     }
 }
 
-/// The `ports` of a container, from those of the descriptor. The protocol is TCP unless the descriptor names another.
+/// Converts a descriptor's ports to a container's `ports`. The protocol defaults to TCP.
 pub fn ports(ports: &[Port]) -> Vec<Value> {
     let protocol = |port: &Port| match port.protocol.as_str() {
         "" => "TCP".to_owned(),

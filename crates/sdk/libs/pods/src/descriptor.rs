@@ -4,7 +4,7 @@ use chain_plugin_sdk::Item;
 use chain_plugin_sdk::descriptor::{KeptSpec, Need, Operation, Phase};
 use serde_json::{Value, json};
 
-/// A need: in `phase` the plugin reads the facts that `role` gives in the phase `from` about subjects of `kind`.
+/// Declares that in `phase`, the plugin reads the facts about subjects of `kind` that `role` provides in the phase `from`.
 pub fn need(phase: Phase, role: &str, from: Phase, kind: &str, optional: bool) -> Need {
     Need {
         phase,
@@ -15,7 +15,7 @@ pub fn need(phase: Phase, role: &str, from: Phase, kind: &str, optional: bool) -
     }
 }
 
-/// A kept item whose content is text.
+/// Creates a kept item with text content.
 pub fn text_item(name: &str, text: &str, secret: bool) -> Item {
     Item {
         name: name.to_owned(),
@@ -25,13 +25,13 @@ pub fn text_item(name: &str, text: &str, secret: bool) -> Item {
     }
 }
 
-/// An operation with the hook `quorum`, which tells which subjects vote; `covers` are the kinds of subjects that can.
+/// Declares an operation for the `quorum` hook, which reports the voting subjects. `covers` lists the kinds of subject that can vote.
 pub fn quorum(name: &str, summary: &str, covers: &[&str]) -> Operation {
     Operation {
         name: name.to_owned(),
         summary: summary.to_owned(),
         hook: "quorum".to_owned(),
-        covers: covers.iter().map(|it| (*it).to_owned()).collect(),
+        covers: covers.iter().map(|kind| (*kind).to_owned()).collect(),
         args: json!({
             "type": "object", "additionalProperties": false,
             "properties": {"ready": {
@@ -43,7 +43,7 @@ pub fn quorum(name: &str, summary: &str, covers: &[&str]) -> Operation {
     }
 }
 
-/// An operation with the hook `metrics`, which tells where metrics are served and what they mean.
+/// Declares an operation for the `metrics` hook, which describes the metrics and their endpoints.
 pub fn metrics(summary: &str) -> Operation {
     Operation {
         name: "metrics".to_owned(),
@@ -64,14 +64,14 @@ pub fn connect(summary: &str) -> Operation {
     }
 }
 
-/// An operation with the hook `observe`, which tells heights, leaders and connections; `covers` are the kinds of subjects that it
-/// asks.
+/// Declares an operation for the `observe` hook, which reports heights, leaders and connections. `covers` lists the kinds of subject
+/// that it queries.
 pub fn observe(summary: &str, covers: &[&str]) -> Operation {
     Operation {
         name: "observe".to_owned(),
         summary: summary.to_owned(),
         hook: "observe".to_owned(),
-        covers: covers.iter().map(|it| (*it).to_owned()).collect(),
+        covers: covers.iter().map(|kind| (*kind).to_owned()).collect(),
         args: json!({
             "type": "object", "additionalProperties": false,
             "properties": {

@@ -4,12 +4,12 @@ use std::fmt::Display;
 
 use chain_plugin_sdk::{Diagnostics, error};
 
-/// One error about the value at `path`.
+/// Returns one error about the value at `path`.
 pub fn refuse(code: &str, path: &str, message: impl Into<String>) -> Diagnostics {
     vec![error(code, path, message)]
 }
 
-/// One error about the value at `path`, with a hint: what the user should do about it.
+/// Returns one error about the value at `path`, with a hint that tells the user what to do.
 pub fn refuse_with(
     code: &str,
     path: &str,
@@ -19,7 +19,7 @@ pub fn refuse_with(
     vec![error(code, path, message).hint(hint)]
 }
 
-/// For `map_err`: turns an error of another library into one about the value at `path`.
+/// Returns a function for `map_err` that converts any error to a diagnostic about the value at `path`.
 pub fn at<E: Display>(code: &'static str, path: &'static str) -> impl Fn(E) -> Diagnostics {
     move |fault| refuse(code, path, fault.to_string())
 }

@@ -3,7 +3,7 @@
 use chain_plugin_sdk::{Failure, Outcome, Request, Subject, Topology, Turn};
 use serde_json::Value;
 
-/// A subject without a pod.
+/// Returns a subject without a pod.
 pub fn subject(id: &str, kind: &str, name: &str) -> Subject {
     Subject {
         id: id.to_owned(),

@@ -1,15 +1,15 @@
 //! Code that plugins of all stacks share when each node of the chain is a pod.
 //!
-//! - [`nodes`]: the nodes of a chain in order, and the addresses at which they reach each other.
-//! - [`places()`]: assigns the entries under `nodes` in the user's spec to the chain's nodes, new and existing ones.
-//! - [`names`] and [`container`]: the rules of Kubernetes for names, and parts of containers.
-//! - [`descriptor`], [`fault`] and [`operation`]: short constructors for values that plugins need often.
+//! - [`nodes`]: the ordered nodes of a chain, and the addresses that they use to reach each other.
+//! - [`places()`]: matches the `nodes` entries of the user's spec to new and existing nodes.
+//! - [`names`] and [`container`]: Kubernetes naming rules, and parts of container specs.
+//! - [`descriptor`], [`fault`] and [`operation`]: short constructors for values that plugins often need.
 //! - [`istio`]: rules for network policies.
 //! - [`members`]: asks the nodes for their state.
 //! - [`non_voters`]: a health warning.
 //! - [`fixture`]: values for unit tests.
 //!
-//! Nothing here depends on one stack: what its plugins share is in the stack's own service crate.
+//! Nothing here is specific to one stack. Code that only one stack's plugins share belongs in that stack's service crate.
 
 pub mod container;
 pub mod descriptor;
@@ -27,8 +27,8 @@ pub mod places;
 pub use nodes::Nodes;
 pub use places::{PlannedNode, places};
 
-/// Id of the subject that is the chain itself.
+/// The ID of the subject that represents the chain.
 pub const CHAIN: &str = "chain";
 
-/// Kind of the subjects that are nodes.
+/// The subject kind of a node.
 const NODE: &str = "node";

@@ -11,7 +11,8 @@ const MAX_FIRST_BATCH: usize = 25;
 /// In a larger chain, the other nodes are asked only if one of this many answers.
 const SAMPLE: usize = 3;
 
-/// Returns the answers of the nodes that respond. A user who may not query the nodes causes few failed requests.
+/// Returns the answers of the nodes that respond. On a large chain, it queries a sample first and stops if none responds, so that a
+/// user without permissions causes only a few failed requests.
 pub async fn ask_all<'a, T, F: Future<Output = Option<T>>>(
     ids: &'a [String],
     ask: impl Fn(&'a String) -> F,

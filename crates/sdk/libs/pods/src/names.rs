@@ -1,22 +1,23 @@
-//! Names of nodes and of their objects.
+//! Names of nodes and of their Kubernetes objects.
 
 use chain_plugin_sdk::Subject;
 
-/// Longest name of a `StatefulSet`: its controller appends a hash of 11 characters, and the result must fit into a label of 63.
+/// The maximum length of a `StatefulSet` name. The controller appends an 11-character hash, and the result must fit in a 63-character
+/// label.
 pub const MAX_STATEFULSET_NAME: usize = 52;
 
-/// The default name of the node with this ordinal.
+/// Returns the default name of the node with this ordinal.
 pub fn node(ordinal: u32) -> String {
     format!("node{ordinal}")
 }
 
-/// The name of the `StatefulSet` of a subject.
+/// Returns the name of a subject's `StatefulSet`.
 pub fn workload_of(subject: &Subject) -> &str {
     let workload = subject.workload.as_deref().unwrap_or_default();
     workload.strip_prefix("statefulset/").unwrap_or(workload)
 }
 
-/// Why a name is not valid for a Service, which needs a DNS label of RFC 1035; none when it is valid.
+/// Returns an error message if `name` is not an RFC 1035 DNS label, which a Service requires.
 pub fn dns_label_error(name: &str) -> Option<String> {
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) {
         return Some("must start with a lowercase letter".to_owned());
@@ -29,7 +30,7 @@ pub fn dns_label_error(name: &str) -> Option<String> {
         .map(|c| format!("`{c}` is not a lowercase letter, digit or `-`"))
 }
 
-/// Why a node cannot have this name, or its `StatefulSet` the name `workload`; none when both are valid.
+/// Returns an error message if the node name or the `StatefulSet` name `workload` is invalid.
 pub fn node_name_error(name: &str, workload: &str) -> Option<String> {
     if let Some(why) = dns_label_error(name) {
         return Some(format!("invalid node name {name:?}: {why}"));

@@ -6,14 +6,14 @@ use chain_plugin_sdk::{Diagnostics, Endpoint, Subject, Topology, error};
 
 use crate::{CHAIN, NODE};
 
-/// A topology, indexed for the questions that plugins ask most.
+/// A topology with indexes for the most common lookups.
 #[derive(Debug)]
 pub struct Nodes {
-    /// The topology itself.
+    /// The indexed topology.
     pub topology: Topology,
     /// Indices of the nodes in `topology.subjects`, by ordinal; nodes of other parties come last.
     order: Vec<usize>,
-    /// Indices of all subjects, by id.
+    /// Indices of all subjects, sorted by ID.
     by_id: Vec<usize>,
     /// Number of clusters in which this party has nodes.
     clusters: usize,
@@ -34,10 +34,14 @@ impl Nodes {
         order.sort_unstable();
         let mut by_id: Vec<usize> = (0..subjects.len()).collect();
         by_id.sort_by_key(|place| subjects.get(*place).map(|subject| subject.id.as_str()));
-        // Nodes of other parties have no cluster and namespace here, and must not change how our own reach each other.
-        let own = || subjects.iter().filter(|it| it.kind == NODE && !it.foreign);
-        let clusters: BTreeSet<&str> = own().map(|it| it.cluster.as_str()).collect();
-        let namespaces: BTreeSet<&str> = own().map(|it| it.namespace.as_str()).collect();
+        // Other parties' nodes have no cluster or namespace here. They must not affect how this party's nodes reach each other.
+        let own = || {
+            subjects
+                .iter()
+                .filter(|subject| subject.kind == NODE && !subject.foreign)
+        };
+        let clusters: BTreeSet<&str> = own().map(|node| node.cluster.as_str()).collect();
+        let namespaces: BTreeSet<&str> = own().map(|node| node.namespace.as_str()).collect();
         let (clusters, namespaces) = (clusters.len(), namespaces.len());
         Self {
             order: order.into_iter().map(|(_, _, place)| place).collect(),
@@ -48,41 +52,41 @@ impl Nodes {
         }
     }
 
-    /// All nodes: this party's own by ordinal, then those of other parties.
+    /// Returns all nodes: this party's nodes by ordinal, then the other parties' nodes.
     pub fn all(&self) -> impl Iterator<Item = &Subject> {
         self.order
             .iter()
             .filter_map(|place| self.topology.subjects.get(*place))
     }
 
-    /// All nodes, without those of other parties that have no endpoint for this port: the files of other tools do not name all
-    /// ports.
+    /// Returns all nodes except other parties' nodes that have no endpoint for `port`. Files imported from other tools do not list
+    /// every port.
     pub fn with_port(&self, port: &str) -> impl Iterator<Item = &Subject> {
-        let has = move |node: &Subject| node.endpoints.iter().any(|it| it.port == port);
+        let has = move |node: &Subject| node.endpoints.iter().any(|endpoint| endpoint.port == port);
         self.all().filter(move |node| !node.foreign || has(node))
     }
 
-    /// The nodes of this party.
+    /// Returns this party's nodes.
     pub fn own(&self) -> impl Iterator<Item = &Subject> {
         self.all().filter(|node| !node.foreign)
     }
 
-    /// A subject by its id.
+    /// Finds a subject by ID.
     pub fn subject(&self, id: &str) -> Result<&Subject, Diagnostics> {
         let at = |place: &usize| self.topology.subjects.get(*place);
         self.by_id
-            .binary_search_by(|place| at(place).map(|it| it.id.as_str()).cmp(&Some(id)))
+            .binary_search_by(|place| at(place).map(|subject| subject.id.as_str()).cmp(&Some(id)))
             .ok()
             .and_then(|found| at(self.by_id.get(found)?))
             .ok_or_else(|| vec![error("subject", "", format!("subject {id} not found"))])
     }
 
-    /// The chain itself.
+    /// Returns the subject that represents the chain.
     pub fn chain(&self) -> Result<&Subject, Diagnostics> {
         self.subject(CHAIN)
     }
 
-    /// The index of a node among all nodes, from 0. It never changes as long as only the last node is ever removed.
+    /// Returns a node's zero-based index among all nodes. The index is stable as long as nodes are removed only from the end.
     pub fn number(&self, id: &str) -> Result<u32, Diagnostics> {
         self.all()
             .position(|node| node.id == id)
@@ -90,19 +94,19 @@ impl Nodes {
             .ok_or_else(|| vec![error("subject", "", format!("node {id} not found"))])
     }
 
-    /// The clusters in which this party has nodes, by their names in the spec; "" is the home cluster of the chain.
+    /// Returns the spec's names of the clusters in which this party has nodes. The chain's primary cluster has the empty name.
     pub fn clusters(&self) -> BTreeSet<&str> {
         self.own().map(|node| node.cluster.as_str()).collect()
     }
 
-    /// Whether all nodes are in one namespace of one cluster, and none belongs to another party.
+    /// Returns whether all nodes belong to this party and are in one namespace of one cluster.
     pub fn in_one_namespace(&self) -> bool {
         self.clusters < 2 && self.namespaces < 2 && self.all().all(|node| !node.foreign)
     }
 
-    /// Host and port at which `from` reaches a named port of `to`; without `from`, an address that works for every node.
+    /// Returns the host and port that `from` uses to reach a named port of `to`. Without `from`, the address works for every node.
     ///
-    /// Inside a cluster that is the Service of the node `to`: its name exists before any pod, and its address does not change.
+    /// Within a cluster, the host is the Service of `to`. Its name exists before any pod does, and its address is stable.
     pub fn address(
         &self,
         from: Option<&Subject>,
@@ -138,14 +142,14 @@ impl Nodes {
         })
     }
 
-    /// Host and port at which a named port of `to` is reached from outside of its cluster.
+    /// Returns the external host and port for a named port of `to`.
     pub fn address_outside(&self, to: &Subject, port: &str) -> Option<(String, u16)> {
         let endpoint = to.endpoints.iter().find(|endpoint| endpoint.port == port);
         outside(endpoint?)
     }
 }
 
-/// The outside address of an endpoint, as host and port.
+/// Splits an endpoint's external address into host and port.
 fn outside(endpoint: &Endpoint) -> Option<(String, u16)> {
     let outside = endpoint.outside.as_deref()?;
     let (host, port) = outside.rsplit_once(':')?;
@@ -177,7 +181,7 @@ mod tests {
         }
     }
 
-    /// Another party's node, as the host tells of it: without cluster and namespace.
+    /// Returns another party's node as the host reports it, without a cluster or namespace.
     fn foreign(ordinal: u32) -> Subject {
         let mut node = node(ordinal, "", "", Some("beta.example:30010"));
         node.id = format!("node/beta/node{ordinal}");
@@ -225,7 +229,7 @@ mod tests {
         let all: Vec<&Subject> = nodes.all().collect();
         let to = |to: usize| nodes.address(Some(all[0]), all[to], "network").unwrap().0;
         assert_eq!((to(1).as_str(), to(2).as_str()), ("c-1", "c-2.m"));
-        // One file for all of them says it always.
+        // An address for a file that all nodes share always includes the namespace.
         assert_eq!(nodes.address(None, all[1], "network").unwrap().0, "c-1.n");
     }
 
@@ -249,7 +253,7 @@ mod tests {
             node(0, "", "n", None),
             node(1, "", "n", None),
         ]);
-        let ids: Vec<&str> = nodes.all().map(|it| it.id.as_str()).collect();
+        let ids: Vec<&str> = nodes.all().map(|node| node.id.as_str()).collect();
         assert_eq!(ids, ["node/node0", "node/node1", "node/beta/node0"]);
         assert_eq!(nodes.own().count(), 2);
         assert!(!nodes.in_one_namespace());

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::fault::refuse_with;
 
-/// A step on a subject. With `timeout_ms` 0 the host's default limit applies.
+/// Creates a step that runs on the subject `on`. If `timeout_ms` is 0, the host's default timeout applies.
 pub fn step(on: &str, says: impl Into<String>, timeout_ms: u32, act: Act) -> Step {
     Step {
         on: on.to_owned(),
@@ -27,10 +27,7 @@ pub fn report(text: impl Into<String>, table: &Value, notes: Diagnostics) -> Rep
     }
 }
 
-/// Runs a step that returns no data, such as `remember`.
-///
-/// # Errors
-/// Fails if the step fails.
+/// Runs a step that returns no data, such as `remember`, and converts a failure to a diagnostic.
 pub async fn perform(runner: &StepRunner, step: Step) -> Result<(), Diagnostics> {
     let context = format!("{}: {}", step.on, step.says);
     let answer = runner.act(step).await.answer;

@@ -1,7 +1,7 @@
 //! Assigns the entries under `nodes` in the user's spec to the nodes of the chain.
 //!
-//! An entry with a name is the node of that name. Entries without a name are the oldest nodes that no entry names; when none is
-//! left, they are new nodes. Existing nodes keep their name, ordinal and creation time. Nodes without an entry are removed.
+//! An entry with a name matches the node with that name. Entries without a name match the oldest remaining nodes, and any further
+//! entries become new nodes. Existing nodes keep their name, ordinal and creation time. Nodes without an entry are removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,20 +13,20 @@ use crate::{NODE, names};
 /// A node of the chain, existing or new, with its entry in the spec.
 #[derive(Debug, Clone)]
 pub struct PlannedNode<'a> {
-    /// Index of its entry in the spec.
+    /// The index of the node's entry in the spec.
     pub index: usize,
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its ordinal, which no other node ever gets.
+    /// The node's ordinal, which is never reused.
     pub ordinal: u32,
-    /// Its creation time, in milliseconds since 1970.
+    /// The node's creation time, in milliseconds since 1970.
     pub born_ms: u64,
-    /// Its entry.
+    /// The node's entry in the spec.
     pub entry: &'a NodeSpec,
 }
 
 impl PlannedNode<'_> {
-    /// JSON pointer to the value that a message about the name points to: the name in the entry, or else the name of the chain.
+    /// Returns the JSON pointer for an error about the node's name: the entry's `name` if it has one, otherwise the chain's name.
     pub fn name_pointer(&self) -> String {
         if self.entry.name.is_some() {
             format!("/nodes/{}/name", self.index)
@@ -36,7 +36,7 @@ impl PlannedNode<'_> {
     }
 }
 
-/// The existing nodes of this party among the subjects `born`, by ordinal.
+/// Returns this party's nodes among the existing subjects `born`, sorted by ordinal.
 pub fn existing_nodes(born: &[Subject]) -> Vec<&Subject> {
     let mut existing_nodes: Vec<&Subject> = born
         .iter()
@@ -46,10 +46,9 @@ pub fn existing_nodes(born: &[Subject]) -> Vec<&Subject> {
     existing_nodes
 }
 
-/// The nodes that the spec describes, by ordinal. `next` has, by kind, the first ordinal that was never used.
+/// Returns the nodes that the spec describes, sorted by ordinal. `next` maps each kind to its first unused ordinal.
 ///
-/// # Errors
-/// There is no entry, or two have the same name.
+/// Fails if the spec has no nodes, or if two entries have the same name.
 pub fn places<'a>(
     spec: &'a ExpandSpec,
     born: &[Subject],
@@ -74,10 +73,10 @@ pub fn places<'a>(
         .collect();
     let mut unnamed = existing_nodes
         .iter()
-        .filter(|it| !named.contains(it.name.as_str()));
+        .filter(|node| !named.contains(node.name.as_str()));
     let after = existing_nodes
         .last()
-        .map_or(0, |it| it.ordinal.saturating_add(1));
+        .map_or(0, |node| node.ordinal.saturating_add(1));
     let mut next_ordinal = next.get(NODE).copied().unwrap_or(0).max(after);
     let mut places = Vec::with_capacity(spec.nodes.len());
     for (index, entry) in spec.nodes.iter().enumerate() {

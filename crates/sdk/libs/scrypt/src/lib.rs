@@ -1,10 +1,9 @@
 //! scrypt (RFC 7914) for plugins, which run as WebAssembly.
 //!
-//! The crate `scrypt` is slow there: it loads words byte by byte, or shuffles the bytes of vectors, for
-//! which the baseline CPU has no instruction. This crate mixes two lanes (the p blocks of the RFC) in
-//! parallel, in vectors without shuffles, which makes a key derivation in the sandbox about four
-//! times as fast. A single lane, or one with a large table, is mixed in plain words. PBKDF2 and
-//! SHA-256 come from their crates. The tests compare all results with the crate `scrypt`.
+//! The `scrypt` crate is slow in WebAssembly: it either loads words byte by byte or uses byte shuffles, which the baseline CPU lacks.
+//! This crate mixes two lanes (the RFC's p blocks) in parallel with shuffle-free vector code, which is about four times as fast in the
+//! sandbox. A single lane, or a lane with a large table, uses scalar code. PBKDF2 and SHA-256 come from external crates. The tests
+//! compare all results with the `scrypt` crate.
 //!
 //! Memory is allocated before the work begins, and wiped at the end.
 
@@ -19,25 +18,25 @@ use zeroize::Zeroizing;
 
 use crate::two_lanes::TwoLanes;
 
-/// Most bytes that can be derived.
+/// The maximum output length in bytes.
 const MAX_OUTPUT: u64 = 32 * 0xffff_ffff;
-/// Largest table of a lane, in bytes, for which two lanes are mixed in parallel: that takes two tables.
+/// The largest table size per lane, in bytes, for which two lanes are mixed in parallel. Parallel mixing needs two tables.
 const MAX_PAIRED_TABLE: u64 = 16 << 20;
 
 /// Why no key could be derived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum ScryptError {
-    /// Parameters that RFC 7914 does not allow, or that need more memory than this machine can address.
+    /// The parameters violate RFC 7914, or need more memory than this machine can address.
     #[error("invalid scrypt parameters: n = {n}, r = {r}, p = {p}")]
     Params {
-        /// Cost.
+        /// The cost parameter.
         n: u64,
-        /// Block size.
+        /// The block size.
         r: u32,
-        /// Parallelization.
+        /// The parallelization parameter.
         p: u32,
     },
-    /// An output length that scrypt cannot fill.
+    /// The requested output is empty or too long.
     #[error("invalid scrypt output length {0}: expected 1 to 32 * (2^32 - 1) bytes")]
     Output(usize),
     /// The memory could not be allocated.
@@ -45,13 +44,13 @@ pub enum ScryptError {
     Memory(u64),
 }
 
-/// Parameters that were checked.
+/// Validated scrypt parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Params {
     n: usize,
-    /// Blocks of a lane: 2r.
+    /// The number of blocks per lane: 2r.
     blocks: usize,
-    /// Bytes of all lanes: 128rp.
+    /// The total size of all lanes in bytes: 128rp.
     lanes: usize,
     /// Whether two lanes are mixed in parallel.
     paired: bool,
@@ -59,10 +58,9 @@ pub struct Params {
 }
 
 impl Params {
-    /// Cost, block size and parallelization, as in RFC 7914.
+    /// Validates the cost `n`, the block size `r` and the parallelization `p` of RFC 7914.
     ///
-    /// # Errors
-    /// When `n` is no power of two above 1, or `r` or `p` is 0 or their product 2^30 or more.
+    /// Fails if `n` is not a power of two above 1, or if `r * p` is 0 or at least 2^30.
     pub fn new(n: u64, r: u32, p: u32) -> Result<Self, ScryptError> {
         Self::check(n, r, p).ok_or(ScryptError::Params { n, r, p })
     }
@@ -75,7 +73,7 @@ impl Params {
         }
         let table = n.checked_mul(lane)?;
         let paired = p > 1 && table <= MAX_PAIRED_TABLE;
-        // The table, a lane with its copy for the mixing, and all lanes as bytes.
+        // Count the table, one lane and its working copy, and the byte buffer of all lanes.
         let memory = table.checked_add(2 * lane)?;
         let memory = memory.checked_mul(if paired { 2 } else { 1 })?;
         let memory = memory.checked_add(product * 128)?;
@@ -89,17 +87,16 @@ impl Params {
         })
     }
 
-    /// Bytes of memory that a derivation takes.
+    /// Returns the memory that a derivation needs, in bytes.
     #[must_use]
     pub const fn memory(&self) -> u64 {
         self.memory
     }
 }
 
-/// Fills `out` with the key that is derived from a password and a salt.
+/// Derives a key from a password and a salt, and writes it to `out`.
 ///
-/// # Errors
-/// When the memory is not there, or `out` is empty or longer than scrypt can fill.
+/// Fails if the memory cannot be allocated, or if `out` is empty or too long.
 pub fn scrypt(
     password: &[u8],
     salt: &[u8],
@@ -147,7 +144,7 @@ pub fn scrypt(
     Ok(())
 }
 
-/// An empty vector with this capacity. Returns an error when there is no memory, where other allocations end the process.
+/// Returns an empty vector with this capacity. If memory runs out, it returns an error instead of aborting the process.
 fn empty<T>(length: usize, params: &Params) -> Result<Vec<T>, ScryptError> {
     let mut room = Vec::new();
     room.try_reserve_exact(length)

@@ -1,8 +1,8 @@
-//! Four words: two of each of two lanes. A 128-bit vector in WebAssembly, an array elsewhere.
+//! Four 32-bit words, two from each of two lanes. The type is a 128-bit vector in WebAssembly and an array elsewhere.
 //!
-//! Plugins are compiled for the baseline CPU of each architecture, where a shuffle of a vector is a slow
-//! function call. Additions, shifts and bitwise operations are one instruction, so only those are used
-//! here. The array is for tests on other targets and computes the same.
+//! Plugins are compiled for each architecture's baseline CPU, on which a vector shuffle is a slow function call. This module therefore
+//! uses only additions, shifts and bitwise operations, which take one instruction each. The array version computes the same results,
+//! for tests on other targets.
 
 #[cfg(not(target_arch = "wasm32"))]
 pub use array::Quad;
@@ -21,49 +21,49 @@ mod vector {
     pub struct Quad(v128);
 
     impl Quad {
-        /// Of two words of each lane, the first in the lower half.
+        /// Creates a quad from two words of each lane. The first word is in the low half of each argument.
         #[inline]
         pub const fn new(one: u64, other: u64) -> Self {
             Self(u64x2(one, other))
         }
 
-        /// The words of the first lane.
+        /// Returns the words of the first lane.
         #[inline]
         #[target_feature(enable = "simd128")]
         pub fn one(self) -> u64 {
             u64x2_extract_lane::<0>(self.0)
         }
 
-        /// The words of the second lane.
+        /// Returns the words of the second lane.
         #[inline]
         #[target_feature(enable = "simd128")]
         pub fn other(self) -> u64 {
             u64x2_extract_lane::<1>(self.0)
         }
 
-        /// Word by word the sum, without carry.
+        /// Adds word by word, wrapping on overflow.
         #[inline]
         #[target_feature(enable = "simd128")]
         pub fn plus(self, with: Self) -> Self {
             Self(i32x4_add(self.0, with.0))
         }
 
-        /// Bit by bit the exclusive or.
+        /// Returns the bitwise XOR.
         #[inline]
         #[target_feature(enable = "simd128")]
         pub fn xor(self, with: Self) -> Self {
             Self(v128_xor(self.0, with.0))
         }
 
-        /// The bits that both have.
+        /// Returns the bitwise AND.
         #[inline]
         #[target_feature(enable = "simd128")]
         pub fn and(self, with: Self) -> Self {
             Self(v128_and(self.0, with.0))
         }
 
-        /// Exclusive or with words that are rotated to the left.
-        // There is no rotation; the two halves of one have no bit in common.
+        /// Rotates each word of `with` left by `BITS`, and returns its XOR with `self`.
+        // There is no rotate instruction. The two shifted values share no bits, so XOR can combine them.
         #[inline]
         #[target_feature(enable = "simd128")]
         pub fn xor_rotated<const BITS: u32>(self, with: Self) -> Self {
@@ -71,7 +71,7 @@ mod vector {
             Self(v128_xor(left, u32x4_shr(with.0, 32 - BITS)))
         }
 
-        /// Of each lane the second word, and the first of `next`.
+        /// Returns, for each lane, the second word of `self` followed by the first word of `next`.
         #[inline]
         #[target_feature(enable = "simd128")]
         pub fn then(self, next: Self) -> Self {
@@ -87,51 +87,51 @@ mod array {
     pub struct Quad([u64; 2]);
 
     impl Quad {
-        /// Of two words of each lane, the first in the lower half.
+        /// Creates a quad from two words of each lane. The first word is in the low half of each argument.
         #[inline]
         pub const fn new(one: u64, other: u64) -> Self {
             Self([one, other])
         }
 
-        /// The words of the first lane.
+        /// Returns the words of the first lane.
         #[inline]
         pub fn one(self) -> u64 {
             let [one, _] = self.0;
             one
         }
 
-        /// The words of the second lane.
+        /// Returns the words of the second lane.
         #[inline]
         pub fn other(self) -> u64 {
             let [_, other] = self.0;
             other
         }
 
-        /// Word by word the sum, without carry.
+        /// Adds word by word, wrapping on overflow.
         #[inline]
         pub fn plus(self, with: Self) -> Self {
             self.by_words(with, u32::wrapping_add)
         }
 
-        /// Bit by bit the exclusive or.
+        /// Returns the bitwise XOR.
         #[inline]
         pub fn xor(self, with: Self) -> Self {
             self.by_lanes(with, |lane, with| lane ^ with)
         }
 
-        /// The bits that both have.
+        /// Returns the bitwise AND.
         #[inline]
         pub fn and(self, with: Self) -> Self {
             self.by_lanes(with, |lane, with| lane & with)
         }
 
-        /// Exclusive or with words that are rotated to the left.
+        /// Rotates each word of `with` left by `BITS`, and returns its XOR with `self`.
         #[inline]
         pub fn xor_rotated<const BITS: u32>(self, with: Self) -> Self {
             self.by_words(with, |word, with| word ^ with.rotate_left(BITS))
         }
 
-        /// Of each lane the second word, and the first of `next`.
+        /// Returns, for each lane, the second word of `self` followed by the first word of `next`.
         #[inline]
         pub fn then(self, next: Self) -> Self {
             self.by_lanes(next, |lane, next| lane >> 32 | next << 32)

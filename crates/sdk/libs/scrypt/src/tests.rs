@@ -9,7 +9,7 @@ fn derived(password: &str, salt: &str, n: u64, r: u32, p: u32) -> String {
     out.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// RFC 7914, section 12.
+/// Checks the test vectors of RFC 7914, section 12.
 #[test]
 fn derives_what_the_rfc_says() {
     assert_eq!(
@@ -29,7 +29,7 @@ fn derives_what_the_rfc_says() {
     );
 }
 
-/// RFC 7914, section 8.
+/// Checks the test vector of RFC 7914, section 8.
 #[test]
 fn a_step_is_salsa20_8() {
     let bytes = |hex: &str| -> [u8; 64] {
@@ -63,7 +63,7 @@ fn a_step_is_salsa20_8() {
     assert_eq!((one, another), (expected, expected));
 }
 
-/// A stream that differs from run to run of the loop, and not from run to run of the test.
+/// Returns deterministic pseudorandom bytes for `seed`.
 fn drawn(seed: u32) -> [u8; 32] {
     Sha256::digest(seed.to_be_bytes()).into()
 }
@@ -106,7 +106,7 @@ fn refuses_what_it_cannot_do() {
 #[test]
 fn says_how_much_memory_it_takes() {
     let memory = |n, r, p| Params::new(n, r, p).unwrap().memory();
-    // Two lanes at once, but for those that are large.
+    // Two lanes are mixed at once unless their tables are large.
     assert_eq!(memory(4096, 8, 6), (2 * (4096 + 2) + 6) * 1024);
     assert_eq!(memory(262_144, 8, 1), (262_144 + 2 + 1) * 1024);
     assert_eq!(memory(262_144, 8, 2), (262_144 + 2 + 2) * 1024);

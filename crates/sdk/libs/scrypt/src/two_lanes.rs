@@ -1,9 +1,8 @@
 //! scryptROMix for two lanes in parallel, in vectors.
 //!
-//! Each vector holds two words of the first lane and two of the second, so four words of a lane are in
-//! two vectors: rotating them by two places swaps the vectors, rotating by one place takes shifts. The
-//! words of a block are stored by the diagonals of its matrix, as the rounds of Salsa20 use them; they
-//! are put into that order once, and back at the end.
+//! Each vector holds two words of each lane, so four words of a lane span two vectors. Rotating the four words by two positions swaps
+//! the vectors, and rotating by one position needs shifts. A block's words are stored by the diagonals of its matrix, which is the
+//! order that the Salsa20 rounds use. They are reordered once at the start and once at the end.
 
 use core::hint::black_box;
 use core::mem::swap;
@@ -12,11 +11,11 @@ use core::sync::atomic::{Ordering, compiler_fence};
 use crate::quad::Quad;
 use crate::words;
 
-/// A block of each of two lanes: the diagonals of the matrix of words, each in two vectors.
+/// One block from each of two lanes. Each diagonal of the word matrix occupies two vectors.
 pub type LanePair = [[Quad; 2]; 4];
 
-/// Blocks of two lanes, wiped at the end.
-// `zeroize` would call a function for each vector.
+/// The blocks of two lanes, wiped on drop.
+// `zeroize` is not used, because it would make a function call for each vector.
 pub struct TwoLanes(pub Vec<LanePair>);
 
 impl Drop for TwoLanes {
@@ -28,7 +27,7 @@ impl Drop for TwoLanes {
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn wipe(pairs: &mut [LanePair]) {
     pairs.fill(LanePair::default());
-    // `black_box` may read them, so the compiler cannot leave the zeros out.
+    // `black_box` may read the blocks, so the compiler cannot optimize the zeroing away.
     black_box(pairs);
     compiler_fence(Ordering::SeqCst);
 }
@@ -56,7 +55,7 @@ pub fn write(pair: &LanePair, one: &mut [u8; 64], other: &mut [u8; 64]) {
     words::write(&rows(others), other);
 }
 
-/// Pairs of words in the order of diagonals.
+/// Reorders a block's words by diagonal and packs them in pairs.
 fn diagonals(block: words::Block) -> [u64; 8] {
     let [
         a0,
@@ -88,7 +87,7 @@ fn diagonals(block: words::Block) -> [u64; 8] {
     ]
 }
 
-/// The block that has those diagonals.
+/// Restores a block from its diagonals.
 #[allow(clippy::cast_possible_truncation, reason = "words are what is wanted")]
 fn rows(diagonals: [u64; 8]) -> words::Block {
     let [
@@ -121,8 +120,8 @@ pub fn ro_mix(lanes: &mut [LanePair], other: &mut [LanePair], table: &mut [LaneP
     }
     block_mix(row.last(), row.iter().copied(), lanes);
 
-    // A row of the table holds blocks of both lanes, but each lane needs another row: masks select its half. `black_box` hides
-    // the masks from the compiler, which would otherwise use a shuffle.
+    // A table row holds blocks of both lanes, but each lane needs a different row, so masks select each lane's half. `black_box` hides
+    // the masks from the compiler, which would otherwise emit a shuffle.
     let (ones, others) = black_box((Quad::new(u64::MAX, 0), Quad::new(0, u64::MAX)));
     let (mut from, mut to) = (lanes, other);
     for _ in 0..n {
@@ -147,10 +146,10 @@ pub fn ro_mix(lanes: &mut [LanePair], other: &mut [LanePair], table: &mut [LaneP
         block_mix(last.as_ref(), blocks, to);
         swap(&mut from, &mut to);
     }
-    // After an even number of swaps the result lies in `lanes`.
+    // After an even number of swaps, the result is in `lanes`.
 }
 
-/// The first word of a block of each lane (Integerify). The second word would only matter for n above 2^32.
+/// Returns the first word of each lane's block (Integerify). The second word would only matter for n above 2^32.
 #[inline]
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn integerify([[quad, _], ..]: &LanePair) -> (usize, usize) {
@@ -158,8 +157,8 @@ fn integerify([[quad, _], ..]: &LanePair) -> (usize, usize) {
     (place(quad.one()), place(quad.other()))
 }
 
-/// scryptBlockMix over `blocks`, the last of which is `last`. Blocks with even numbers go to the front half of `to`, those with
-/// odd numbers to the back half.
+/// Runs scryptBlockMix on `blocks`, whose last block is `last`. Even-numbered blocks go to the first half of `to`, and odd-numbered
+/// blocks to the second half.
 #[inline]
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn block_mix(
@@ -182,7 +181,7 @@ fn block_mix(
     }
 }
 
-/// Salsa20/8 of the exclusive or of two blocks.
+/// Applies Salsa20/8 to the XOR of two blocks.
 #[inline]
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 pub fn step(last: &LanePair, block: &LanePair) -> LanePair {
@@ -191,7 +190,7 @@ pub fn step(last: &LanePair, block: &LanePair) -> LanePair {
         *quad = quad.xor(*with);
     }
     let mut x = sum;
-    // No loop: each iteration would check the time limit of the sandbox, and store all vectors in memory for that.
+    // The loop is unrolled, because each iteration would check the sandbox's time limit and spill all vectors to memory.
     double_round(&mut x);
     double_round(&mut x);
     double_round(&mut x);
@@ -202,7 +201,7 @@ pub fn step(last: &LanePair, block: &LanePair) -> LanePair {
     x
 }
 
-/// A double round of Salsa20: columns, then rows.
+/// Runs a double round of Salsa20: columns, then rows.
 #[inline]
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn double_round([a, b, c, d]: &mut LanePair) {
@@ -218,7 +217,7 @@ fn double_round([a, b, c, d]: &mut LanePair) {
     (*b, *c, *d) = (rotate_by_one(b), rotate_by_two(c), rotate_by_three(d));
 }
 
-/// One of the four steps of a quarter round, for all four columns or rows.
+/// Runs one of the four steps of a quarter round, on all four columns or rows.
 #[inline]
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn quarter<const BITS: u32>(to: &mut [Quad; 2], [a, c]: &[Quad; 2], [b, d]: &[Quad; 2]) {
@@ -229,20 +228,20 @@ fn quarter<const BITS: u32>(to: &mut [Quad; 2], [a, c]: &[Quad; 2], [b, d]: &[Qu
     ];
 }
 
-/// A diagonal with its words rotated one place to the front.
+/// Rotates a diagonal's words one position toward the front.
 #[inline]
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn rotate_by_one([first, second]: &[Quad; 2]) -> [Quad; 2] {
     [first.then(*second), second.then(*first)]
 }
 
-/// A diagonal with its words rotated by two places.
+/// Rotates a diagonal's words by two positions.
 #[inline]
 fn rotate_by_two([first, second]: &[Quad; 2]) -> [Quad; 2] {
     [*second, *first]
 }
 
-/// A diagonal with its words rotated one place to the back, which is three to the front.
+/// Rotates a diagonal's words three positions toward the front.
 #[inline]
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn rotate_by_three(diagonal: &[Quad; 2]) -> [Quad; 2] {

@@ -1,4 +1,4 @@
-//! scryptROMix for a single lane, in plain words.
+//! A scalar implementation of scryptROMix for a single lane.
 
 use core::mem::swap;
 
@@ -42,17 +42,17 @@ pub fn ro_mix(lane: &mut [Block], other: &mut [Block], table: &mut Vec<Block>, n
         block_mix(from, to);
         swap(&mut from, &mut to);
     }
-    // After an even number of swaps the result lies in `lane`.
+    // After an even number of swaps, the result is in `lane`.
 }
 
-/// The first word of the last block (Integerify). The second word would only matter for n above 2^32.
+/// Returns the first word of the last block (Integerify). The second word would only matter for n above 2^32.
 fn integerify(lane: &[Block]) -> usize {
     let word = lane.last().and_then(|block| block.first());
     word.and_then(|word| usize::try_from(*word).ok())
         .unwrap_or_default()
 }
 
-/// scryptBlockMix. Blocks with even numbers go to the front half of `to`, those with odd numbers to the back half.
+/// Runs scryptBlockMix. Even-numbered blocks go to the first half of `to`, and odd-numbered blocks to the second half.
 fn block_mix(from: &[Block], to: &mut [Block]) {
     let Some(mut last) = from.last() else {
         return;
@@ -66,7 +66,7 @@ fn block_mix(from: &[Block], to: &mut [Block]) {
     }
 }
 
-/// Salsa20/8 of the exclusive or of two blocks.
+/// Applies Salsa20/8 to the XOR of two blocks.
 // Not inlined: with four copies in one function the compiler runs out of registers.
 #[inline(never)]
 pub fn step(last: &Block, block: &Block, out: &mut Block) {
@@ -94,7 +94,7 @@ macro_rules! quarter_rounds {
     };
 }
 
-/// A double round of Salsa20: columns, then rows.
+/// Runs a double round of Salsa20: columns, then rows.
 #[inline]
 fn double_round(x: &mut Block) {
     quarter_rounds!(x: 0 4 8 12, 5 9 13 1, 10 14 2 6, 15 3 7 11);

@@ -1,4 +1,4 @@
-//! Wraps a core module into a component of the contract, and makes plugins of components from other languages.
+//! Wraps core modules as components that implement the contract, and turns components built in other languages into plugins.
 
 use wasmparser::{Parser, Payload};
 use wasmtime::component::{Component, Linker, Val};
@@ -8,21 +8,20 @@ use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
 use crate::{BuildError, CONTRACT, CONTRACT_VERSION, guest_panic, section, warm};
 
-/// The optional interfaces of the contract. A component gets those whose functions its module exports.
+/// The optional interfaces of the contract. A component exports an interface only if its module exports the interface's functions.
 const OPTIONAL: [&str; 3] = ["stack", "convert", "operate"];
 
-/// How long a plugin may take to describe itself: it returns a constant.
+/// The time limit for a plugin's `describe` call, which only returns a constant.
 const DESCRIBE: std::time::Duration = std::time::Duration::from_secs(10);
 
-/// Wraps `module` (what cargo built for `wasm32-unknown-unknown`) as a component that exports exactly the interfaces
-/// that it has, asks it to describe itself, and stamps contract version and descriptor into custom sections.
+/// Wraps `module`, built by cargo for `wasm32-unknown-unknown`, as a component that exports exactly the interfaces it implements. Then
+/// calls `describe`, and writes the contract version and the descriptor to custom sections.
 pub fn componentize(what: &str, module: &[u8]) -> Result<Vec<u8>, BuildError> {
     wrap(what, module).map(|(component, _)| component)
 }
 
-/// Makes a plugin of a `.wasm` file that something else than [`guest`](crate::guest) built. A component is checked against the
-/// contract, asked to describe itself, and stamped like those of [`componentize`]; older stamps are replaced. A core module is
-/// wrapped first.
+/// Turns a `.wasm` file that [`guest`](crate::guest) did not build into a plugin. Checks a component against the contract, and writes
+/// the same custom sections as [`componentize`], replacing any existing ones. A core module is wrapped first.
 pub fn stamp(what: &str, binary: &[u8]) -> Result<Vec<u8>, BuildError> {
     if !Parser::is_component(binary) {
         return componentize(what, binary);
@@ -33,7 +32,10 @@ pub fn stamp(what: &str, binary: &[u8]) -> Result<Vec<u8>, BuildError> {
         section::without(binary, &sections).map_err(|cause| fault(cause.to_string()))?;
     let Interfaces { imports, exports } =
         interfaces(&component).map_err(|cause| fault(cause.to_string()))?;
-    if let Some(foreign) = imports.iter().find(|it| !it.starts_with("chain:plugin/")) {
+    if let Some(foreign) = imports
+        .iter()
+        .find(|import| !import.starts_with("chain:plugin/"))
+    {
         return Err(BuildError::ForeignImport {
             what: what.to_owned(),
             import: foreign.clone(),
@@ -50,7 +52,7 @@ pub fn stamp(what: &str, binary: &[u8]) -> Result<Vec<u8>, BuildError> {
     Ok(component)
 }
 
-/// What the validator says of a component that does not fit, on one line and without its own frame.
+/// Joins the validator's error message into one line, without its generic heading.
 fn validator_words(cause: &str) -> String {
     let lines = cause.lines().map(str::trim);
     let words: Vec<&str> = lines
@@ -59,14 +61,14 @@ fn validator_words(cause: &str) -> String {
     words.join(": ")
 }
 
-/// A built-in plugin: [`componentize`], and the code of the component for `target`. Neither has the names of functions, which are a
-/// tenth of the code; a panic tells file and line without them.
+/// Builds a built-in plugin. Returns the component from [`componentize`] and its native code for `target`. Both omit function names,
+/// which make up a tenth of the size. A panic still reports its file and line.
 pub fn compile(what: &str, module: &[u8], target: &str) -> Result<(Vec<u8>, Vec<u8>), BuildError> {
     let nameless = section::without(module, &["name"])
         .map_err(|cause| contract_fault(what, cause.to_string()))?;
     let (component, code) = wrap(what, &nameless)?;
     if target == crate::engine::TARGET {
-        // The sections that were added to the component have no code.
+        // The sections added to the component contain no code, so the compiled code is still valid.
         return Ok((component, code));
     }
     let code = crate::engine::config_for(target)
@@ -79,7 +81,7 @@ pub fn compile(what: &str, module: &[u8], target: &str) -> Result<(Vec<u8>, Vec<
     Ok((component, code))
 }
 
-/// The component of a module, and its code for this machine.
+/// Wraps a module as a component. Returns the component and its native code for this machine.
 fn wrap(what: &str, module: &[u8]) -> Result<(Vec<u8>, Vec<u8>), BuildError> {
     let fault = |cause: String| contract_fault(what, cause);
     let (mut bare, exports) = strip(module).map_err(|cause| fault(cause.to_string()))?;
@@ -104,7 +106,7 @@ fn wrap(what: &str, module: &[u8]) -> Result<(Vec<u8>, Vec<u8>), BuildError> {
     Ok((component, code))
 }
 
-/// Stamps contract version and descriptor.
+/// Appends the contract version and the descriptor as custom sections.
 fn append_sections(component: &mut Vec<u8>, descriptor: &str) {
     let (major, minor, patch) = CONTRACT_VERSION;
     let numbers: Vec<u8> = [major, minor, patch]
@@ -123,7 +125,7 @@ fn contract_fault(what: &str, cause: String) -> BuildError {
     }
 }
 
-/// The world of a guest that `has` some of the optional interfaces.
+/// Resolves the WIT world of a guest. `has` returns whether the guest implements an optional interface.
 fn contract_world(
     what: &str,
     has: impl Fn(&str) -> bool,
@@ -146,19 +148,19 @@ fn contract_world(
     Ok((resolve, world))
 }
 
-/// "1.0.0".
+/// Returns the contract version as text, such as `1.0.0`.
 fn version() -> String {
     let (major, minor, patch) = CONTRACT_VERSION;
     format!("{major}.{minor}.{patch}")
 }
 
-/// Whether a module with `exports` has functions of an interface of the contract.
+/// Returns whether `exports` includes functions of the contract's interface `name`.
 fn has_interface(exports: &[String], name: &str) -> bool {
     let functions = format!("chain:plugin/{name}@{}#", version());
     exports.iter().any(|export| export.contains(&functions))
 }
 
-/// The text of a WIT world: the base world, and those of the optional interfaces that a guest `has`.
+/// Returns the source of a WIT world with the base world and the optional interfaces that `has` selects.
 fn world(has: impl Fn(&str) -> bool) -> String {
     let version = version();
     let extra: String = OPTIONAL
@@ -203,7 +205,7 @@ fn interfaces(component: &[u8]) -> Result<Interfaces, wasmparser::BinaryReaderEr
     Ok(all)
 }
 
-/// The module without debug sections and without the world that the SDK embeds, and the names of its exports.
+/// Removes the debug sections and the world that the SDK embeds. Returns the stripped module and the names of its exports.
 fn strip(module: &[u8]) -> Result<(Vec<u8>, Vec<String>), wasmparser::BinaryReaderError> {
     let mut out = module.get(..8).unwrap_or_default().to_vec();
     let mut exports = Vec::new();
@@ -224,7 +226,7 @@ fn strip(module: &[u8]) -> Result<(Vec<u8>, Vec<String>), wasmparser::BinaryRead
     Ok((out, exports))
 }
 
-/// Compiles a component and runs its `describe` once, with every import failing. Returns what it said, and its code.
+/// Compiles a component and calls its `describe` once, with every import set to trap. Returns the descriptor and the native code.
 #[allow(unsafe_code)]
 fn describe(what: &str, component: &[u8]) -> Result<(String, Vec<u8>), BuildError> {
     let refuse = |source| BuildError::Engine {
@@ -233,7 +235,7 @@ fn describe(what: &str, component: &[u8]) -> Result<(String, Vec<u8>), BuildErro
     };
     let engine: Engine = crate::engine::engine().map_err(refuse)?;
     let code = engine.precompile_component(component).map_err(refuse)?;
-    // SAFETY: the code was made by this very engine, one line above.
+    // SAFETY: this same engine compiled the code on the previous line.
     let component = unsafe { Component::deserialize(&engine, &code) }.map_err(refuse)?;
     let mut linker: Linker<()> = Linker::new(&engine);
     guest_panic::hear_component(&mut linker).map_err(refuse)?;
@@ -242,7 +244,7 @@ fn describe(what: &str, component: &[u8]) -> Result<(String, Vec<u8>), BuildErro
         .map_err(refuse)?;
     let mut store = Store::new(&engine, ());
     store.set_epoch_deadline(1);
-    // The channel closes when this function returns, and the thread with it.
+    // When this function returns, the channel closes and the timer thread exits.
     let (_running, ended) = std::sync::mpsc::channel::<()>();
     let clock = engine.clone();
     std::thread::spawn(move || {

@@ -1,50 +1,50 @@
 //! The wasmtime configuration that the build and the host share.
 //!
-//! Components are compiled for the baseline CPU of the target, so a precompiled component runs on every machine of its
-//! architecture and a cache may be shared. Epochs interrupt a guest that does not end; no WASI, no threads.
+//! Components are compiled for the target's baseline CPU, so a precompiled component runs on every machine of that architecture and
+//! caches can be shared. Epoch interruption stops a guest that runs too long. WASI and threads are not available.
 
 use wasmtime::{Config, Engine};
 
-/// Stack of a guest in bytes.
+/// The stack size of a guest in bytes.
 pub const GUEST_STACK: usize = 1 << 20;
 
 /// The target of this build. wasmtime runs code only with the exact triple, including the suffix such as `gnu` or `msvc`.
 pub const TARGET: &str = env!("CHAIN_TARGET");
 
-/// The configuration for the target of this build.
+/// Returns the configuration for the target of this build.
 pub fn config() -> wasmtime::Result<Config> {
     config_for(TARGET)
 }
 
-/// The configuration for `target`; other CPUs than this build's need the feature `all-targets`. Naming the target switches the
-/// inference of this CPU's own features off.
+/// Returns the configuration for `target`. A different architecture requires the `all-targets` feature. Setting the target explicitly
+/// disables the detection of the local CPU's features.
 pub fn config_for(target: &str) -> wasmtime::Result<Config> {
     let mut config = Config::new();
     config.target(target)?;
     config.wasm_component_model(true);
     config.epoch_interruption(true);
     config.max_wasm_stack(GUEST_STACK);
-    // Of the operations on vectors, some are calls where the baseline has no instruction for them: shuffles of single bytes,
-    // say, are slower than none at all. So no guest is built for vectors as a whole; functions that keep to the others are.
+    // Vector operations that the baseline CPU lacks become function calls. Byte shuffles, for example, are then slower than scalar
+    // code. Guests therefore do not enable SIMD globally, but only for functions that avoid such operations.
     config.wasm_simd(true);
     // The results of relaxed instructions depend on the machine.
     config.wasm_relaxed_simd(false);
     // Earlier versions of `plugin build` enabled this feature, and their components must still load.
     config.wasm_wide_arithmetic(true);
     config.cranelift_nan_canonicalization(true);
-    // Only debuggers and native unwinders need these, and they make up a sixteenth of the code; traps are found by frame pointers.
+    // Only debuggers and native unwinders need this data, which makes up a sixteenth of the code. Traps use frame pointers instead.
     config.generate_address_map(false);
     config.debug_symbols(false);
     // Windows requires unwind information.
     if !target.contains("windows") {
         config.native_unwind_info(false);
     }
-    // A run has few instances of each component, so copying the initial memory is cheaper than mapping an image of it.
+    // A run creates few instances of each component, so copying the initial memory is cheaper than mapping a memory image.
     config.memory_init_cow(false);
     Ok(config)
 }
 
-/// An engine of that configuration.
+/// Creates an engine with the configuration from [`config`].
 pub fn engine() -> wasmtime::Result<Engine> {
     Engine::new(&config()?)
 }

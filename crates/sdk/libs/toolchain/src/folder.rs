@@ -125,7 +125,7 @@ fn remove_others(out: &Path, plugins: &BTreeMap<String, Entry>) -> Result<(), Bu
         let path = entry.map_err(fault_at(out))?.path();
         let is_code = path
             .extension()
-            .is_some_and(|it| EXTENSIONS.iter().any(|extension| it == *extension));
+            .is_some_and(|suffix| EXTENSIONS.iter().any(|extension| suffix == *extension));
         let name = path.file_stem().unwrap_or_default();
         if is_code && !plugins.contains_key(&*name.to_string_lossy()) {
             std::fs::remove_file(&path).map_err(fault_at(&path))?;

@@ -16,26 +16,26 @@ pub const TRIPLE: &str = "wasm32-unknown-unknown";
 /// 128-bit product, so each multiplication of two such limbs would be a function call.
 const LIMB_SIZE: &str = r#"--cfg=cpubits="32""#;
 
-/// A plugin crate that was found.
+/// A plugin crate, as described by Cargo's metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Guest {
-    /// Package name.
+    /// The package name.
     pub package: String,
-    /// Name of the library, with which the module's file is named.
+    /// The library name, which determines the module's file name.
     pub library: String,
-    /// Its manifest.
+    /// The path of the crate's `Cargo.toml`.
     pub manifest: PathBuf,
-    /// Folder that cargo builds into.
+    /// Cargo's target directory.
     pub target: PathBuf,
-    /// Folder of its workspace.
+    /// The workspace root.
     pub root: PathBuf,
-    /// Folder of the SDK, when the plugin takes it by a path.
+    /// The SDK's directory, if the plugin uses the SDK as a path dependency.
     pub sdk: Option<PathBuf>,
-    /// Whether the library is also one for Rust, such as for its tests.
+    /// Whether the crate is also built as a Rust library, for example for its tests.
     pub is_rust_library: bool,
 }
 
-/// Finds the package of `manifest` (a Cargo.toml, or the folder of one) and its library.
+/// Finds the package and library of `manifest`, which is a `Cargo.toml` or its directory.
 pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
     find_in(&mut None, manifest)
 }
@@ -185,14 +185,14 @@ fn compile(
     Ok(())
 }
 
-/// Flags of rustc for guests, in the format of `CARGO_ENCODED_RUSTFLAGS`. They remove the paths of this machine from the module,
-/// so that the digest of a plugin does not depend on where it was checked out.
+/// Returns the rustc flags for guests, in the format of `CARGO_ENCODED_RUSTFLAGS`. The flags remove local paths from the module, so
+/// that a plugin's digest does not depend on the checkout location.
 fn rustflags(guest: &Guest) -> String {
     let mut rustflags = vec![LIMB_SIZE.to_owned()];
     let mut remap = |folder: &Path, name: &str| {
         rustflags.push(format!("--remap-path-prefix={}={name}", folder.display()));
     };
-    // The last matching prefix counts, so the more specific ones come later.
+    // The last matching prefix wins, so more specific prefixes come later.
     if let Some(home) = home("CARGO_HOME", ".cargo") {
         remap(&home, "cargo");
     }
@@ -209,7 +209,7 @@ fn home(variable: &str, folder: &str) -> Option<PathBuf> {
         .or_else(|| Some(std::env::home_dir()?.join(folder)))
 }
 
-/// A cargo that can compile for [`TRIPLE`].
+/// Returns a cargo command that can compile for [`TRIPLE`].
 fn cargo_for_wasm() -> Result<Command, BuildError> {
     let sysroot = output("rustc", &["--print", "sysroot"]);
     if let Some(sysroot) = &sysroot

@@ -1,19 +1,19 @@
-//! What a guest says when it panics: the SDK's hook logs it, and whoever runs the guest puts it into the error.
+//! Captures a guest's panic message. The SDK's panic hook logs the message, and the caller adds it to the error.
 //!
-//! A guest cannot unwind. After the hook it ends with a trap that tells neither message nor line.
+//! A guest cannot unwind. After the hook, it ends with a trap that carries neither the message nor the line number.
 
 use wasmtime::component::{Linker, Val};
 use wasmtime::{Caller, Extern};
 
 use crate::BuildError;
 
-/// How such a log line begins, as Rust's standard library writes it.
+/// The prefix of a panic's log line, as Rust's standard library writes it.
 const BEGINNING: &str = "panicked at ";
 
-/// Most characters of a text that are passed on.
+/// The maximum length of a reported panic message, in characters.
 const LENGTH: usize = 1000;
 
-/// The text of a panic on one line, `panicked at src/lib.rs:12:5: why`, if a guest's log line is one.
+/// If a guest's log entry is a panic, returns it as one line, such as `panicked at src/lib.rs:12:5: why`.
 pub fn panic_text(line: &str) -> Option<String> {
     if !line.starts_with(BEGINNING) {
         return None;
@@ -25,12 +25,12 @@ pub fn panic_text(line: &str) -> Option<String> {
     Some(text.trim_end().chars().take(LENGTH).collect())
 }
 
-/// A guest panicked while it was built.
+/// The error for a guest that panicked at build time.
 #[derive(Debug, thiserror::Error)]
 #[error("it {0}")]
 struct GuestPanic(String);
 
-/// Ends a call in which the guest logs: with its words if it panicked. While a guest is built there is no host.
+/// Returns the error for a `log` call at build time, when no host is available. The error includes the panic message, if any.
 fn refuse(line: &str) -> wasmtime::Error {
     match panic_text(line) {
         Some(text) => wasmtime::Error::new(GuestPanic(text)),
@@ -38,13 +38,13 @@ fn refuse(line: &str) -> wasmtime::Error {
     }
 }
 
-/// The name of the interface with `log`.
+/// Returns the name of the host interface, which contains `log`.
 fn host() -> String {
     let (major, minor, patch) = crate::CONTRACT_VERSION;
     format!("chain:plugin/host@{major}.{minor}.{patch}")
 }
 
-/// Hears the panics of a component.
+/// Defines `log` for a component, to capture its panic message.
 pub(crate) fn hear_component(linker: &mut Linker<()>) -> wasmtime::Result<()> {
     linker
         .instance(&host())?
@@ -57,7 +57,7 @@ pub(crate) fn hear_component(linker: &mut Linker<()>) -> wasmtime::Result<()> {
         })
 }
 
-/// Hears the panics of a core module.
+/// Defines `log` for a core module, to capture its panic message.
 pub(crate) fn hear_module(linker: &mut wasmtime::Linker<()>) -> wasmtime::Result<()> {
     linker.func_wrap(
         &host(),
@@ -75,7 +75,7 @@ pub(crate) fn hear_module(linker: &mut wasmtime::Linker<()>) -> wasmtime::Result
     Ok(())
 }
 
-/// The error of a call of the guest `what` while it is built.
+/// Converts the failure of a build-time call into the guest `what` to a [`BuildError`].
 pub(crate) fn call_failed(what: &str, call: &str, source: wasmtime::Error) -> BuildError {
     match source.downcast_ref::<GuestPanic>() {
         Some(panic) => BuildError::Panicked {

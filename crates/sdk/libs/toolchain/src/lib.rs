@@ -1,9 +1,10 @@
 //! Builds a plugin crate into a WebAssembly component that the host can run.
 //!
-//! [`guest`] runs cargo, which compiles the crate to a core module. [`component`] wraps that module into a component of the
-//! contract, with the contract version and the descriptor in custom sections. [`guest_panic`] tells where a plugin gave up.
-//! [`engine`] is the wasmtime configuration for compiling components, which this crate and the host share. The host uses this
-//! crate for `kubectl chain plugin build`; the binary `chain-plugin` builds the built-in plugins.
+//! [`guest`] runs cargo to compile the crate to a core module. [`component`] wraps that module as a component, with the contract
+//! version and the descriptor in custom sections. [`guest_panic`] reports where a plugin panicked. [`engine`] is the wasmtime
+//! configuration that this crate and the host share.
+//!
+//! The host uses this crate for `kubectl chain plugin build`. The `chain-plugin` binary builds the built-in plugins.
 
 pub mod component;
 pub mod engine;
@@ -19,7 +20,7 @@ pub mod warm;
 /// The text of the contract (`wit/contract.wit`).
 pub const CONTRACT: &str = include_str!("../../../../../wit/contract.wit");
 
-/// Version of the contract: package `chain:plugin`.
+/// The version of the contract's WIT package, `chain:plugin`.
 pub const CONTRACT_VERSION: (u16, u16, u16) = (1, 0, 0);
 
 /// Why a plugin could not be built.
@@ -45,7 +46,7 @@ pub enum BuildError {
         "{path} has no library of crate-type cdylib\nhint: add `[lib] crate-type = [\"cdylib\", \"rlib\"]`"
     )]
     NoLibrary { path: std::path::PathBuf },
-    /// No compiler for WebAssembly.
+    /// No Rust compiler for WebAssembly is installed.
     #[error(
         "no Rust compiler found for wasm32-unknown-unknown\nhint: run `rustup target add wasm32-unknown-unknown`, or \
          on Debian `apt-get install rustc-web cargo-web rust-web-src lld`"
@@ -54,12 +55,12 @@ pub enum BuildError {
     /// cargo failed; its messages went to stderr.
     #[error("cargo could not build {what}: {status}")]
     Cargo {
-        /// What was built.
+        /// The names of the packages being built.
         what: String,
-        /// How cargo ended.
+        /// Cargo's exit status.
         status: String,
     },
-    /// The module has nothing of the contract: in Rust, nothing exports the plugin.
+    /// The module exports none of the contract's functions. In Rust, this means that `export_plugin!` is missing.
     #[error(
         "{what} does not export a plugin\nhint: add `chain_plugin_sdk::export_plugin!(MyPlugin);` to src/lib.rs, where \
          `MyPlugin` is the type that implements `Plugin`"
@@ -68,31 +69,31 @@ pub enum BuildError {
         /// The plugin's crate.
         what: String,
     },
-    /// The component asks for something that no host has, such as files or a clock.
+    /// The component imports something that the host does not provide, such as a file system or a clock.
     #[error(
         "{what} imports {import}, which the host does not provide\nhint: build the plugin without WASI; with \
          ComponentizeJS, use `disableFeatures`"
     )]
     ForeignImport { what: String, import: String },
-    /// The plugin panicked while it was built.
+    /// The plugin panicked at build time.
     #[error("{what} failed in {call}: {why}")]
     Panicked {
         /// The plugin's crate.
         what: String,
         call: String,
-        /// Where, and what it said.
+        /// The location and message of the panic.
         why: String,
     },
     /// The module cannot be wrapped into a component of the contract.
     #[error("{what} does not match plugin contract {version}: {cause}")]
     Contract {
         what: String,
-        /// The contract.
+        /// The contract version.
         version: String,
-        /// The cause, in the words of the component tools.
+        /// The error message of the component tools.
         cause: String,
     },
-    /// wasmtime refused it.
+    /// Wasmtime rejected the plugin.
     #[error("wasmtime rejected {what}")]
     Engine {
         what: String,

@@ -8,13 +8,13 @@ use std::process::ExitCode;
 
 use chain_plugin_toolchain::{BuildError, engine};
 
-/// What the command line asks for.
+/// The command-line arguments.
 struct Arguments {
     /// The target to compile the components for.
     target: String,
     /// The Cargo profile of the plugins.
     profile: String,
-    /// The folder for the results. Files of plugins that are not among the manifests are removed from it.
+    /// The output directory. Files of plugins that are not in `manifests` are removed from it.
     out: PathBuf,
     /// The plugins' Cargo.toml files.
     manifests: Vec<PathBuf>,

@@ -38,7 +38,9 @@ fn pruned_code(payloads: &[Payload], export: &str) -> Result<CodeSection> {
             }
             Payload::ExportSection(exports) => {
                 let mut exports = exports.clone().into_iter().flatten();
-                root = exports.find(|it| it.name == export).map(|it| it.index);
+                root = exports
+                    .find(|entry| entry.name == export)
+                    .map(|entry| entry.index);
             }
             Payload::CodeSectionEntry(body) => bodies.push(Some(body)),
             _ => {}

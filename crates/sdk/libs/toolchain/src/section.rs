@@ -1,14 +1,14 @@
-//! Custom sections of a component: read and written without running or compiling anything.
+//! Reads and writes a component's custom sections without compiling or running it.
 
 use wasm_encoder::{CustomSection, RawSection, Section as _};
 use wasmparser::{Parser, Payload};
 
-/// Section with the contract version: three big-endian 16-bit numbers.
+/// The section that holds the contract version as three big-endian 16-bit numbers.
 pub const CONTRACT: &str = "chain:contract";
-/// Section with the descriptor, JSON text.
+/// The section that holds the descriptor as JSON.
 pub const DESCRIPTOR: &str = "chain:descriptor";
 
-/// The content of the first custom section `name` at the top level.
+/// Returns the content of the first top-level custom section called `name`.
 pub fn read<'a>(
     component: &'a [u8],
     name: &str,
@@ -27,7 +27,7 @@ pub fn read<'a>(
     Ok(None)
 }
 
-/// The component without its own custom sections of these names.
+/// Returns a copy of the component without the top-level custom sections in `names`.
 pub fn without(component: &[u8], names: &[&str]) -> Result<Vec<u8>, wasmparser::BinaryReaderError> {
     let mut out = component.get(..8).unwrap_or_default().to_vec();
     let mut depth = 0_usize;
@@ -39,7 +39,7 @@ pub fn without(component: &[u8], names: &[&str]) -> Result<Vec<u8>, wasmparser::
             put(&mut out, id, component.get(range).unwrap_or_default());
         }
         match payload {
-            // Their content follows, and is in the section that was copied.
+            // The nested payloads follow. They were already copied as part of this section.
             Payload::ModuleSection { .. } | Payload::ComponentSection { .. } => depth += 1,
             Payload::End(_) => depth = depth.saturating_sub(1),
             _ => {}
@@ -54,7 +54,7 @@ pub fn append(binary: &mut Vec<u8>, name: &str, data: &[u8]) {
     CustomSection { name, data }.append_to(binary);
 }
 
-/// Writes one section of any kind: its id, its length, its body.
+/// Writes one section of any kind: its ID, its length and its body.
 pub(crate) fn put(binary: &mut Vec<u8>, id: u8, body: &[u8]) {
     RawSection { id, data: body }.append_to(binary);
 }

@@ -97,7 +97,7 @@ fn slot_address(data_section: &[u8]) -> Option<usize> {
         let position = segment
             .data
             .windows(MARKER.len())
-            .position(|it| it == MARKER)?;
+            .position(|window| window == MARKER)?;
         Some(usize::try_from(value).ok()? + position + MARKER.len())
     })
 }
@@ -142,7 +142,11 @@ mod tests {
         assert_eq!(read(SECTION), b"[1]");
         // 70023 is 0x07, 0x23 and 0x04 in groups of seven bits.
         let expected = b"\0\x41\x87\xa3\x84\x80\0\x0b\x07\x03\0\0\0[1]";
-        assert!(component.windows(expected.len()).any(|it| it == expected));
+        assert!(
+            component
+                .windows(expected.len())
+                .any(|window| window == expected)
+        );
     }
 
     #[test]

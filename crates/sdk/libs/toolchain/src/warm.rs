@@ -1,8 +1,8 @@
 //! Runs the initialization of a plugin at build time, and stores the result in the module (like the tool Wizer).
 //!
-//! If a module exports `chain:warm`, that function is called here, and the memory that it leaves becomes the initial memory of the
-//! module. So tables, such as multiples of a curve's base point, need not be computed again in each session. The function cannot
-//! call the host, so it has no entropy, and everything that it computes is as public as the component.
+//! If a module exports `chain:warm`, this step calls that function and saves the resulting memory as the module's initial memory.
+//! Sessions then need not recompute tables, such as the multiples of a curve's base point. The function cannot call the host, so it has
+//! no entropy, and its results are as public as the component.
 
 use std::future::Future;
 use std::pin::pin;
@@ -14,10 +14,10 @@ use wasmtime_wizer::{InstanceState, SnapshotVal, ValType, Wizer};
 use crate::prune::prune;
 use crate::{BuildError, guest_panic};
 
-/// The export of the module that is called; the component does not export it.
+/// The name of the module's initialization function. The component does not export it.
 pub const EXPORT: &str = "chain:warm";
 
-/// The module with its memory as [`EXPORT`] leaves it.
+/// Calls [`EXPORT`], and returns the module with the resulting memory as its initial memory.
 pub fn warm(what: &str, module: &[u8]) -> Result<Vec<u8>, BuildError> {
     snapshot(module).map_err(|source| guest_panic::call_failed(what, "warm", source))
 }
@@ -40,10 +40,10 @@ fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
 
 /// Calls [`EXPORT`] in a new instance of `module`.
 fn initialize(module: &[u8]) -> wasmtime::Result<InitializedInstance> {
-    // The module runs once, for milliseconds.
+    // The module runs once for a few milliseconds, so optimization would not pay off.
     let engine = Engine::new(crate::engine::config()?.cranelift_opt_level(OptLevel::None))?;
     let mut store = Store::new(&engine, ());
-    // No time limit: the epoch never advances. Who builds a plugin can stop the build.
+    // The epoch never advances, so there is no time limit. The plugin's author can interrupt the build.
     store.set_epoch_deadline(1);
     let module = Module::new(&engine, module)?;
     let mut linker = Linker::new(&engine);
@@ -56,7 +56,7 @@ fn initialize(module: &[u8]) -> wasmtime::Result<InitializedInstance> {
     Ok(InitializedInstance { store, instance })
 }
 
-/// The result of a future that is ready at the first poll; none otherwise.
+/// Polls a future once, and returns its output if it is ready.
 fn poll_once<F: Future>(future: F) -> Option<F::Output> {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(output) => Some(output),

@@ -27,8 +27,8 @@ pub struct View<'a, 's> {
     pub quorums: &'a [Group],
     /// What must run besides the voters.
     pub requirements: &'a [Requirement],
-    /// Returns the state of a member, or `None` if nobody reports on it. Such a voter takes part, unless its group lists it as
-    /// `away`. It then has no node, and never returns.
+    /// Returns the state of a member, or `None` if there is no report about it. A voter without a report counts as taking part, unless
+    /// its group lists it as `away`. An `away` voter has no node and never returns.
     pub state: &'s dyn Fn(&str) -> Option<Liveness>,
 }
 
@@ -228,7 +228,8 @@ fn judge_quorum<'a>(
     })
 }
 
-/// A requirement never refuses a change: an organization with one peer must be able to stop that peer.
+/// Returns the shortage if a requirement would not be met. A requirement never blocks a change, because an organization with one peer
+/// must be able to stop that peer.
 fn judge_requirement<'a>(
     view: &View<'a, '_>,
     needed: &'a Requirement,

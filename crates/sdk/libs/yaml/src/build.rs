@@ -1,7 +1,7 @@
 //! Builds trees of nodes out of the parser's events.
 //!
-//! All events of a document are collected first, because an alias may stand before its anchor, as Go's readers allow. The node
-//! of such an anchor is built when the first alias needs it.
+//! All events of a document are collected first, because Go's YAML parsers allow an alias before its anchor. The anchored node is then
+//! built when the first alias needs it.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,10 +13,10 @@ use crate::{
     Entry, Fault, Kind, MAX_BYTES, MAX_DEPTH, MAX_NODES, MAX_TEXT, Mark, Node, Size, YamlError,
 };
 
-/// The merge key.
+/// The key that merges another map into a map.
 const MERGE: &str = "<<";
 
-/// Reads all documents that hold something.
+/// Parses all non-empty documents.
 pub fn documents(text: &str) -> Result<Vec<Node>, YamlError> {
     if text.len() > MAX_BYTES {
         return Err(Fault::Bytes(text.len() / 1_000_000).at(Mark::START));
@@ -50,7 +50,7 @@ pub fn documents(text: &str) -> Result<Vec<Node>, YamlError> {
     Ok(all)
 }
 
-/// The position of the first tab in the indentation of a line, from a position on.
+/// Finds the first tab in a line's indentation, starting at the line of `from`.
 fn find_tab(text: &str, from: Mark) -> Option<Mark> {
     let lines = text.lines().enumerate().skip(from.line.saturating_sub(1));
     lines.take(100).find_map(|(index, line)| {
@@ -86,7 +86,7 @@ impl Node {
         }
     }
 
-    /// A node that was not read from a text and so has no position of its own, for instance one made of JSON.
+    /// Creates a node without a source position, for example from JSON.
     pub(crate) fn without_mark(kind: Kind) -> Rc<Self> {
         Rc::new(Self::new(Mark::START, kind, None))
     }
@@ -104,7 +104,7 @@ impl Size {
 struct Step<'a> {
     mark: Mark,
     kind: StepKind<'a>,
-    /// The number of its anchor; 0 for none.
+    /// The ID of the node's anchor, or 0 if it has none.
     anchor: usize,
 }
 
@@ -117,10 +117,10 @@ enum StepKind<'a> {
     List(Option<Box<str>>),
     Map(Option<Box<str>>),
     End,
-    /// The node of this step is built already.
+    /// The node of this step has already been built.
     Consumed,
     Alias(usize),
-    /// An alias that stands before its anchor, by the name of the anchor.
+    /// An alias that precedes its anchor, with the anchor's name.
     ForwardAlias(Cow<'a, str>),
 }
 
@@ -128,13 +128,13 @@ enum StepKind<'a> {
 #[derive(Default)]
 struct Steps<'a> {
     all: Vec<Step<'a>>,
-    /// The step at which the node of an anchor begins.
+    /// Maps each anchor to the step at which its node starts.
     anchors: BTreeMap<usize, usize>,
-    /// The last anchor of each name.
+    /// Maps each name to the last anchor with that name.
     names: BTreeMap<String, usize>,
 }
 
-/// Whether a tag makes a scalar plain (`Some(true)`: its type follows from its text) or text (`Some(false)`).
+/// Returns `Some(true)` if the tag lets the scalar's text determine its type, and `Some(false)` if the tag forces a string.
 fn is_plain_by_tag(tag: &Tag) -> Option<bool> {
     let name = tag.suffix_in_namespace("tag:yaml.org,2002:");
     match name.as_deref() {
@@ -146,7 +146,7 @@ fn is_plain_by_tag(tag: &Tag) -> Option<bool> {
     }
 }
 
-/// A tag that is not part of YAML itself, such as `!include`, as it was written.
+/// Returns the original text of a non-standard tag, such as `!include`.
 fn custom_tag(tag: Option<Cow<'_, Tag>>) -> Option<Box<str>> {
     let tag = tag.filter(|tag| tag.is_custom() && is_plain_by_tag(tag).is_none())?;
     Some(tag.original().into_boxed_str())
@@ -172,7 +172,7 @@ impl<'a> Steps<'a> {
             }
             _ => return Ok(()),
         };
-        // A list or map has two steps, its keys one each.
+        // A list or map takes two steps, and each key takes one.
         if self.all.len() > MAX_NODES.saturating_mul(2) {
             return Err(Fault::Values.at(mark));
         }
@@ -200,14 +200,14 @@ impl<'a> Steps<'a> {
 
 struct Builder<'a> {
     steps: Steps<'a>,
-    /// Nodes at anchors, with the step after each; `None` while the node is being built.
+    /// Maps each anchor to its node and the index of the following step. The value is `None` while the node is being built.
     built: BTreeMap<usize, Option<(Rc<Node>, usize)>>,
-    /// Nodes and merged entries that were built so far. Aliases build nothing; they count in the size of the node that uses them.
+    /// The number of nodes and merged entries built so far. An alias builds no nodes, but counts toward the size of its parent.
     node_count: usize,
 }
 
 impl Builder<'_> {
-    /// The node that begins at a step, and the step after it. `depth` is its level in the document.
+    /// Builds the node that starts at step `at`, and returns it with the index of the following step. `depth` is its nesting level.
     fn node(&mut self, at: usize, depth: usize) -> Result<(Rc<Node>, usize), YamlError> {
         let next = at.saturating_add(1);
         let Some(step) = self.steps.all.get_mut(at) else {
@@ -222,7 +222,7 @@ impl Builder<'_> {
             return Err(Fault::Deep.at(mark));
         }
         if anchor != 0 {
-            // It is built already when an alias before the anchor needed it.
+            // An earlier alias may already have built this node.
             if let Some(Some(built)) = self.built.get(&anchor) {
                 return Ok(built.clone());
             }
@@ -260,7 +260,7 @@ impl Builder<'_> {
         Ok((node, next))
     }
 
-    /// The node at an anchor, for an alias at `mark`.
+    /// Returns the node of an anchor, for the alias at `mark`.
     fn node_at_anchor(
         &mut self,
         anchor: usize,
@@ -279,7 +279,7 @@ impl Builder<'_> {
         Ok(node)
     }
 
-    /// Refuses a document that is too large.
+    /// Fails if the document exceeds the size limits.
     fn check_size(&mut self, node: &Node, mark: Mark, depth: usize) -> Result<(), YamlError> {
         self.node_count = self.node_count.saturating_add(1);
         let fault = if self.node_count > MAX_NODES || node.size.nodes > MAX_NODES {
@@ -350,7 +350,7 @@ impl Builder<'_> {
     }
 }
 
-/// Entries that come from merge keys. The map's own entries win over them, and earlier ones over later ones.
+/// The entries from merge keys. The map's own entries override them, and earlier merged entries override later ones.
 #[derive(Default)]
 struct Merged {
     keys: BTreeSet<String>,
@@ -358,7 +358,7 @@ struct Merged {
 }
 
 impl Merged {
-    /// The entries that a merge key brings: those of a map, or of a list of maps, of which the first wins.
+    /// Adds the entries of a merge key's value, which is a map or a list of maps. The first occurrence of a key wins.
     fn add(&mut self, node: &Node, here: Mark) -> Result<(), YamlError> {
         let maps: Vec<&Node> = match &node.kind {
             Kind::Map(_) => vec![node],

@@ -9,16 +9,16 @@ use crate::{MAX_DEPTH, MAX_NODES, MAX_TEXT, Mark};
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {}, column {}: {fault}", .mark.line, .mark.column)]
 pub struct YamlError {
-    /// The position of the fault.
+    /// The position of the error.
     pub mark: Mark,
-    /// What is wrong.
+    /// The kind of error.
     pub fault: Fault,
 }
 
-/// What is wrong.
+/// The kinds of YAML error.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Fault {
-    /// Not YAML.
+    /// The text has a syntax error.
     #[error("{0}")]
     Syntax(String),
     /// A tab in the indentation, or after the dash of a list.
@@ -27,9 +27,9 @@ pub enum Fault {
     /// A key that occurs twice in one map.
     #[error("duplicate key {key:?}, first defined on line {first}")]
     Duplicate {
-        /// The key.
+        /// The duplicated key.
         key: String,
-        /// The line of the first.
+        /// The line of the first occurrence.
         first: usize,
     },
     /// A key that is a list or a map.
@@ -38,25 +38,25 @@ pub enum Fault {
     /// A merge key whose value is neither a map nor a list of maps.
     #[error("the value of `<<` must be a map or a list of maps")]
     Merge,
-    /// An alias to an anchor that the document does not have.
+    /// An alias refers to an undefined anchor.
     #[error("anchor `&{0}` is not defined")]
     Anchor(String),
-    /// An alias inside of the node that its anchor names.
+    /// An alias is inside the node that it refers to.
     #[error("an alias cannot be used inside its own anchor")]
     Loop,
-    /// A second document that is not empty.
+    /// The text has more than one non-empty document.
     #[error("expected one YAML document, found a second")]
     Documents,
-    /// More bytes than a file may have.
+    /// The file exceeds the size limit.
     #[error("the file is too large: {0} MB, the limit is {most} MB", most = crate::MAX_BYTES / 1_000_000)]
     Bytes(usize),
-    /// More levels than a file may have.
+    /// The file exceeds the nesting limit.
     #[error("the file is nested deeper than {MAX_DEPTH} levels")]
     Deep,
-    /// More values than a file may have, usually by aliases.
+    /// The file has too many values, usually because of aliases.
     #[error("the file has more than {MAX_NODES} values after expanding aliases")]
     Values,
-    /// More text than a file may have, by aliases.
+    /// The file's aliases expand to too much text.
     #[error("aliases expand to more than {most} MB of text", most = MAX_TEXT / 1_000_000)]
     Text,
 }
@@ -82,7 +82,7 @@ impl From<&ScanError> for YamlError {
     }
 }
 
-/// The message for a syntax error: the parser's own, unless a clearer one is listed here.
+/// Returns the message for a syntax error. Uses the parser's message unless a clearer one is listed here.
 fn plain(kind: &ErrorKind, error: &ScanError) -> String {
     let text = match kind {
         ErrorKind::MappingValueNotAllowed

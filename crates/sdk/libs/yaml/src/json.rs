@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use crate::{Entry, Kind, Mark, Node};
 
 impl Node {
-    /// The node as JSON. Unquoted scalars become numbers and booleans where they look like them.
+    /// Converts the node to JSON. Unquoted scalars that look like numbers or booleans get those types.
     pub fn json(&self) -> Json {
         match &self.kind {
             Kind::List(items) => Json::Array(items.iter().map(|item| item.json()).collect()),
@@ -30,8 +30,8 @@ impl Node {
         }
     }
 
-    /// The node as JSON, typed as by [`read`](Node::read), but numbers that would lose digits, such as the version `1.10`, stay text.
-    /// For readers that know which type each value should have.
+    /// Converts the node to JSON like [`read`](Node::read), but keeps a number as a string if it would lose digits, such as the version
+    /// `1.10`. Use this if the consumer knows the expected type of each value.
     pub fn words(&self) -> Json {
         self.map_scalars(&|node, text| match node.read() {
             Ok(Json::Number(number)) if number.is_f64() && number.to_string() != text => {
@@ -71,8 +71,8 @@ impl Node {
         }
     }
 
-    /// A node with the content of `value`, so that a stack can [`read`](Node::read) the part of the user's file that the host gives
-    /// it as JSON. Such nodes have no position; errors name the value by its JSON pointer.
+    /// Converts JSON to a node, so that a stack can [`read`](Node::read) the part of the user's file that the host passes as JSON. Such
+    /// nodes have no position, so errors identify a value by its JSON pointer.
     pub fn of_json(value: &Json) -> Rc<Self> {
         let plain = |text: String| Kind::Scalar { text, plain: true };
         Self::without_mark(match value {

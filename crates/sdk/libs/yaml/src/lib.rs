@@ -1,13 +1,12 @@
 //! A YAML reader that keeps the text of every scalar and the position of every key.
 //!
-//! A reader that decides on types first destroys values: an unquoted `0x` address becomes a number, a version `2.10` becomes
-//! 2.1. Here the caller asks for the type that it expects, or deserializes a whole type by [`Node::read`]. That is lenient about how
-//! people write values, and gives the position of each one that does not fit.
+//! Type inference during parsing would corrupt values: an unquoted `0x` address becomes a number, and the version `2.10` becomes 2.1.
+//! Here the caller requests the type that it expects, or deserializes a whole type with [`Node::read`]. That method is lenient about
+//! how values are written, and reports the position of each invalid value.
 //!
-//! It accepts the same files as the tools whose files are converted: an alias may stand before its anchor, empty documents are
-//! ignored, `yes` is a boolean. Merge keys work, and merged entries keep the position where they were written. Aliases share
-//! their node instead of copying it. Files that would become too large by aliases are refused, so that every walk over a tree
-//! ends soon.
+//! The parser accepts the same files as the tools that we convert from: an alias may precede its anchor, empty documents are ignored,
+//! and `yes` is a boolean. Merge keys are supported, and merged entries keep their original position. Aliases share their node instead
+//! of copying it. A file whose aliases expand beyond the limits is rejected, so that traversing a tree is always fast.
 //!
 //! `granit-parser` parses the syntax. This crate builds the tree itself, because the serde YAML crates discard the text of scalars.
 
@@ -32,26 +31,26 @@ pub use typed::{CountOrList, DeserializeError};
 #[doc(hidden)]
 pub use word_list::word_list;
 
-/// Bytes that a file may have.
+/// The maximum size of a file in bytes.
 pub const MAX_BYTES: usize = 64 * 1024 * 1024;
-/// Values that a file may have; those behind aliases and merge keys count each time that they are used.
+/// The maximum number of values in a file. Aliased and merged values count once for each use.
 pub const MAX_NODES: usize = 1_000_000;
-/// Bytes of text that a file may have; text behind aliases counts each time that it is used.
+/// The maximum total size of a file's text in bytes. Aliased text counts once for each use.
 pub const MAX_TEXT: usize = MAX_BYTES;
-/// Levels that a file may nest, including those behind aliases.
+/// The maximum nesting depth of a file, after aliases are expanded.
 pub const MAX_DEPTH: usize = 100;
 
-/// A position in the text: line and column, both from 1. A node that is used through an alias has the position of its anchor.
+/// A one-based line and column in the text. A node that is used through an alias has the position of its anchor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Mark {
-    /// The line.
+    /// The line number.
     pub line: usize,
     /// The column, in characters.
     pub column: usize,
 }
 
 impl Mark {
-    /// Where a text begins.
+    /// The start of the text.
     pub const START: Self = Self { line: 1, column: 1 };
 
     fn of(marker: &Marker) -> Self {
@@ -65,11 +64,11 @@ impl Mark {
 /// A node of a document: a scalar, a list or a map.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
-    /// Where it begins.
+    /// The position at which the node starts.
     pub mark: Mark,
-    /// Its content.
+    /// The node's content.
     pub kind: Kind,
-    /// A tag such as `!include`, to which YAML itself gives no meaning.
+    /// A non-standard tag, such as `!include`.
     pub tag: Option<Box<str>>,
     size: Size,
 }
@@ -77,16 +76,16 @@ pub struct Node {
 /// The content of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Kind {
-    /// Text, with its escapes resolved.
+    /// A scalar value.
     Scalar {
-        /// The text.
+        /// The text, with escapes resolved.
         text: String,
-        /// Whether it was written without quotes, so that it may be a number, a boolean or null.
+        /// Whether the scalar is unquoted, and can therefore be a number, a boolean or null.
         plain: bool,
     },
     /// A list.
     List(Vec<Rc<Node>>),
-    /// A map, in the order of the file; what was merged into it comes last.
+    /// A map in file order, with merged entries last.
     Map(Vec<Entry>),
 }
 
@@ -95,13 +94,13 @@ pub enum Kind {
 pub struct Entry {
     /// The key.
     pub key: String,
-    /// Where the key stands; for one that was merged, where it was written.
+    /// The position of the key. A merged key keeps its original position.
     pub mark: Mark,
     /// The value.
     pub value: Rc<Node>,
 }
 
-/// The size of a node with everything below it.
+/// The size of a node, including all its descendants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct Size {
     nodes: usize,
@@ -110,10 +109,9 @@ struct Size {
 }
 
 impl Node {
-    /// Reads the only document of a text; empty documents are ignored. An empty text is null.
+    /// Parses a text with one document. Empty documents are ignored, and an empty text is null.
     ///
-    /// # Errors
-    /// When the text is not valid YAML, has a key twice, has more than one document that is not empty, or is too large.
+    /// Fails if the text is not valid YAML, has a duplicate key, has several non-empty documents, or is too large.
     pub fn parse(text: &str) -> Result<Self, YamlError> {
         let mut all = build::documents(text)?.into_iter();
         match (all.next(), all.next()) {
@@ -123,10 +121,7 @@ impl Node {
         }
     }
 
-    /// Reads all documents that are not empty.
-    ///
-    /// # Errors
-    /// As [`parse`](Self::parse), but for the number of documents.
+    /// Parses all non-empty documents. Fails like [`parse`](Self::parse), but allows any number of documents.
     pub fn documents(text: &str) -> Result<Vec<Self>, YamlError> {
         build::documents(text)
     }
@@ -136,13 +131,13 @@ impl Node {
         Rc::unwrap_or_clone(Self::without_mark(Kind::Scalar { text, plain: true }))
     }
 
-    /// Whether the value is null: empty, `~` or `null`.
+    /// Returns whether the value is null: empty, `~` or `null`.
     pub fn is_null(&self) -> bool {
         matches!(&self.kind, Kind::Scalar { text, plain: true }
             if matches!(text.as_str(), "" | "~" | "null" | "Null" | "NULL"))
     }
 
-    /// The text of a scalar that is not null.
+    /// Returns the text of a non-null scalar.
     pub fn text(&self) -> Option<&str> {
         match &self.kind {
             Kind::Scalar { text, .. } if !self.is_null() => Some(text),
@@ -150,7 +145,7 @@ impl Node {
         }
     }
 
-    /// A boolean, as YAML 1.1 writes it (`yes`, `off`, ...), without quotes.
+    /// Parses an unquoted YAML 1.1 boolean, such as `true`, `yes` or `off`.
     pub fn boolean(&self) -> Option<bool> {
         let Kind::Scalar { text, plain: true } = &self.kind else {
             return None;
@@ -162,8 +157,8 @@ impl Node {
         }
     }
 
-    /// A number, quoted or not: decimal, also as `1_000`, or hexadecimal after `0x`. Leading zeros are refused, because some
-    /// readers take them for octal.
+    /// Parses a quoted or unquoted number: decimal with optional underscores (`1_000`), or hex with `0x`. Rejects leading zeros,
+    /// because some parsers read them as octal.
     pub fn number(&self) -> Option<u64> {
         let text = self.text()?;
         let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
@@ -180,7 +175,7 @@ impl Node {
         }
     }
 
-    /// The entries of a map; none of anything else.
+    /// Returns the entries of a map, or an empty slice for any other node.
     pub fn entries(&self) -> &[Entry] {
         match &self.kind {
             Kind::Map(entries) => entries,
@@ -188,7 +183,7 @@ impl Node {
         }
     }
 
-    /// The items of a list; none of anything else.
+    /// Returns the items of a list, or an empty slice for any other node.
     pub fn items(&self) -> &[Rc<Self>] {
         match &self.kind {
             Kind::List(items) => items,
@@ -196,8 +191,8 @@ impl Node {
         }
     }
 
-    /// The items where a list is expected: null is an empty list, and any other single value a list with that one item, as in
-    /// the readers of Go and Ruby.
+    /// Reads the node as a list, as Go's and Ruby's parsers do. Null is an empty list, and any other single value is a list with one
+    /// item.
     pub fn several(self: &Rc<Self>) -> Vec<Rc<Self>> {
         match &self.kind {
             Kind::List(items) => items.clone(),
@@ -206,7 +201,7 @@ impl Node {
         }
     }
 
-    /// The value where a single one is expected: the node itself, or the only item of a list.
+    /// Reads the node as a single value. Returns the item of a one-item list, and otherwise the node itself.
     pub fn single(&self) -> &Self {
         match &self.kind {
             Kind::List(items) => match items.as_slice() {
@@ -217,14 +212,14 @@ impl Node {
         }
     }
 
-    /// The value under a key of a map.
+    /// Returns the value of `key` in a map.
     pub fn get(&self, key: &str) -> Option<&Self> {
         let entry = self.entries().iter().find(|entry| entry.key == key)?;
         Some(&entry.value)
     }
 
-    /// The position of the value at a JSON pointer: that of its key where it has one. When there is no such value, the position of
-    /// its nearest ancestor that exists; none when not even the first part of the pointer does.
+    /// Returns the position of the value at a JSON pointer, or of its key if it has one. For a missing value, returns the position of
+    /// the nearest existing ancestor. Returns `None` if even the pointer's first segment is missing.
     pub fn find(&self, pointer: &str) -> Option<Mark> {
         let mut found = None;
         let mut node = self;
@@ -242,7 +237,7 @@ impl Node {
                 Kind::Scalar { .. } => None,
             };
             let Some((mark, below)) = below else {
-                // A single value where a list is expected, see `several`.
+                // A single value counts as a one-item list; see `several`.
                 if part == "0" && !matches!(node.kind, Kind::List(_)) {
                     continue;
                 }

@@ -1,11 +1,11 @@
-//! Repairs characters that editors, web pages and chats put into YAML files, where only one meaning is possible.
+//! Repairs characters that editors, web pages and chat tools put into YAML files, if the intended meaning is unambiguous.
 //!
-//! - Unicode spaces become plain spaces where they separate or indent; inside of text they stay.
+//! - Unicode spaces that separate or indent become ASCII spaces. Inside text, they are kept.
 //! - Invisible characters are removed, except in quoted text.
 //! - Curly quotes around a value become plain quotes.
 //! - Tabs in the indentation become spaces, if the file means the same for every tab width.
 //!
-//! Everything else stays as it is, for the parser to refuse. The number of lines does not change.
+//! Everything else is left for the parser to reject. The number of lines does not change.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -14,7 +14,7 @@ use granit_parser::{Event, Parser, ScalarStyle};
 
 use crate::{Fault, Node};
 
-/// Whether YAML takes this space for a letter.
+/// Returns whether `letter` is a space character that YAML treats as ordinary text.
 const fn is_space(letter: char) -> bool {
     matches!(
         letter,
@@ -23,7 +23,7 @@ const fn is_space(letter: char) -> bool {
     )
 }
 
-/// Whether a character is invisible: byte order and direction marks, joiners, soft hyphens.
+/// Returns whether a character is invisible, such as a byte order mark, direction mark, word joiner or soft hyphen.
 const fn is_hidden(letter: char) -> bool {
     matches!(
         letter,
@@ -32,7 +32,7 @@ const fn is_hidden(letter: char) -> bool {
     )
 }
 
-/// The plain quote that a curly one stands for.
+/// Returns the ASCII equivalent of a curly quote.
 const fn quote(letter: char) -> Option<char> {
     match letter {
         '\u{201c}' | '\u{201d}' | '\u{201e}' | '\u{201f}' => Some('"'),
@@ -41,7 +41,7 @@ const fn quote(letter: char) -> Option<char> {
     }
 }
 
-/// For a character that looks like one that YAML uses: its name, and the character to type instead.
+/// If `letter` resembles a YAML syntax character, returns its description and the character to type instead.
 pub fn look_alike(letter: char) -> Option<(&'static str, &'static str)> {
     Some(match letter {
         '\u{ff1a}' => ("a full-width colon", "`:`"),
@@ -61,10 +61,10 @@ pub fn look_alike(letter: char) -> Option<(&'static str, &'static str)> {
     })
 }
 
-/// The text with such characters repaired.
+/// Returns the text with Unicode spaces, invisible characters, curly quotes and tabs repaired.
 pub fn mend(text: &str) -> Cow<'_, str> {
     let odd = |letter: char| is_space(letter) || is_hidden(letter) || quote(letter).is_some();
-    // Most files have none of these letters, and that is seen quickly.
+    // This fast check skips most files, which have none of these characters.
     let plain = text.is_ascii() && !text.contains(['\u{b}', '\u{c}']);
     let text = if !plain && text.contains(odd) {
         normalize_letters(text).map_or(Cow::Borrowed(text), Cow::Owned)
@@ -84,7 +84,7 @@ struct LetterChange {
     replacement: Option<char>,
 }
 
-/// The text with plain spaces, without invisible characters and with plain quotes, except inside of scalars.
+/// Replaces Unicode spaces and curly quotes, and removes invisible characters, except inside scalars.
 fn normalize_letters(text: &str) -> Option<String> {
     let mut plain = String::with_capacity(text.len());
     let mut changes = Vec::new();
@@ -134,8 +134,8 @@ fn normalize_letters(text: &str) -> Option<String> {
 
 type Scalars = (Vec<(Range<usize>, bool)>, Vec<(Range<usize>, char)>);
 
-/// The ranges of all scalars, each with whether it is quoted or a block; and the curly quotes to replace, each with its plain
-/// quote. None when the text is not valid YAML.
+/// Returns the range of each scalar with whether it is quoted or a block, and the curly quotes to replace with their ASCII equivalents.
+/// Returns `None` if the text is not valid YAML.
 fn find_scalars(plain: &str) -> Option<Scalars> {
     let mut options = granit_parser::options! { emit_unresolved_aliases: true };
     options.set_emit_comments(false);
@@ -159,7 +159,7 @@ fn find_scalars(plain: &str) -> Option<Scalars> {
     Some((kept, quotes))
 }
 
-/// The curly quotes around a value, each with its plain quote; none when plain quotes would change what the value means.
+/// Returns the curly quotes around a value with their ASCII equivalents, or `None` if replacing them would change the value.
 fn curly_quotes_around(plain: &str, range: &Range<usize>) -> Option<[(Range<usize>, char); 2]> {
     let text = plain.get(range.clone())?;
     let (first, last) = (text.chars().next()?, text.chars().next_back()?);
@@ -175,7 +175,7 @@ fn curly_quotes_around(plain: &str, range: &Range<usize>) -> Option<[(Range<usiz
 /// Tab widths that editors use.
 const WIDTHS: [usize; 4] = [1, 2, 4, 8];
 
-/// The text with spaces in place of tabs, when it is not valid YAML otherwise and means the same for every tab width.
+/// Replaces indentation tabs with spaces, if the tabs make the YAML invalid and every tab width gives the same result.
 fn replace_tabs(text: &str) -> Option<String> {
     let indents = |line: &str| {
         let begins = line.trim_start_matches([' ', '\t', '-']);
@@ -278,7 +278,7 @@ mod tests {
         for (typed, meant) in [
             ("a:\n\tb:\n\t\tc: 1\n\td: 2\n", "a:\n b:\n  c: 1\n d: 2\n"),
             ("a:\n\t- b: 1\n\t  c: 2\n", "a:\n - b: 1\n   c: 2\n"),
-            // Four spaces or eight: another parent.
+            // The parent of `c` depends on whether a tab is four or eight spaces wide.
             ("a:\n    b: 1\n\tc: 2\n", "a:\n    b: 1\n\tc: 2\n"),
             (
                 "a:\n\tb: |\n\t\tx\n\t\t\ty\n",

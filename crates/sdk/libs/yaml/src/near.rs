@@ -1,6 +1,6 @@
 //! Suggestions for mistyped words.
 
-/// The word of `known` that is most similar to `word`, if it differs by at most one typing error in four letters, plus one.
+/// Returns the word in `known` that is closest to `word`, if the edit distance is at most one plus a quarter of its length.
 pub fn near<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let all = known
         .into_iter()

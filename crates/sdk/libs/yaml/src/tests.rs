@@ -1,4 +1,4 @@
-//! Scalars as typed, places, and files that must not be read.
+//! Tests for scalar text, source positions, and files that must be rejected.
 
 use super::*;
 use serde_json::json;
@@ -83,7 +83,7 @@ fn an_alias_may_stand_before_its_anchor() {
             "all": ["x", {"c": "x"}],
         })
     );
-    // What came by the alias is where it was written, and one thing however often it is used.
+    // An aliased node keeps its original position, and all its uses share one node.
     let made = node.get("use").unwrap();
     assert_eq!(
         made.entries()[1].mark,
@@ -97,7 +97,7 @@ fn an_alias_may_stand_before_its_anchor() {
         node.get("base").unwrap().get("b").unwrap(),
     );
     assert!(std::ptr::eq(one, other));
-    // An anchor before the alias is nearer than one behind it; of several behind it the last counts, as in Go.
+    // An alias prefers an earlier anchor to a later one. Among several later anchors, the last wins, as in Go.
     let node = parse("x: &a 1\ny: *a\nz: &a 2\nearly: *b\np: &b 3\nq: &b 4\n");
     assert_eq!(node.get("y").unwrap().number(), Some(1));
     assert_eq!(node.get("early").unwrap().number(), Some(4));
@@ -226,24 +226,24 @@ fn files_that_grow_are_refused() {
             Fault::Values | Fault::Text | Fault::Deep | Fault::Bytes(_)
         )
     };
-    // Ten times as much at each level.
+    // Each level is ten times as large as the previous level.
     let mut bomb = String::from("a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n");
     for level in 1..9 {
         let aliases = vec![format!("*a{}", level - 1); 10].join(", ");
         bomb.extend([format!("a{level}: &a{level} [{aliases}]\n")]);
     }
     assert!(large(&bomb));
-    // A long text again and again.
+    // Many aliases refer to one long string.
     let word = "x".repeat(100_000);
     let aliases = vec!["*w"; 1000].join(", ");
     assert!(large(&format!("w: &w {word}\nl: [{aliases}]\n")));
-    // The same before the anchor.
+    // The same aliases precede their anchor.
     assert!(large(&format!("l: [{aliases}]\nw: &w {word}\n")));
-    // A large map merged into many.
+    // A large map is merged into many maps.
     let keys: String = (0..2000).map(|n| format!("  k{n}: 1\n")).collect();
     let maps = vec!["{<<: *b}"; 1000].join(", ");
     assert!(large(&format!("b: &b\n{keys}l: [{maps}]\n")));
-    // A level more with each alias.
+    // Each alias adds one nesting level.
     let mut chain = String::from("a0: &a0 [x]\n");
     for level in 1..200 {
         chain.extend([format!("a{level}: &a{level} [*a{}]\n", level - 1)]);

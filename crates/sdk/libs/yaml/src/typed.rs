@@ -1,10 +1,10 @@
-//! The serde deserializer of nodes. It is lenient where only one meaning is possible, and its errors give the position and name
-//! the value as the file does, not as the Rust type does.
+//! The serde deserializer for nodes. It is lenient where the meaning is unambiguous. Its errors include the position, and use the
+//! file's names instead of the Rust type's names.
 //!
 //! - A single value is accepted for a list, and a list of one item for a single value.
 //! - A word is accepted for a map with the key `name`.
 //! - A list of `{name, value}` pairs is accepted for a map with arbitrary keys.
-//! - Numbers and booleans may have quotes, and text may have none.
+//! - Numbers and booleans may be quoted, and strings may be unquoted.
 
 mod access;
 mod error;
@@ -26,25 +26,24 @@ use crate::{Entry, Kind, Node};
 impl Node {
     /// Deserializes the node into a type.
     ///
-    /// In a [`serde_json::Value`] scalars have the types of YAML 1.2, except for long hexadecimal numbers: those are addresses and
-    /// keys, and stay text.
+    /// In a [`serde_json::Value`], scalars get their YAML 1.2 types. Long hex numbers remain strings, because they are addresses or
+    /// keys.
     ///
-    /// # Errors
-    /// The first value that does not fit the type, with its position.
+    /// Fails at the first value that does not match the type, and reports its position.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, DeserializeError> {
         T::deserialize(LocatedNode::root(self))
     }
 }
 
-/// The name by which [`CountOrList`] asks this deserializer for a number or a list.
+/// The newtype name that [`CountOrList`] uses to request a number or a list from this deserializer.
 const COUNT_OR_LIST: &str = "$count-or-list";
 
-/// A number of entries, such as `3`, or a list of them.
+/// Either a count of entries, such as `3`, or a list of entries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CountOrList<T> {
-    /// That many.
+    /// The number of entries.
     Count(u64),
-    /// These.
+    /// The explicit entries.
     List(Vec<T>),
 }
 
@@ -63,7 +62,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for CountOrListVisitor<T> {
         f.write_str("a number or a list")
     }
 
-    /// What other deserializers call, which do not know [`COUNT_OR_LIST`].
+    /// Handles other deserializers, which do not recognize [`COUNT_OR_LIST`].
     fn visit_newtype_struct<D: Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
         from.deserialize_any(self)
     }
@@ -118,7 +117,7 @@ fn named_values(node: &Node) -> Option<Vec<Entry>> {
     entries.collect()
 }
 
-/// The methods for integers, with messages for values that do not fit.
+/// Generates the integer methods, with error messages that state the allowed range.
 macro_rules! numbers {
     ($($method:ident $visit:ident $number:ty;)*) => {
         $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {
@@ -138,7 +137,7 @@ macro_rules! numbers {
     };
 }
 
-/// Types that have no notation of their own in a file.
+/// Generates methods that forward to `deserialize_any`, for types that have no YAML notation.
 macro_rules! as_any {
     ($($method:ident)*) => {
         $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {

@@ -22,16 +22,14 @@ pub struct File {
 impl File {
     /// Reads the JSON object at the start of `json`. Like the clients, it ignores the text after the object.
     ///
-    /// # Errors
-    /// If the text does not start with an object, or if `alloc` is not an object.
+    /// Fails if the text does not start with an object, or if `alloc` is not an object.
     pub fn parse(json: &str) -> Result<Self, BlockError> {
         Reader { has_accounts: true }.read(json)
     }
 
     /// Returns the file as an object without `alloc`. The accounts take no memory.
     ///
-    /// # Errors
-    /// If the text does not start with an object.
+    /// Fails if the text does not start with an object.
     pub fn fields(json: &str) -> Result<Value, BlockError> {
         let reader = Reader {
             has_accounts: false,

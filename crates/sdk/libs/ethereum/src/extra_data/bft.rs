@@ -1,8 +1,8 @@
-//! Extra data of QBFT, and of the IBFT 2 of Besu: one RLP list, vanity within.
+//! The extra data of QBFT and of Besu's IBFT 2: one RLP list that includes the vanity.
 //!
-//! `RLP([vanity, validators, vote, round, seals])`. The two differ in how they write "no vote" and
-//! the round: QBFT an empty list and a number, IBFT 2 an empty string and four bytes. QBFT's bytes
-//! are the same in `GoQuorum` and in Besu. A validator contract leaves the list of validators empty.
+//! The format is `RLP([vanity, validators, vote, round, seals])`. QBFT encodes "no vote" as an empty list and the round as a number.
+//! IBFT 2 uses an empty string and four bytes. QBFT has the same encoding in `GoQuorum` and Besu. If a contract manages the validators,
+//! their list is empty.
 
 use crate::address::Address;
 use crate::rlp::{Item, RlpError};
@@ -11,46 +11,46 @@ use super::{
     ExtraDataError, VANITY_LENGTH, address_list, byte_strings, read_addresses, read_byte_strings,
 };
 
-/// The byte of a vote that adds a validator; 0 drops one.
+/// The vote byte that adds a validator. The byte 0 removes a validator.
 const ADD: u8 = 0xff;
 
-/// Which of the two.
+/// The protocol whose encoding the extra data uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
-    /// QBFT, of `GoQuorum` and Besu.
+    /// QBFT, which `GoQuorum` and Besu support.
     Qbft,
-    /// IBFT 2, of Besu alone.
+    /// IBFT 2, which only Besu supports.
     Ibft2,
 }
 
 /// A vote on one validator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Vote {
-    /// Who is voted on.
+    /// The address that is voted on.
     pub validator: Address,
-    /// In, or out.
+    /// `true` to add the validator, `false` to remove it.
     pub add: bool,
 }
 
 /// The extra data of a QBFT or IBFT 2 block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bft {
-    /// Which of the two.
+    /// The protocol, which determines the encoding.
     pub dialect: Dialect,
-    /// 32 bytes that mean nothing.
+    /// 32 arbitrary bytes that the consensus ignores.
     pub vanity: [u8; VANITY_LENGTH],
-    /// The addresses of the validators' node keys; none when a contract holds them.
+    /// The addresses of the validators' node keys. Empty if a contract manages the validators.
     pub validators: Vec<Address>,
-    /// The vote of the proposer; none in a genesis block.
+    /// The proposer's vote. `None` in a genesis block.
     pub vote: Option<Vote>,
     /// The round in which the block was agreed on; 0 in a genesis block.
     pub round: u32,
-    /// The seals of the validators; none in a genesis block.
+    /// The validators' seals. Empty in a genesis block.
     pub seals: Vec<Vec<u8>>,
 }
 
 impl Bft {
-    /// The extra data of a genesis block.
+    /// Creates the extra data of a genesis block.
     #[must_use]
     pub const fn genesis(dialect: Dialect, validators: Vec<Address>) -> Self {
         Self {
@@ -63,7 +63,7 @@ impl Bft {
         }
     }
 
-    /// The bytes.
+    /// Encodes the extra data as RLP.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let round = self.round.to_be_bytes();
@@ -82,10 +82,7 @@ impl Bft {
         .encode()
     }
 
-    /// Reads the bytes, and finds out which of the two they are by the vote and the round.
-    ///
-    /// # Errors
-    /// When they are not the RLP of either.
+    /// Decodes extra data, and detects the dialect from the vote and the round. Fails if the data matches neither dialect.
     pub fn decode(data: &[u8]) -> Result<Self, ExtraDataError> {
         Self::read(data).map_err(|cause| ExtraDataError::Rlp("qbft", cause))
     }
@@ -115,8 +112,7 @@ impl Bft {
 }
 
 impl Dialect {
-    /// A vote: `[validator, byte]`. "Out" is the number 0 (an empty string) in QBFT, but the byte 0
-    /// in IBFT 2.
+    /// Encodes a vote as `[validator, byte]`. A removal is the number 0 (an empty string) in QBFT, but the byte 0 in IBFT 2.
     fn vote(self, vote: Vote) -> Item {
         let byte = match (vote.add, self) {
             (true, _) => Item::bytes([ADD]),

@@ -1,8 +1,8 @@
 //! Extra data of Clique: `vanity || signers || seal`, plain bytes without RLP.
 //!
-//! Signers are the addresses of accounts, not of node keys: the client seals with an unlocked
-//! account. The original keeps the order of the configuration; the standard asks for an ascending
-//! one, and clients sort after reading, so both work and only the block hash tells them apart.
+//! Signers are account addresses, not node key addresses, because the client seals blocks with an unlocked account. The standard
+//! requires ascending order, but qubernetes keeps the configuration order. Clients sort the list after reading it, so both orders work
+//! and differ only in the block hash.
 
 use crate::address::Address;
 
@@ -11,7 +11,7 @@ use super::{ExtraDataError, SEAL_LENGTH, VANITY_LENGTH};
 /// The extra data of a Clique block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Clique {
-    /// 32 bytes that mean nothing.
+    /// 32 arbitrary bytes that the consensus ignores.
     pub vanity: [u8; VANITY_LENGTH],
     /// The addresses of the accounts that sign.
     pub signers: Vec<Address>,
@@ -20,7 +20,7 @@ pub struct Clique {
 }
 
 impl Clique {
-    /// The extra data of a genesis block.
+    /// Creates the extra data of a genesis block.
     #[must_use]
     pub const fn genesis(signers: Vec<Address>) -> Self {
         Self {
@@ -30,7 +30,7 @@ impl Clique {
         }
     }
 
-    /// The bytes.
+    /// Encodes the extra data as bytes.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = self.vanity.to_vec();
@@ -41,10 +41,7 @@ impl Clique {
         bytes
     }
 
-    /// Reads the bytes.
-    ///
-    /// # Errors
-    /// When they are fewer than vanity and seal, or do not hold whole addresses between the two.
+    /// Decodes extra data. Fails if it is too short for the vanity and the seal, or contains an incomplete address.
     pub fn decode(data: &[u8]) -> Result<Self, ExtraDataError> {
         let short = || ExtraDataError::TooShort(data.len());
         let (vanity, rest) = data.split_first_chunk().ok_or_else(short)?;

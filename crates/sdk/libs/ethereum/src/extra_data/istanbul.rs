@@ -1,7 +1,7 @@
 //! Extra data of Istanbul (IBFT 1): `vanity || RLP([validators, seal, committed seals])`.
 //!
-//! In a genesis block nothing is sealed, and two ways are in use to say so: 65 zero bytes, and an
-//! empty seal. Clients take both, but the block hash differs, so a network keeps the one it has.
+//! A genesis block is not sealed. Tools write its seal either as 65 zero bytes or as an empty string. Clients accept both, but the
+//! block hash differs, so a network must keep its form.
 
 use crate::address::Address;
 use crate::rlp::Item;
@@ -16,18 +16,18 @@ const NAME: &str = "istanbul";
 /// The extra data of an Istanbul block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Istanbul {
-    /// 32 bytes that mean nothing.
+    /// 32 arbitrary bytes that the consensus ignores.
     pub vanity: [u8; VANITY_LENGTH],
     /// The addresses of the validators' node keys.
     pub validators: Vec<Address>,
-    /// The seal of the proposer: 65 bytes, or none.
+    /// The proposer's seal: 65 bytes, or empty.
     pub seal: Vec<u8>,
-    /// The seals of the validators; none in a genesis block.
+    /// The validators' committed seals. Empty in a genesis block.
     pub committed: Vec<Vec<u8>>,
 }
 
 impl Istanbul {
-    /// The extra data of a genesis block, with a seal of 65 zero bytes as the original writes it.
+    /// Creates the extra data of a genesis block. The seal is 65 zero bytes, as in qubernetes.
     #[must_use]
     pub fn genesis(validators: Vec<Address>) -> Self {
         Self {
@@ -38,7 +38,7 @@ impl Istanbul {
         }
     }
 
-    /// The same with an empty seal, as the later generator writes it.
+    /// Replaces the seal with an empty string, the form that the newer genesis generator writes.
     #[must_use]
     pub fn unsealed(self) -> Self {
         Self {
@@ -47,7 +47,7 @@ impl Istanbul {
         }
     }
 
-    /// The bytes.
+    /// Encodes the extra data as bytes.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let rlp = Item::List(vec![
@@ -58,10 +58,7 @@ impl Istanbul {
         [self.vanity.as_slice(), &rlp.encode()].concat()
     }
 
-    /// Reads the bytes.
-    ///
-    /// # Errors
-    /// When they are fewer than a vanity, or not followed by the RLP of Istanbul.
+    /// Decodes extra data. Fails unless it is a vanity followed by Istanbul's RLP list.
     pub fn decode(data: &[u8]) -> Result<Self, ExtraDataError> {
         let (vanity, rlp) = data
             .split_first_chunk::<VANITY_LENGTH>()

@@ -1,4 +1,4 @@
-//! What the author of a plugin is told when it cannot be built.
+//! Tests for the errors that a plugin's author sees when a build fails.
 
 use chain_plugin_toolchain::{component, warm};
 

@@ -1,5 +1,5 @@
-//! The SDK's bindings are what wit-bindgen makes of the contract. They are kept as source, since the generator takes longer to
-//! compile than most plugins, and every author would compile it. `BLESS=1` writes them anew.
+//! Checks that the SDK's bindings match what wit-bindgen generates from the contract. The bindings are checked in, because every author
+//! would otherwise compile the generator, which takes longer than most plugins. `BLESS=1` regenerates them.
 
 use std::path::Path;
 

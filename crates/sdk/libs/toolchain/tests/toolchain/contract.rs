@@ -7,10 +7,10 @@ use wit_parser::{Function, Handle, Interface, Resolve, Type, TypeDefKind, TypeId
 
 use crate::generated;
 
-/// The contract as plugins of version 1.0.0 know it.
+/// Version 1.0.0 of the contract, which the oldest plugins were built against.
 const FIRST: &str = include_str!("../../../../../../tests/fixtures/contract-1.0.0.wit");
 
-/// The only interface that the host gives to plugins. Old plugins do not miss what it gets later.
+/// The only interface that plugins import from the host. Adding functions to it does not break old plugins.
 const IMPORTED: &str = "host";
 
 fn parsed(contract: &str) -> Resolve {
@@ -19,8 +19,8 @@ fn parsed(contract: &str) -> Resolve {
     resolve
 }
 
-fn type_name(resolve: &Resolve, it: &Type) -> String {
-    match it {
+fn type_name(resolve: &Resolve, wit_type: &Type) -> String {
+    match wit_type {
         Type::Id(id) => match &resolve.types[*id].name {
             Some(name) => name.clone(),
             None => definition(resolve, *id),
@@ -33,31 +33,35 @@ fn joined(parts: impl Iterator<Item = String>) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
-/// What a type is made of, field by field.
+/// Describes the structure of a type, field by field.
 fn definition(resolve: &Resolve, id: TypeId) -> String {
-    let name = |it: &Type| type_name(resolve, it);
-    let or_none = |it: &Option<Type>| it.as_ref().map_or_else(|| "_".to_owned(), name);
+    let name = |member: &Type| type_name(resolve, member);
+    let or_none = |member: &Option<Type>| member.as_ref().map_or_else(|| "_".to_owned(), name);
     match &resolve.types[id].kind {
-        TypeDefKind::Record(it) => {
-            let fields = it.fields.iter();
-            let fields = joined(fields.map(|it| format!("{}: {}", it.name, name(&it.ty))));
+        TypeDefKind::Record(record) => {
+            let fields = record.fields.iter();
+            let fields = joined(fields.map(|field| format!("{}: {}", field.name, name(&field.ty))));
             format!("record {{ {fields} }}")
         }
-        TypeDefKind::Variant(it) => {
-            let cases = it.cases.iter();
-            let cases = joined(cases.map(|it| format!("{}({})", it.name, or_none(&it.ty))));
+        TypeDefKind::Variant(variant) => {
+            let cases = variant.cases.iter();
+            let cases = joined(cases.map(|case| format!("{}({})", case.name, or_none(&case.ty))));
             format!("variant {{ {cases} }}")
         }
-        TypeDefKind::Enum(it) => {
-            let cases = joined(it.cases.iter().map(|it| it.name.clone()));
+        TypeDefKind::Enum(enumeration) => {
+            let cases = joined(enumeration.cases.iter().map(|case| case.name.clone()));
             format!("enum {{ {cases} }}")
         }
-        TypeDefKind::Tuple(it) => format!("tuple<{}>", joined(it.types.iter().map(name))),
-        TypeDefKind::Option(it) => format!("option<{}>", name(it)),
-        TypeDefKind::List(it) => format!("list<{}>", name(it)),
-        TypeDefKind::Result(it) => format!("result<{}, {}>", or_none(&it.ok), or_none(&it.err)),
-        TypeDefKind::Handle(Handle::Own(it)) => name(&Type::Id(*it)),
-        TypeDefKind::Handle(Handle::Borrow(it)) => format!("borrow<{}>", name(&Type::Id(*it))),
+        TypeDefKind::Tuple(tuple) => format!("tuple<{}>", joined(tuple.types.iter().map(name))),
+        TypeDefKind::Option(inner) => format!("option<{}>", name(inner)),
+        TypeDefKind::List(element) => format!("list<{}>", name(element)),
+        TypeDefKind::Result(result) => {
+            format!("result<{}, {}>", or_none(&result.ok), or_none(&result.err))
+        }
+        TypeDefKind::Handle(Handle::Own(resource)) => name(&Type::Id(*resource)),
+        TypeDefKind::Handle(Handle::Borrow(resource)) => {
+            format!("borrow<{}>", name(&Type::Id(*resource)))
+        }
         TypeDefKind::Resource => "resource".to_owned(),
         TypeDefKind::Type(Type::Id(other)) => {
             let owner = match resolve.types[*other].owner {
@@ -66,26 +70,31 @@ fn definition(resolve: &Resolve, id: TypeId) -> String {
             };
             format!("{}.{}", owner.unwrap_or_default(), name(&Type::Id(*other)))
         }
-        TypeDefKind::Type(it) => name(it),
+        TypeDefKind::Type(aliased) => name(aliased),
         other => panic!("the contract has a {}: describe it here", other.as_str()),
     }
 }
 
 fn arguments(resolve: &Resolve, function: &Function) -> String {
-    let own = function.params.iter().filter(|it| it.name != "self");
-    joined(own.map(|it| format!("{}: {}", it.name, type_name(resolve, &it.ty))))
+    let own = function
+        .params
+        .iter()
+        .filter(|parameter| parameter.name != "self");
+    joined(
+        own.map(|parameter| format!("{}: {}", parameter.name, type_name(resolve, &parameter.ty))),
+    )
 }
 
 fn result(resolve: &Resolve, function: &Function) -> String {
     let result = function.result.as_ref();
-    result.map_or_else(String::new, |it| type_name(resolve, it))
+    result.map_or_else(String::new, |returned| type_name(resolve, returned))
 }
 
 fn name_of(interface: &Interface) -> &str {
     interface.name.as_deref().expect("all have names")
 }
 
-/// Each type, function and world, and what a plugin knows of it.
+/// Maps each type, function and world item of a contract to the signature that plugins depend on.
 fn items(contract: &str) -> BTreeMap<String, String> {
     let resolve = &parsed(contract);
     let mut all = BTreeMap::new();
@@ -103,8 +112,8 @@ fn items(contract: &str) -> BTreeMap<String, String> {
         }
     }
     for (_, world) in &resolve.worlds {
-        let keys = world.imports.keys().map(|it| ("import", it));
-        for (way, key) in keys.chain(world.exports.keys().map(|it| ("export", it))) {
+        let keys = world.imports.keys().map(|key| ("import", key));
+        for (way, key) in keys.chain(world.exports.keys().map(|key| ("export", key))) {
             let key = resolve.name_world_key(key);
             let key = key.split('@').next().unwrap_or_default();
             all.insert(format!("{way} {key} of {}", world.name), String::new());
@@ -113,7 +122,7 @@ fn items(contract: &str) -> BTreeMap<String, String> {
     all
 }
 
-/// What of a contract a plugin of 1.0.0 would not survive.
+/// Returns the changes in `contract` that would break a plugin built for 1.0.0.
 fn broken(contract: &str) -> Vec<String> {
     let (first, present) = (items(FIRST), items(contract));
     let mut faults = Vec::new();
@@ -124,12 +133,12 @@ fn broken(contract: &str) -> Vec<String> {
             Some(_) => {}
         }
     }
-    for item in present.keys().filter(|it| !first.contains_key(*it)) {
+    for item in present.keys().filter(|item| !first.contains_key(*item)) {
         let owner = item
             .strip_prefix("function ")
-            .and_then(|it| it.split('.').next());
-        let is_known = |owner: &str| first.keys().any(|it| it.contains(&format!(" {owner}.")));
-        if owner.is_some_and(|it| it != IMPORTED && is_known(it)) {
+            .and_then(|name| name.split('.').next());
+        let is_known = |owner: &str| first.keys().any(|key| key.contains(&format!(" {owner}.")));
+        if owner.is_some_and(|owner| owner != IMPORTED && is_known(owner)) {
             faults.push(format!("{item} is asked of plugins that do not have it"));
         }
     }
@@ -195,13 +204,13 @@ fn what_breaks_a_plugin_is_found_and_what_does_not_may_come() {
     assert_eq!(broken(&more), Vec::<String>::new());
 }
 
-/// One line for a cell of a table.
+/// Formats text as a single line for a Markdown table cell.
 fn cell(text: &str) -> String {
     let words: Vec<&str> = text.split_whitespace().collect();
     words.join(" ").replace('|', "\\|")
 }
 
-/// Where the text of the contract has a function, for tables in its order.
+/// Returns a function's position in the contract's text, so that tables can follow the same order.
 fn place(function: &str) -> Option<usize> {
     let ways = ["func(", "static func("];
     ways.iter()

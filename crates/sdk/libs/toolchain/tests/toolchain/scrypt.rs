@@ -1,4 +1,4 @@
-//! scrypt as guests run it, in vectors under the engine of the host, derives what the RFC and the library say.
+//! Checks that the vectorized scrypt, running as a guest in the host's engine, matches the RFC and the `scrypt` crate.
 
 use std::path::Path;
 
@@ -51,7 +51,7 @@ impl Guest {
         let password = u32::try_from(password.len()).unwrap();
         let given = (n, r, p, password, length);
         assert_eq!(self.derive.call(&mut self.store, given).unwrap(), 1);
-        // Of the tables, which have hundreds of pages in the vectors of the RFC, nothing is left.
+        // The tables, which span hundreds of pages for the RFC's test vectors, must have been wiped.
         let memory = self.memory.data(&self.store);
         let left = memory.chunks(4096).filter(|page| **page != [0; 4096]);
         let left = left.count();
@@ -63,7 +63,7 @@ impl Guest {
     }
 }
 
-/// Instructions that move bytes within vectors, in all functions of a module.
+/// Counts the byte shuffle instructions in all functions of a module.
 fn shuffles(module: &[u8]) -> usize {
     let bodies = Parser::new(0)
         .parse_all(module)
@@ -80,7 +80,10 @@ fn shuffles(module: &[u8]) -> usize {
     bodies
         .map(|body| {
             let operators = body.get_operators_reader().unwrap().into_iter();
-            operators.map(Result::unwrap).filter(|it| moves(it)).count()
+            operators
+                .map(Result::unwrap)
+                .filter(|operator| moves(operator))
+                .count()
         })
         .sum()
 }
@@ -89,7 +92,7 @@ fn shuffles(module: &[u8]) -> usize {
 fn needs_plugins_a_guest_derives_what_the_rfc_and_the_library_say() {
     let mut guest = Guest::start();
 
-    // RFC 7914, section 12.
+    // These are the test vectors of RFC 7914, section 12.
     let mut derived = |password: &str, salt: &str, params| {
         hex::encode(guest.derive(password.as_bytes(), salt.as_bytes(), params, 64))
     };
@@ -109,7 +112,7 @@ fn needs_plugins_a_guest_derives_what_the_rfc_and_the_library_say() {
          d5432955613f0fcf62d49705242a9af9e61e85dc0d651e40dfcf017b45575887"
     );
 
-    // A linear congruence draws parameters; the upper bits are the better ones.
+    // A linear congruential generator picks the parameters. Its upper bits are the most random.
     let mut state = 1_u64;
     let mut drawn = |below: u32| {
         state = state

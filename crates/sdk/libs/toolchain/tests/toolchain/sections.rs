@@ -1,4 +1,4 @@
-//! Sections are read from the outside of a component, whatever stands in it.
+//! Tests for reading a component's custom sections.
 
 use chain_plugin_toolchain::section;
 

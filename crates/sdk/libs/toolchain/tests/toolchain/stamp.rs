@@ -1,8 +1,8 @@
-//! A component that another tool built becomes a plugin, if it fits the contract.
+//! Checks that a component built by another tool becomes a plugin if it matches the contract.
 
 use chain_plugin_toolchain::{component, section};
 
-/// A small guest, as the compiler of some language could have made it.
+/// Returns a small guest module that simulates the output of another language's compiler.
 fn module() -> Vec<u8> {
     let common = include_str!("../../../../../../tests/fixtures/hostile/common.wat");
     let guest = include_str!("../../../../../../tests/fixtures/hostile/good.wat");

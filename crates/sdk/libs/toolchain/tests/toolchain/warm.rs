@@ -1,4 +1,4 @@
-//! What a guest computes when it is built is there when it runs.
+//! Checks that the values a guest computes at build time are available at run time.
 
 use chain_plugin_toolchain::{engine, warm};
 use wasmtime::{Instance, Module, Store};

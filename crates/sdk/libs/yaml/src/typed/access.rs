@@ -16,7 +16,7 @@ use crate::{Entry, Kind, Mark, Node};
 pub(super) struct LocatedNode<'n, 'p> {
     pub(super) node: &'n Node,
     pub(super) path: Path<'p>,
-    /// The position of its key, or of the node itself where it has none.
+    /// The position of the node's key, or of the node itself if it has no key.
     pub(super) mark: Mark,
 }
 
@@ -29,7 +29,7 @@ impl<'n> LocatedNode<'n, '_> {
         }
     }
 
-    /// The only item of a list, where one thing is meant.
+    /// Unwraps a one-item list where a single value is expected.
     pub(super) fn single(self) -> Self {
         Self {
             node: self.node.single(),
@@ -37,12 +37,12 @@ impl<'n> LocatedNode<'n, '_> {
         }
     }
 
-    /// The text of a scalar.
+    /// Returns the text of a non-null scalar.
     pub(super) fn text(&self) -> Option<&'n str> {
         self.node.text()
     }
 
-    /// The error that something else was expected here.
+    /// Returns the error "expected `what`, found ..." for this node.
     pub(super) fn expected(&self, what: &str) -> DeserializeError {
         let found = match &self.node.kind {
             Kind::Map(_) => "a map".to_owned(),
@@ -53,7 +53,7 @@ impl<'n> LocatedNode<'n, '_> {
         DeserializeError::custom(format!("expected {what}, found {found}")).at(self)
     }
 
-    /// Refuses a custom tag, such as `!include`: ignoring it would silently drop what it stands for.
+    /// Rejects a custom tag such as `!include`. Ignoring the tag would silently drop the content that it refers to.
     pub(super) fn refuse_tag(&self) -> Result<(), DeserializeError> {
         match &self.node.tag {
             Some(tag) => {
@@ -65,7 +65,7 @@ impl<'n> LocatedNode<'n, '_> {
     }
 }
 
-/// "one of a, b, c".
+/// Formats the allowed words for a message, such as "one of a, b, c".
 pub(super) fn one_of(words: &[&str]) -> String {
     match words {
         [only] => format!("`{only}`"),
@@ -73,7 +73,7 @@ pub(super) fn one_of(words: &[&str]) -> String {
     }
 }
 
-/// The words for an expected map.
+/// Describes an expected map for a message.
 pub(super) fn keys(fields: &[&str]) -> String {
     match fields {
         [] => "a map".to_owned(),
@@ -84,7 +84,7 @@ pub(super) fn keys(fields: &[&str]) -> String {
 /// The items of a list.
 pub(super) struct Items<'n, 'b> {
     items: &'n [Rc<Node>],
-    /// The single value that is accepted for a list.
+    /// A single value that is treated as a one-item list.
     only: Option<&'n Node>,
     above: &'b LocatedNode<'n, 'b>,
     index: usize,

@@ -16,7 +16,7 @@ pub(super) enum Path<'p> {
 }
 
 impl Path<'_> {
-    /// As a JSON pointer.
+    /// Formats the path as a JSON pointer.
     fn pointer(&self) -> String {
         match self {
             Self::Root => String::new(),
@@ -32,13 +32,13 @@ impl Path<'_> {
 /// A value that does not fit the type, such as a missing or unknown key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeserializeError {
-    /// JSON pointer to the value, from the node that was read.
+    /// The JSON pointer to the value, relative to the node that was read.
     pub pointer: String,
-    /// The position of the value, when the node was read from a text.
+    /// The position of the value. Meaningful only if the node was parsed from text.
     pub mark: Mark,
-    /// What is wrong, and what was expected.
+    /// A description of the error and of the expected value.
     pub message: String,
-    /// The known word that was probably meant, when a word is mistyped.
+    /// A suggested correction for a mistyped word.
     pub near: Option<String>,
     has_location: bool,
 }
@@ -54,7 +54,7 @@ impl DeserializeError {
         }
     }
 
-    /// Sets path and position, unless an inner node has set them.
+    /// Sets the path and position, unless an inner node has already set them.
     pub(super) fn at(mut self, here: &LocatedNode<'_, '_>) -> Self {
         if !self.has_location {
             self.pointer = here.path.pointer();
@@ -64,7 +64,7 @@ impl DeserializeError {
         self
     }
 
-    /// The pointer as people write it, such as `peers[0].name`; empty for the root.
+    /// Returns the pointer in dotted notation, such as `peers[0].name`. It is empty for the root.
     pub fn field(&self) -> String {
         let mut field = String::new();
         for part in self.pointer.split('/').skip(1) {
@@ -92,7 +92,7 @@ impl Display for DeserializeError {
 
 impl std::error::Error for DeserializeError {}
 
-/// The value that was found, for a message.
+/// Describes an unexpected value for a message.
 fn plain(found: &Unexpected<'_>) -> String {
     match found {
         Unexpected::Bool(value) => format!("`{value}`"),
@@ -106,7 +106,7 @@ fn plain(found: &Unexpected<'_>) -> String {
     }
 }
 
-/// A text of the file for a message: in backticks, and cut at 40 characters.
+/// Quotes text from the file in backticks for a message, truncated to 40 characters.
 pub(super) fn quoted(text: &str) -> String {
     let mut shown: String = text.chars().take(40).collect();
     if shown.len() < text.len() {

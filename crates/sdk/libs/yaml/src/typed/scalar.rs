@@ -2,10 +2,10 @@
 
 use serde::de::{Error, Visitor};
 
-/// Most digits of a hexadecimal number: longer ones are addresses and keys, whose leading zeros matter.
+/// The maximum number of digits in a hex number. Longer values are addresses or keys, whose leading zeros matter.
 const DIGITS: usize = 16;
 
-/// Calls the method of the visitor for the type that an unquoted scalar has.
+/// Infers the type of an unquoted scalar, and calls the matching visitor method.
 pub(super) fn visit<'de, V: Visitor<'de>, E: Error>(text: &str, visitor: V) -> Result<V::Value, E> {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return visitor.visit_unit(),
@@ -13,14 +13,14 @@ pub(super) fn visit<'de, V: Visitor<'de>, E: Error>(text: &str, visitor: V) -> R
         "false" | "False" | "FALSE" => return visitor.visit_bool(false),
         _ => {}
     }
-    // `1_000` is text to YAML 1.2.
+    // In YAML 1.2, `1_000` is a string.
     if let Some(number) = integer(text).filter(|_| !text.contains('_')) {
         if let Ok(number) = u64::try_from(number) {
             return visitor.visit_u64(number);
         }
         return match i64::try_from(number) {
             Ok(number) => visitor.visit_i64(number),
-            // More than any number of JSON holds, such as the balance of an account.
+            // The value is too large for a JSON number, as account balances often are.
             Err(_) => visitor.visit_str(text),
         };
     }
@@ -30,7 +30,8 @@ pub(super) fn visit<'de, V: Visitor<'de>, E: Error>(text: &str, visitor: V) -> R
     }
 }
 
-/// A whole number: decimal, also as `1_000`, or after `0x`, `0o` or `0b`. None for a number with leading zeros.
+/// Parses an integer: decimal with optional underscores (`1_000`), or prefixed with `0x`, `0o` or `0b`. Returns `None` for a decimal
+/// number with leading zeros.
 pub(super) fn integer(text: &str) -> Option<i128> {
     let (minus, digits) = match text.as_bytes().first()? {
         b'-' => (true, text.get(1..)?),
@@ -55,7 +56,7 @@ pub(super) fn integer(text: &str) -> Option<i128> {
     Some(if minus { -number } else { number })
 }
 
-/// A number with or without a fraction.
+/// Parses an integer or a floating-point number.
 pub(super) fn float(text: &str) -> Option<f64> {
     if let Some(number) = integer(text) {
         #[allow(clippy::cast_precision_loss)]

@@ -1,5 +1,5 @@
-//! A WebAssembly module that derives keys for the test of `chain-plugin-toolchain`. Bytes go in and out one by one, so it needs
-//! no component interface.
+//! A WebAssembly module that derives keys for the tests of `chain-plugin-toolchain`. It passes data one byte at a time, so it needs no
+//! component interface.
 
 #![allow(unsafe_code, reason = "exports are found by their plain names")]
 
@@ -10,14 +10,14 @@ use plugin_scrypt::{Params, scrypt};
 static GIVEN: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static DERIVED: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 
-/// Appends a byte of password or salt.
+/// Appends one byte to the input, which is the password followed by the salt.
 #[unsafe(no_mangle)]
 pub extern "C" fn put(byte: u32) {
     let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
     given.extend(u8::try_from(byte));
 }
 
-/// Derives `length` bytes. The first `password` bytes that were put are the password, the others the salt. Returns 1 on success.
+/// Derives `length` bytes. The first `password` bytes of the input are the password, and the rest is the salt. Returns 1 on success.
 #[unsafe(no_mangle)]
 pub extern "C" fn derive(n: u64, r: u32, p: u32, password: u32, length: u32) -> u32 {
     let given = std::mem::take(&mut *GIVEN.lock().unwrap_or_else(PoisonError::into_inner));
@@ -26,12 +26,12 @@ pub extern "C" fn derive(n: u64, r: u32, p: u32, password: u32, length: u32) -> 
     let Some((password, salt)) = given.split_at_checked(password) else {
         return 0;
     };
-    let derived = Params::new(n, r, p).and_then(|it| scrypt(password, salt, it, &mut out));
+    let derived = Params::new(n, r, p).and_then(|params| scrypt(password, salt, params, &mut out));
     *DERIVED.lock().unwrap_or_else(PoisonError::into_inner) = out;
     u32::from(derived.is_ok())
 }
 
-/// A byte of the derived key; `u32::MAX` behind its end.
+/// Returns one byte of the derived key, or `u32::MAX` if `place` is out of range.
 #[unsafe(no_mangle)]
 pub extern "C" fn get(place: u32) -> u32 {
     let derived = DERIVED.lock().unwrap_or_else(PoisonError::into_inner);
