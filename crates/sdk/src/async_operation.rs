@@ -33,14 +33,14 @@ use crate::{Act, Diagnostics, Outcome, Report, Step, Turn, error};
 
 pub use retry::Retry;
 
-/// The steps of an operation and their outcomes, by the number of the step in the whole run.
+/// The steps of an operation and their outcomes. Steps are numbered across the whole run.
 #[derive(Default)]
 struct StepQueue {
-    /// Number of the next step.
+    /// The number of the next step.
     next_number: u32,
-    /// Steps that the next turn gives to the host.
+    /// The steps to send to the host in the next turn.
     new_steps: VecDeque<Step>,
-    /// Steps without an outcome.
+    /// The steps that have no outcome yet.
     under_way: BTreeSet<u32>,
     /// Outcomes that no future has taken yet.
     outcomes: BTreeMap<u32, Outcome>,
@@ -273,7 +273,7 @@ mod tests {
     }
 
     fn code(outcome: &Outcome) -> i32 {
-        outcome.answer.as_ref().map_or(-1, |it| it.code)
+        outcome.answer.as_ref().map_or(-1, |response| response.code)
     }
 
     #[test]
@@ -285,7 +285,7 @@ mod tests {
                     let runner = runner.clone();
                     async move {
                         let first = code(&runner.act(step(on)).await);
-                        // One of them goes on alone.
+                        // Only one of the futures runs a second step.
                         if first == 1 {
                             code(&runner.act(step("more")).await)
                         } else {
@@ -304,7 +304,7 @@ mod tests {
             })
         });
         let names = |turn: &Turn| match turn {
-            Turn::Steps(steps) => steps.iter().map(|it| it.on.clone()).collect(),
+            Turn::Steps(steps) => steps.iter().map(|step| step.on.clone()).collect(),
             _ => Vec::new(),
         };
         assert_eq!(names(&operation.next(Vec::new())), ["a", "b"]);
@@ -334,7 +334,7 @@ mod tests {
             })
         });
         let names = |turn: &Turn| match turn {
-            Turn::Steps(steps) => steps.iter().map(|it| it.on.clone()).collect(),
+            Turn::Steps(steps) => steps.iter().map(|step| step.on.clone()).collect(),
             other => vec![format!("{other:?}")],
         };
         assert_eq!(names(&operation.ended(Vec::new())), ["slow", "quick"]);
@@ -342,7 +342,7 @@ mod tests {
             names(&operation.ended(vec![(1, answer(3))])),
             ["quick again"]
         );
-        // Only the slow one is under way now.
+        // Only the slow step is still running.
         assert!(names(&operation.ended(vec![(2, answer(4))])).is_empty());
         assert_eq!(
             names(&operation.ended(vec![(0, answer(1))])),

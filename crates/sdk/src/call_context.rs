@@ -60,7 +60,7 @@ pub trait Host {
 pub struct CallContext<'a> {
     /// The input of the call.
     pub call: &'a Call,
-    /// The host.
+    /// The functions that the host provides.
     pub host: &'a dyn Host,
 }
 
@@ -159,7 +159,7 @@ mod tests {
     use super::*;
     use crate::TestHost;
 
-    /// A host as it is outside of `provision` in older releases.
+    /// Simulates an older host, which returns no entropy outside `provision`.
     struct WithoutEntropy;
 
     impl Host for WithoutEntropy {

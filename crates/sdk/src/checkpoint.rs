@@ -36,7 +36,7 @@ pub enum Action {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Rule {
-    /// What to do.
+    /// The action for the matching files.
     pub action: Action,
     /// A pattern for the path from the volume's root. `*` matches any text, including slashes.
     pub path: String,

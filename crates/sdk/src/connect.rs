@@ -130,7 +130,7 @@ pub struct Variable {
     /// A unique name of uppercase letters, digits and underscores. The host refuses names that control how programs
     /// start, such as `PATH` and `LD_PRELOAD`.
     pub name: String,
-    /// The value.
+    /// The variable's value.
     pub value: String,
     /// Whether the value is a credential. The host prints it only if the user asks for `-o env` or `-o json`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -28,7 +28,7 @@ pub struct Container {
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct Variable {
-    /// The name.
+    /// The variable's name.
     pub name: String,
     /// The value, unless it comes from `value_from`.
     #[serde(skip_serializing_if = "String::is_empty")]

@@ -1,4 +1,4 @@
-//! Connects the traits that an author implements with the exports of the component. Only [`crate::export_plugin!`] uses it.
+//! Connects the traits that a plugin implements to the component's exports. Only [`crate::export_plugin!`] uses this module.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -38,11 +38,11 @@ impl Host for HostImports {
     }
 }
 
-/// The bytes that every host gives in one call.
+/// The number of random bytes that every host can return in one call.
 const PIECE: u32 = 4096;
 
-/// Draws any number of bytes, at most [`PIECE`] in each call of `draw`. They are those of one call, since each goes on where the
-/// last one ended. Fewer come back when the host has no more.
+/// Draws `length` bytes, at most [`PIECE`] per call of `draw`. Splitting does not change the result, because each call continues the
+/// same stream. Returns fewer bytes if the host has no more.
 fn in_pieces(length: u32, draw: impl Fn(u32) -> Vec<u8>) -> Vec<u8> {
     let mut drawn = Vec::new();
     let mut missing = length;
@@ -58,10 +58,10 @@ fn in_pieces(length: u32, draw: impl Fn(u32) -> Vec<u8>) -> Vec<u8> {
     drawn
 }
 
-/// Lets a panic tell the host its message and its line, as a log line: the trap in which it ends tells neither.
+/// Installs a panic hook that logs the message and line number to the host. The trap that follows a panic carries neither.
 ///
-/// [`export_plugin!`](crate::export_plugin) calls this when the plugin is built. The hook stays in the memory that each session
-/// begins with.
+/// [`export_plugin!`](crate::export_plugin) calls this function at build time. The hook is saved in the initial memory of every
+/// session.
 pub fn report_panics() {
     std::panic::set_hook(Box::new(|panic| {
         HostImports.log(LogLevel::Warning, &panic.to_string());
@@ -70,7 +70,7 @@ pub fn report_panics() {
 
 /// Exports the interface `plugin`.
 pub struct PluginShim<T>(PhantomData<T>);
-/// A session.
+/// Wraps a plugin session as an exported resource.
 pub struct SessionShim<T>(T);
 /// Exports the interface `stack`.
 pub struct StackShim<T>(PhantomData<T>);
@@ -78,14 +78,14 @@ pub struct StackShim<T>(PhantomData<T>);
 pub struct ConvertShim<T>(PhantomData<T>);
 /// Exports the interface `operate`.
 pub struct OperateShim<T>(PhantomData<T>);
-/// A run of an operation.
+/// Wraps a running operation as an exported resource.
 pub struct RunShim<T>(RefCell<StepCollector<T>>);
 
-/// An operation, with the outcomes of the current turn so far: an operation that implements only [`Operate::next`] gets them
-/// all at once.
+/// An operation and the outcomes received so far in the current turn. An operation that implements only [`Operate::next`] gets all
+/// outcomes at once.
 struct StepCollector<T> {
     operation: T,
-    /// Number of steps of the current turn.
+    /// The number of steps in the current turn.
     expected: usize,
     received: BTreeMap<u32, Outcome>,
 }
@@ -208,7 +208,7 @@ macro_rules! export_plugin {
     };
 }
 
-/// One optional interface of [`export_plugin!`].
+/// Exports one optional interface for [`export_plugin!`].
 #[doc(hidden)]
 #[macro_export]
 macro_rules! export_part {
@@ -266,7 +266,7 @@ mod tests {
         assert_eq!(in_pieces(32, |_| Vec::new()), Vec::<u8>::new());
     }
 
-    /// Asks two, then one for each answer, and tells what it was given.
+    /// A test operation that starts with two steps, follows up each outcome with one step, and reports the outcomes it received.
     struct Whole(Vec<Vec<i32>>);
 
     impl Operate for Whole {
@@ -275,7 +275,8 @@ mod tests {
         }
 
         fn next(&mut self, outcomes: Vec<Outcome>, _: &dyn Host) -> Turn {
-            let code = |it: &Outcome| it.answer.as_ref().map_or(-1, |it| it.code);
+            let code =
+                |outcome: &Outcome| outcome.answer.as_ref().map_or(-1, |response| response.code);
             self.0.push(outcomes.iter().map(code).collect());
             let step = Step {
                 on: "chain".to_owned(),

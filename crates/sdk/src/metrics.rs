@@ -56,7 +56,7 @@ pub struct Alert {
 pub struct Panel {
     /// The panel's title.
     pub title: String,
-    /// The query.
+    /// The Prometheus query.
     pub query: String,
     /// The Grafana unit, such as `short`, `s` or `bytes`.
     pub unit: String,

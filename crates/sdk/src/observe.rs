@@ -26,7 +26,7 @@ impl Arguments {
     #[must_use]
     pub fn asks(&self, node: &str) -> bool {
         let ready = self.ready.as_ref();
-        ready.is_none_or(|all| all.iter().any(|it| it == node))
+        ready.is_none_or(|all| all.iter().any(|id| id == node))
     }
 }
 

@@ -125,14 +125,14 @@ pub trait Plugin: Sized + 'static {
 ///         now_ms: u64,
 ///     ) -> Result<Vec<Subject>, Diagnostics> {
 ///         // A real stack also returns a subject for each node, with a parent, a workload and an ordinal.
-///         let known = born.iter().find(|it| it.id == "chain");
+///         let known = born.iter().find(|subject| subject.id == "chain");
 ///         Ok(vec![Subject {
 ///             id: "chain".into(),
 ///             kind: "chain".into(),
 ///             name: spec.chain.clone(),
 ///             parent: None,
 ///             ordinal: 0,
-///             born_ms: known.map_or(now_ms, |it| it.born_ms),
+///             born_ms: known.map_or(now_ms, |subject| subject.born_ms),
 ///             foreign: false,
 ///             cluster: String::new(),
 ///             namespace: spec.namespace,

@@ -78,7 +78,7 @@ pub enum Needed {
 }
 
 impl Needed {
-    /// The number of voters that must run, out of `voters`.
+    /// Returns how many of `voters` must run.
     #[must_use]
     pub fn of(self, voters: usize) -> usize {
         match self {

@@ -34,7 +34,7 @@ impl Row {
 pub enum Cell {
     /// One short line of text.
     Text(String),
-    /// A number.
+    /// An integer or floating-point number.
     Number(serde_json::Number),
     /// `true` or `false`.
     Bool(bool),
