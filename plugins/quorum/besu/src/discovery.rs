@@ -20,7 +20,7 @@ pub struct Discovery {
 }
 
 impl Discovery {
-    /// As in Besu, the option replaces the bootnodes of the genesis file.
+    /// Reads the discovery settings. As in Besu, the `bootnodes` option replaces the bootnodes of the genesis file.
     pub fn of(options: &Options) -> Self {
         let listed = options.genesis.as_deref().and_then(listed_in);
         let listed = listed.unwrap_or_default();

@@ -33,7 +33,7 @@ pub const NAME: &str = "choose-encoding";
 const OPTION: &str = "bftEncoding";
 const VERSION: &str = "version";
 
-/// The entry for the descriptor.
+/// Returns the descriptor entry of the hook.
 pub fn operation() -> Operation {
     Operation {
         name: NAME.to_owned(),

@@ -1,4 +1,4 @@
-//! An existing genesis file that the user gives: used byte for byte, after it was checked against the chain.
+//! Checks a genesis file that the user provides against the chain's settings. The file is then used unchanged.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ use crate::fork::Fork;
 use crate::options::Options;
 use crate::schedule::Schedule;
 
-/// The path of the option.
+/// The JSON pointer of the `genesis` option.
 pub const PATH: &str = "/genesis";
 
 /// Reads the file and checks it against the settings of the chain. Returns the chain ID, the hash of block 0, and warnings.
@@ -148,7 +148,7 @@ fn check_periods(config: &Value, consensus: &ConsensusFacts) -> Result<(), Diagn
         ),
     ]
     .into_iter()
-    .filter(|(_, seconds, set)| *seconds != set.map(|it| it / MILLIS_PER_SECOND))
+    .filter(|(_, seconds, set)| *seconds != set.map(|millis| millis / MILLIS_PER_SECOND))
     .filter_map(|(name, seconds, _)| Some(format!("--consensus-{name} {}", seconds?)))
     .collect();
     if flags.is_empty() {
@@ -236,7 +236,7 @@ fn first_validators(
     let at_start = transitions
         .into_iter()
         .flatten()
-        .filter(|it| quorum_service::transitions::block_of(it) <= 1);
+        .filter(|entry| quorum_service::transitions::block_of(entry) <= 1);
     let mut validators = Some(validators);
     for rules in setting(config, kind).into_iter().chain(at_start) {
         if dialect == Dialect::Qbft && setting(rules, "validatorcontractaddress").is_some() {
@@ -262,7 +262,11 @@ fn check_members(
 ) -> Result<Diagnostics, Diagnostics> {
     const JOIN: &str = "to join a running network, add `--client-bootnodes ENODE`";
     let named: BTreeSet<String> = validators.iter().map(ToString::to_string).collect();
-    if let Some(address) = consensus.members.iter().find(|it| !named.contains(*it)) {
+    if let Some(address) = consensus
+        .members
+        .iter()
+        .find(|member| !named.contains(*member))
+    {
         return Err(refuse_with(
             "members",
             PATH,

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::existing_genesis::setting;
 
-/// The path of the option.
+/// The JSON pointer of the `fork` option.
 pub const PATH: &str = "/fork";
 
 /// The consensus setting that overrides Osaka's cap of 16,777,216 gas per transaction. 0 removes the cap.

@@ -1,4 +1,4 @@
-//! The genesis block: the consensus plugin gives some of its fields, and the file has Besu's own names for the rest.
+//! Generates Besu's genesis file. The consensus plugin provides some fields, and the rest use Besu's own key names.
 
 use std::collections::BTreeMap;
 
@@ -22,13 +22,13 @@ use crate::options::Options;
 use crate::schedule::{GenesisFork, Schedule, config_of};
 use crate::{config_values, contract_notes, existing_genesis, goquorum_genesis, transitions};
 
-/// The file.
+/// The name of the genesis file.
 pub const FILE: &str = "genesis.json";
 
-/// When block 0 was made, in seconds since 1970: the time that Besu's own examples have.
+/// The timestamp of block 0 in seconds since 1970, taken from Besu's examples.
 const TIMESTAMP: u64 = 0x58ee_40ba;
 
-/// What the plugin says about the chain.
+/// The plugin's facts about the chain.
 #[derive(Serialize)]
 struct ChainFacts {
     #[serde(flatten)]
@@ -39,7 +39,7 @@ struct ChainFacts {
     fork: GenesisFork,
 }
 
-/// The configuration of the chain: the genesis file and the facts.
+/// Configures the chain, and returns the genesis file and the facts.
 pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Diagnostics> {
     let options = Options::of(at)?;
     let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
@@ -109,7 +109,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     })
 }
 
-/// The namespace of the consensus in JSON-RPC.
+/// Returns the JSON-RPC namespace of a consensus.
 pub fn namespace(kind: &str) -> &'static str {
     if kind == "ibft2" { "ibft" } else { "qbft" }
 }
@@ -152,7 +152,7 @@ fn fork_settings(fork: Fork, options: &Options) -> Vec<(&'static str, Value)> {
     settings
 }
 
-/// Makes a new genesis file: its text, the chain id, and the hash of its block.
+/// Generates a new genesis file. Returns its text, the chain ID and the hash of block 0.
 fn generate(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -245,7 +245,7 @@ fn check_timeout(consensus: &ConsensusFacts) -> Result<(), Diagnostics> {
     }
 }
 
-/// The name under which a release reads the period of empty blocks; the newest when the release is not known.
+/// Returns the key that a release reads the empty block period from. An unknown release gets the newest key.
 pub fn empty_period_key(version: Option<&Version>) -> &'static str {
     if Feature::StableEmptyPeriod.is_in(version) {
         "emptyblockperiodseconds"
@@ -254,7 +254,7 @@ pub fn empty_period_key(version: Option<&Version>) -> &'static str {
     }
 }
 
-/// The settings of the consensus under Besu's names.
+/// Converts the consensus settings to Besu's key names.
 fn bft(
     facts: &ConsensusFacts,
     version: Option<&Version>,
@@ -286,7 +286,7 @@ fn bft(
     }
     if let Some(period) = facts.empty_block_period_ms {
         let period = seconds(period, "the empty block period")?;
-        // The file outlives the release that it is made for, and those after 26.8 read the newer name alone.
+        // Write both keys, because the file must survive upgrades and releases after 26.8 read only the newer key.
         for key in [empty_period_key(version), empty_period_key(None)] {
             config.insert(key.to_owned(), period.clone());
         }

@@ -1,6 +1,7 @@
-//! The genesis file of a GoQuorum chain that goes on with Besu: the same block 0, and a `config` in Besu's words.
+//! Translates the genesis file of a GoQuorum chain that migrates to Besu. Block 0 stays the same, and `config` uses Besu's keys.
 //!
-//! What the file alone shows to be impossible is refused. Whether Besu takes all blocks, only their import tells.
+//! The translation fails if the file itself shows that migration is impossible. Only importing the blocks shows whether Besu accepts
+//! them all.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ use crate::existing_genesis::{PATH, setting};
 
 type Object = Map<String, Value>;
 
-/// What both clients read alike.
+/// The keys that have the same meaning in both clients.
 const SAME: [&str; 10] = [
     "chainId",
     "homesteadBlock",
@@ -33,7 +34,7 @@ const SAME: [&str; 10] = [
     "berlinBlock",
 ];
 
-/// The file for Besu. `consensus` says what GoQuorum was told by flags.
+/// Translates a GoQuorum genesis file for Besu. `consensus` provides the settings that GoQuorum received as flags.
 pub fn translate(text: &str, consensus: &ConsensusFacts) -> Result<String, Diagnostics> {
     let summary = Summary::parse(text).map_err(fault_at("genesis", PATH))?;
     let start = first_qbft_block(&summary)?;
@@ -84,7 +85,7 @@ fn first_qbft_block(summary: &Summary) -> Result<u64, Diagnostics> {
     }
 }
 
-/// The configuration of a chain that has QBFT from block `start` on.
+/// Builds Besu's `config` for a chain that uses QBFT from block `start`.
 fn besu_config(
     mut old: Object,
     start: u64,
@@ -109,11 +110,11 @@ fn besu_config(
     let mut qbft = rules(&by_flags)?;
     qbft.extend(rules(&first)?);
     qbft.extend(validator_contract(&first));
-    // Besu takes no transition at block 0, and one entry for each later block.
+    // Besu accepts no transition at block 0, and only one entry for each later block.
     let mut later: BTreeMap<u64, Object> = BTreeMap::new();
     for transition in &transitions {
         let block = block_of(transition);
-        // GoQuorum asks a contract when the parent of a block is under its rule, Besu when the block itself is.
+        // GoQuorum uses the validator contract one block after the transition, whereas Besu uses it from the transition's block.
         let by_contract = if block == 0 {
             0
         } else {
@@ -131,7 +132,7 @@ fn besu_config(
         }
     }
     if start > 0 {
-        // Besu only checks these blocks, and takes any that are further apart than the period.
+        // Besu only validates these blocks. It accepts any interval that is at least the block period.
         let before = json!({"blockperiodseconds": 1, "epochlength": qbft.get("epochlength")});
         config.insert("ibft".to_owned(), Value::Object(rules(&before)?));
         qbft.insert("startblock".to_owned(), json!(start));
@@ -147,21 +148,21 @@ fn besu_config(
     Ok(config)
 }
 
-/// The largest contract that was ever allowed, in bytes: Besu has one limit for all blocks.
+/// Returns the highest contract size limit that the chain ever had, in bytes. Besu has one limit for all blocks.
 fn contract_size(config: &mut Object, transitions: &[Value]) -> Option<u64> {
     let single = take(config, "maxCodeSize").and_then(|size| size.as_u64());
     let listed = take_list(config, "maxCodeSizeConfig");
-    let listed = listed.iter().filter_map(|it| positive(it, "size"));
+    let listed = listed.iter().filter_map(|entry| positive(entry, "size"));
     let changed = transitions
         .iter()
-        .filter_map(|it| positive(it, "contractsizelimit"));
+        .filter_map(|transition| positive(transition, "contractsizelimit"));
     let largest = listed.chain(changed).chain(single).max()?;
     (largest > 0).then(|| largest.saturating_mul(1024))
 }
 
-/// The settings of a consensus or a transition that Besu has, too.
+/// Extracts the settings that Besu also supports from a consensus object or a transition.
 fn rules(given: &Value) -> Result<Object, Diagnostics> {
-    if setting(given, "blockReward").is_some_and(|it| !is_zero(it)) {
+    if setting(given, "blockReward").is_some_and(|reward| !is_zero(reward)) {
         return Err(impossible("has `blockReward`, which cannot be translated"));
     }
     let validators = setting(given, "validators").and_then(Value::as_array);
@@ -188,10 +189,12 @@ fn rules(given: &Value) -> Result<Object, Diagnostics> {
     Ok(rules)
 }
 
-/// The settings by which a contract names the validators, where one does.
+/// Returns Besu's settings for a validator contract, or an empty object if `given` has no contract.
 fn validator_contract(given: &Value) -> Object {
     let mut rules = Object::new();
-    if let Some(contract) = setting(given, "validatorcontractaddress").filter(|it| !is_zero(it)) {
+    if let Some(contract) =
+        setting(given, "validatorcontractaddress").filter(|address| !is_zero(address))
+    {
         rules.insert("validatorselectionmode".to_owned(), json!("contract"));
         rules.insert("validatorcontractaddress".to_owned(), contract.clone());
     }
@@ -205,7 +208,7 @@ fn is_zero(value: &Value) -> bool {
     }
 }
 
-/// A number for which GoQuorum takes 0 as absent.
+/// Returns a numeric setting. Like GoQuorum, it treats 0 as unset.
 fn positive(object: &Value, name: &str) -> Option<u64> {
     setting(object, name)?.as_u64().filter(|number| *number > 0)
 }

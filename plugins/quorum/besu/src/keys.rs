@@ -1,4 +1,4 @@
-//! The identity of a node: its node key, which is also its key as a validator.
+//! A node's identity: the node key, which is also its validator key.
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Item};
@@ -8,9 +8,9 @@ use quorum_service::container::item;
 use quorum_service::fault::at as fault_at;
 use serde::Deserialize;
 
-/// The node's private key.
+/// The name of the item that holds the node's private key.
 pub const NODE_KEY: &str = "nodekey";
-/// Its public half. Public items can be read on later runs, so this one also tells that the key exists.
+/// The name of the item that holds the public key. Later runs can read public items, so its presence also shows that the key exists.
 pub const NODE_ID: &str = "node-id";
 
 /// An existing key that the user gives to a node. Not `Debug`, so that it is never printed.
@@ -22,7 +22,7 @@ pub struct ImportedKey {
     node_key: Option<String>,
 }
 
-/// The node's public key, and the items to keep when it is created now.
+/// Returns the items to store if the node is new, and the node's public key.
 pub fn identity(at: &CallContext<'_>) -> Result<(Vec<Item>, NodeId), Diagnostics> {
     if let Some(id) = at.kept_text(NODE_ID) {
         return Ok((Vec::new(), id.parse().map_err(fault_at(NODE_ID, ""))?));

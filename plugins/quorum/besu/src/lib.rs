@@ -1,7 +1,8 @@
 //! The client `besu`: node keys, the genesis block, the list of nodes, and the container.
 //!
-//! It works with the consensus `qbft` and `ibft2`, whose facts become Besu's own configuration here. Besu keeps no accounts: who
-//! sends transactions signs them outside. Private transactions ended with Besu 25.6, so a privacy manager is refused.
+//! The plugin supports the consensus protocols `qbft` and `ibft2`, and translates their facts into Besu's configuration. Besu stores no
+//! accounts, so senders must sign their own transactions. Besu 25.6 removed private transactions, so the plugin rejects a privacy
+//! manager.
 
 mod arguments;
 mod config_values;
@@ -45,16 +46,16 @@ pub use crate::operations::RunningOperation;
 use crate::options::CONTAINER;
 use crate::schedule::{NodeSchedule, Schedule};
 
-/// The kinds of consensus that the client knows.
+/// The consensus protocols that the client supports.
 const SUPPORTED: [&str; 2] = ["qbft", "ibft2"];
 
-/// The plugin.
+/// A session of the `besu` plugin.
 #[derive(Debug)]
 pub struct Besu {
     nodes: Nodes,
 }
 
-/// What the plugin says about a node.
+/// The plugin's facts about a node.
 #[derive(Serialize)]
 struct NodeFacts {
     #[serde(flatten)]
@@ -182,7 +183,7 @@ impl Plugin for Besu {
 }
 
 impl Besu {
-    /// Refuses a privacy manager: the client has no private transactions.
+    /// Rejects a privacy manager, because Besu does not support private transactions.
     fn check_privacy(&self) -> Result<(), Diagnostics> {
         let Some(manager) = self.nodes.extra.service(PRIVACY) else {
             return Ok(());

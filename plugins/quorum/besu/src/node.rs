@@ -21,29 +21,29 @@ use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
 use crate::settings::{check, heap};
 use crate::{arguments, genesis, keys, plugin_jars, schedule};
 
-/// The folder of the chain.
+/// The client's data directory.
 pub const DATA: &str = "/var/lib/besu";
 /// The folder on the data volume that appears as [`DATA`], unless the option `dataAtRoot` is set.
 pub const DATA_FOLDER: &str = "besu";
-/// Where public files appear.
+/// The directory in which public files are mounted.
 pub const FILES: &str = "/etc/besu";
-/// The list of all nodes.
+/// The name of the file that lists all nodes.
 const LIST: &str = "nodes.json";
 /// The script that starts the client.
 const START: &str = "start.sh";
-/// The script that imports the blocks of GoQuorum before that.
+/// The script that imports GoQuorum's blocks before the client starts.
 const IMPORT: &str = "import.sh";
-/// The accounts that may send transactions. The client writes the list back at each start, and ends where it cannot: so the file
-/// lies in the folder of the chain.
+/// The file that lists the accounts allowed to send transactions. It is in the data directory, because Besu rewrites it at each start
+/// and exits if it cannot.
 pub const PERMISSIONS: &str = "permissions.toml";
 
-/// Seconds that the client may take to write what it holds in memory.
+/// The time that the client has to flush its in-memory state on shutdown, in seconds.
 const GRACE_PERIOD_SECONDS: u32 = 120;
 
-/// The port of GraphQL, which is open where the user wants it.
+/// The GraphQL port. It is open only if the user enables GraphQL.
 pub const GRAPHQL_PORT: u16 = 8547;
 
-/// The ports on which it listens.
+/// Returns the ports that the client listens on.
 pub fn ports() -> Vec<Port> {
     let at = |path: &str, port: Port| Port {
         path: path.to_owned(),
@@ -64,7 +64,7 @@ pub fn ports() -> Vec<Port> {
     ]
 }
 
-/// What the container asks for: the start script gives half of the memory limit to the heap.
+/// Returns the container's default resources. The start script gives half of the memory limit to the heap.
 pub fn resources() -> Value {
     json!({
         "requests": {"cpu": rpc_proxy::CPU_REQUEST, "memory": "1536Mi"},
@@ -72,7 +72,7 @@ pub fn resources() -> Value {
     })
 }
 
-/// What the chain has once for all nodes: the list of nodes, the start script, and who may send transactions.
+/// Renders the files that all nodes share: the node list, the start script and the account allowlist.
 pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
     check_same_client(nodes, at.host, true)?;
     let options = Options::of(at)?;
@@ -90,9 +90,10 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
         .file(START, include_str!("start.sh"))
         .file(static_peers::NAME, peers_script(nodes, &options));
     if !options.allowed_accounts.is_empty() {
-        // One that stands there twice, in whatever case, ends the client at its start.
+        // Besu exits at startup if an account is listed twice, even in different case.
         let given = options.allowed_accounts.iter();
-        let accounts: BTreeSet<String> = given.map(|it| it.to_ascii_lowercase()).collect();
+        let accounts: BTreeSet<String> =
+            given.map(|account| account.to_ascii_lowercase()).collect();
         let text = format!("accounts-allowlist={}\n", json!(accounts));
         builder = builder.file(PERMISSIONS, text);
     }
@@ -108,7 +109,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     if options.from_goquorum {
         builder = builder.file(IMPORT, include_str!("import.sh"));
     }
-    // A chain that is joined or continued has the chain id of the other one, which may have claimed it in this cluster too.
+    // A joined or migrated chain shares its ID with the original chain, which may already have claimed that ID in this cluster.
     if !options.from_goquorum && !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));
@@ -139,7 +140,7 @@ fn peers_script(nodes: &Nodes, options: &Options) -> String {
     format!("#!/bin/sh\n{lookup}\n{}", static_peers::SCRIPT)
 }
 
-/// The pod of a node.
+/// Renders a node's pod.
 pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
     let options = Options::of(at)?;
     let node = nodes.subject(&at.call.subject)?;
@@ -170,7 +171,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     } else {
         format!("/readiness?minPeers={}", min_peers(nodes, node))
     };
-    // A node that comes later has the blocks from its peers.
+    // A node that is added later syncs the blocks from its peers.
     let imports = options.from_goquorum && nodes.is_founder(node);
     let script = if imports { IMPORT } else { START };
     let pod = RenderedBuilder::new().pod(&json!({
@@ -230,7 +231,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     Ok(bind_files(builder, at, &options, genesis_file).build())
 }
 
-/// The files that the container reads. `genesis_file` is the one that stands for the genesis file.
+/// Mounts the files that the container reads. `genesis_file` is the file to mount as the genesis file.
 fn bind_files(
     mut builder: RenderedBuilder,
     at: &CallContext<'_>,
@@ -264,7 +265,7 @@ fn bind_files(
         )
 }
 
-/// The proxy also detects a sync that hangs.
+/// Returns the liveness probe. If the RPC proxy is enabled, the probe uses the proxy, which also detects a stalled sync.
 fn liveness_probe(nodes: &Nodes) -> Value {
     let mut liveness = probe("/liveness", 30, 10);
     if let Some(request) = liveness

@@ -1,4 +1,4 @@
-//! The operations of the client: votes on validators, and whether the chain works.
+//! The client's operations, such as validator votes and acceptance tests.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
@@ -83,7 +83,7 @@ impl Operate for RunningOperation {
     }
 }
 
-/// The operations for the descriptor.
+/// Returns the descriptor entries of all operations.
 pub fn operations() -> Vec<Operation> {
     let mut all = voting::operations();
     all.extend(admission::operations());

@@ -24,11 +24,11 @@ pub const CONTAINER: &str = "besu";
 /// The default image.
 pub const DEFAULT_IMAGE: &str = "hyperledger/besu:26.11.2";
 
-/// The kind of the claim on a chain id: two chains with the same id would accept each other's transactions. It is that of the
-/// other clients of the stack.
+/// The kind of the claim that keeps chain IDs unique. Two chains with the same ID would accept each other's transactions. The stack's
+/// other clients use the same kind.
 pub const CHAIN_ID_CLAIM: &str = "quorum-chain-id";
 
-/// What each of `accounts` has in the genesis block, in wei.
+/// The default genesis balance of each address in `accounts`, in wei.
 const BALANCE: &str = "1000000000000000000000000000";
 
 /// The pattern of an account address.
@@ -46,7 +46,7 @@ pub enum BftEncoding {
     Transitional,
 }
 
-/// The options.
+/// The options of the `besu` plugin.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[allow(clippy::struct_excessive_bools, reason = "each is an option")]
@@ -162,7 +162,7 @@ fn advisories() -> Value {
     ]})
 }
 
-/// The schema of the options.
+/// Returns the JSON schema of the options.
 pub fn schema() -> Value {
     let transitions = json!({"properties": {"transitions": quorum_service::transitions::schema()}});
     let mut options = schema::of::<Options>();
@@ -193,13 +193,12 @@ pub fn schema() -> Value {
 }
 
 impl Options {
-    /// The options of this call.
+    /// Parses the options of this call.
     pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         at.options()
     }
 
-    /// The number that transactions of the chain called `name` are signed for: the user's, or seven to ten digits that
-    /// follow from the name.
+    /// Returns the chain ID that the user set, or else a number of seven to ten digits derived from the chain's `name`.
     pub fn chain_id(&self, name: &str) -> u64 {
         self.chain_id
             .unwrap_or_else(|| genesis_settings::default_chain_id(name))
@@ -242,7 +241,7 @@ impl Options {
         Imported::of(self.genesis.as_deref(), read)
     }
 
-    /// What each of `accounts` has.
+    /// Parses the genesis balance of each address in `accounts`.
     pub fn balance(&self) -> Result<Quantity, Diagnostics> {
         self.balance
             .parse()

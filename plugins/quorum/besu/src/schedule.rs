@@ -94,7 +94,7 @@ pub fn extends_genesis(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
     Ok(!at.options::<Schedule>()?.times().is_empty() || transitions::of(at)?.is_some())
 }
 
-/// That copy, if nodes read it.
+/// Returns the copy of the genesis file with scheduled forks or transitions, if the nodes need one.
 pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics> {
     if !extends_genesis(at)? {
         return Ok(None);

@@ -193,7 +193,8 @@ impl Settings {
     }
 }
 
-/// Besu exits if the WebSocket APIs list one name twice. A list from another object may have any name, so it replaces the others.
+/// Removes duplicate WebSocket APIs, because Besu exits if a name appears twice. A list that comes from another object could contain
+/// any name, so it replaces the other lists.
 fn remove_repeated_apis(all: &mut Vec<Setting>) {
     const FLAG: &str = "rpc-ws-api";
     let is_unknown = |setting: &Setting| setting.flag == FLAG && setting.text().contains("$(");

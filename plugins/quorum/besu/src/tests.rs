@@ -1,4 +1,4 @@
-//! Genesis files are those that Besu itself writes for the same keys, and pods wait for the names of their peers.
+//! Checks that genesis files match those that Besu writes for the same keys, and that pods wait for their peers' host names.
 
 use chain_plugin_sdk::{Binding, Content, Delivery, Rendered, Source, TestHost};
 use quorum_formats::extra_data::bft::{Bft, Dialect};
@@ -16,7 +16,7 @@ mod from_goquorum;
 
 const IMAGE: (&str, &str) = (CONTAINER, "hyperledger/besu:26.8.0");
 
-/// The keys of a network that `besu operator generate-blockchain-config` of Besu 25.8.0 wrote, in the order of its extra data.
+/// The keys that `besu operator generate-blockchain-config` (Besu 25.8.0) generated, in the order of the extra data.
 const KEYS: [&str; 4] = [
     "52b56fcdfdffbbabe89b400ceaf9a1a3ef25c8e8d4928a0a88c7ccd4f4a9ca4b",
     "b2f527679920f09d681920ea82a7de823a80f77f3ab02563bb98609117e30c77",
@@ -24,10 +24,10 @@ const KEYS: [&str; 4] = [
     "5bac064d685033195b84d80b043f1452e782ef4e527d8b11685bbcb0a8dd1212",
 ];
 
-/// The extra data that it wrote.
+/// The extra data that the same command generated.
 const EXTRA_DATA: &str = "0xf87aa00000000000000000000000000000000000000000000000000000000000000000f85494ce2d96dfd1061f2e4ecee4c6a73e3d73027cb94394e738acce80b65af838eec65fec481f9ee1471933948d52a001e54136098c1531077af6886678a90c3994f625de53f96e1189a5bf30a237a0b13956994cf4c080c0";
 
-/// The hash that the network gave to its block 0 (`eth_getBlockByNumber`).
+/// The hash of block 0 that the running network reported (`eth_getBlockByNumber`).
 const HASH: &str = "0x8e94792293dd64292a7d88031d3feb12fc28f0702b249aacc4f4cf52479ebc29";
 
 /// The example in Besu's documentation of IBFT 2 (private-networks/how-to/configure/consensus/ibft).
@@ -203,7 +203,7 @@ fn a_node_has_one_key_and_says_what_it_works_with() {
             .ends_with("@demo-node0:30303?discport=0")
     );
     assert_eq!(facts["consensus"], json!(["qbft", "ibft2"]));
-    let public: Vec<_> = born.keep.into_iter().filter(|it| !it.secret).collect();
+    let public: Vec<_> = born.keep.into_iter().filter(|item| !item.secret).collect();
     let host = TestHost::new().kept("node/node0", CLIENT, &public);
     let again = session.provision(&host.at(&call)).unwrap();
     assert_eq!((again.keep.len(), again.facts), (0, born.facts));
@@ -228,7 +228,7 @@ fn a_privacy_manager_is_refused_with_what_takes_its_place() {
     assert!(fault.hint.unwrap().contains("Paladin"));
 }
 
-/// The pod of a node in a chain whose consensus names so many founders.
+/// Renders the subject `of` in a chain with `founders` initial validators. Returns the result and its first container.
 fn pod(nodes: u32, late: u32, founders: usize, of: &str, options: &Value) -> (Rendered, Value) {
     let mut facts = consensus("qbft");
     facts.members.truncate(founders);
@@ -252,7 +252,7 @@ fn a_node_is_ready_with_a_peer_and_one_that_founded_alone_without() {
     };
     assert_eq!(ready(4, 0, 4, "node/node0"), "/readiness?minPeers=1");
     assert_eq!(ready(1, 0, 1, "node/node0"), "/readiness?minPeers=0");
-    // A node more changes nothing for the one that is there.
+    // Adding a node does not change the existing node's probe.
     assert_eq!(ready(2, 1, 1, "node/node0"), "/readiness?minPeers=0");
     assert_eq!(ready(2, 1, 1, "node/node1"), "/readiness?minPeers=1");
 }
@@ -308,7 +308,7 @@ fn options_become_arguments() {
     }
     assert!(container["env"].to_string().contains("limits.memory"));
     assert!(!args.contains("graphql") && !args.contains("metrics") && !args.contains("Xdns"));
-    let secrets = |binding: &&Binding| matches!(&binding.source, Source::File(it) if it.name == keys::NODE_KEY);
+    let secrets = |binding: &&Binding| matches!(&binding.source, Source::File(file) if file.name == keys::NODE_KEY);
     assert_eq!(rendered.bindings.iter().filter(secrets).count(), 1);
 
     let account = "0xce2d96dfd1061f2e4ecee4c6a73e3d73027cb943";
@@ -348,15 +348,17 @@ fn the_list_of_accounts_lies_where_besu_writes_it_back() {
     ];
     let options = json!({"allowedAccounts": twice});
     let (chain, _) = pod(4, 0, 4, CHAIN, &options);
-    let list = chain.files.iter().find(|it| it.name == "permissions.toml");
+    let list = chain
+        .files
+        .iter()
+        .find(|file| file.name == "permissions.toml");
     let Content::Bytes(text) = &list.unwrap().content else {
         panic!("a text")
     };
     let text = std::str::from_utf8(text).unwrap();
     assert_eq!(text, format!("accounts-allowlist=[\"{}\"]\n", twice[1]));
     let (node, _) = pod(4, 0, 4, "node/node0", &options);
-    let is_list =
-        |it: &&Binding| matches!(&it.source, Source::File(it) if it.name == "permissions.toml");
+    let is_list = |binding: &&Binding| matches!(&binding.source, Source::File(file) if file.name == "permissions.toml");
     let binding = node.bindings.iter().find(is_list).unwrap();
     assert_eq!(binding.delivery, Delivery::SeedStart);
 }
@@ -371,7 +373,11 @@ fn an_argument_of_the_user_takes_the_place_of_ours_but_adds_to_a_list() {
     let (_, container) = pod(4, 0, 4, "node/node0", &json!({"extraArgs": further}));
     let args = container["args"].as_array().unwrap().iter();
     let args: Vec<&str> = args.filter_map(Value::as_str).collect();
-    let count = |name: &str| args.iter().filter(|it| it.starts_with(name)).count();
+    let count = |name: &str| {
+        args.iter()
+            .filter(|argument| argument.starts_with(name))
+            .count()
+    };
     assert_eq!((count("--min-gas-price"), count("--rpc-http-api")), (1, 2));
     assert!(args.ends_with(&further));
 }
@@ -383,7 +389,7 @@ fn defaults_of_the_schema_are_those_of_the_options() {
         .as_object()
         .unwrap()
         .iter()
-        .filter_map(|(name, it)| Some((name.clone(), it.get("default")?.clone())))
+        .filter_map(|(name, property)| Some((name.clone(), property.get("default")?.clone())))
         .collect();
     let read: Options = serde_json::from_value(Value::Object(defaults)).unwrap();
     assert_eq!(format!("{read:?}"), format!("{:?}", Options::default()));

@@ -1,4 +1,4 @@
-//! Rules that change at a later block, as Besu reads them: from its genesis file, at each start.
+//! Rules that change at a later block. Besu reads them from its genesis file at each start.
 //!
 //! Besu looks for them under the name of the consensus. It has one field for block numbers and times, and reads a value as a time
 //! if it is not less than the time of the first time-based fork.
@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 use crate::genesis;
 use crate::options::Options;
 
-/// What Besu does not change at a block, and what there is instead.
+/// The settings that Besu cannot change in a transition, each with a hint about the alternative.
 const UNKNOWN: [(&str, &str); 3] = [
     (
         "gasLimit",
@@ -30,7 +30,7 @@ const UNKNOWN: [(&str, &str); 3] = [
     ),
 ];
 
-/// The transitions of a chain or a node; nothing when there is none.
+/// Returns the transitions in the options of this call, or `None` if the list is missing or empty.
 pub fn of(at: &CallContext<'_>) -> Result<Option<Vec<Transition>>, Diagnostics> {
     Ok(transitions::of(at)?.filter(|all| !all.is_empty()))
 }
@@ -93,7 +93,7 @@ fn check_start(
     Err(refuse_with("transitions", PATH, message, hint))
 }
 
-/// Refuses what Besu would ignore.
+/// Rejects settings that Besu would ignore.
 fn check(all: &[Transition], kind: &str, version: Option<&Version>) -> Result<(), Diagnostics> {
     for transition in all {
         let refused = |why: String, hint: &str| {
@@ -101,7 +101,7 @@ fn check(all: &[Transition], kind: &str, version: Option<&Version>) -> Result<()
             Err(refuse_with("transitions", PATH, message, hint))
         };
         for (name, _) in transition.rules() {
-            if let Some((_, instead)) = UNKNOWN.into_iter().find(|(it, _)| *it == name) {
+            if let Some((_, instead)) = UNKNOWN.into_iter().find(|(key, _)| *key == name) {
                 return refused(
                     format!("Besu cannot change `{name}` in a transition"),
                     instead,
@@ -123,7 +123,7 @@ fn check(all: &[Transition], kind: &str, version: Option<&Version>) -> Result<()
             ("time", transition.time, Feature::TimedTransitions),
         ] {
             let first = feature.first_release();
-            if let Some(version) = version.filter(|it| value.is_some() && **it < first) {
+            if let Some(version) = version.filter(|version| value.is_some() && **version < first) {
                 return refused(
                     format!("`{name}` requires Besu {first} or later, found {version}"),
                     "set a newer image with `--client-image`",
@@ -150,7 +150,7 @@ fn extend(
         let rules = rules(transition, version)?;
         let same = entries
             .iter_mut()
-            .find(|it| block_of(it) == transition.time.unwrap_or(transition.block));
+            .find(|entry| block_of(entry) == transition.time.unwrap_or(transition.block));
         match same.and_then(Value::as_object_mut) {
             Some(there) => there.extend(rules),
             None => entries.push(Value::Object(rules)),
@@ -161,7 +161,7 @@ fn extend(
     Ok(())
 }
 
-/// A transition in Besu's own form.
+/// Converts a transition to Besu's format.
 fn rules(
     transition: &Transition,
     version: Option<&Version>,

@@ -40,7 +40,7 @@ const RESTART_SECONDS: u64 = 90;
 /// The longest time for which the health check waits until a restarted validator proposes a block.
 const MAX_ROTATION_SECONDS: u64 = 120;
 
-/// The entries for the descriptor.
+/// Returns the descriptor entries of the two hooks.
 pub fn operations() -> [Operation; 2] {
     [
         Operation {
@@ -294,7 +294,8 @@ impl Upgrade {
         Ok(self.report(&lines, notes))
     }
 
-    /// From a time-based fork on, Besu validates blocks by the last transition with a block number, even if that block is ahead.
+    /// Rejects a time-based fork while a transition by block number is still ahead. After such a fork, Besu validates blocks by the
+    /// last numbered transition, even if the chain has not reached that block.
     fn check_block_rules(&self, survey: &Survey) -> Result<(), Diagnostics> {
         let (block, height) = (self.last_block_rule, survey.height());
         let is_new = self.has_new_block_rule || self.stored.is_empty();

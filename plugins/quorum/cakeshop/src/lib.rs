@@ -1,7 +1,7 @@
-//! The explorer `cakeshop`: one pod for the chain, in which people see blocks, accounts and contracts.
+//! The explorer `cakeshop`: one pod per chain with a web UI for blocks, accounts and contracts.
 //!
-//! It reads the list of nodes at its first start only, and then keeps its own: add later nodes in Cakeshop itself. It sends
-//! transactions from the accounts of the nodes, so a client without any is refused.
+//! Cakeshop reads the node list only on its first start, so users must add later nodes in Cakeshop itself. It sends transactions from
+//! the nodes' accounts, so the plugin rejects a client that has no accounts.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
 use chain_plugin_sdk::{
@@ -17,12 +17,12 @@ use serde_json::json;
 
 /// The name of the container and of its image.
 const CONTAINER: &str = "cakeshop";
-/// The volume of its database.
+/// The volume for Cakeshop's database.
 const VOLUME: &str = "explorer";
-/// The list of nodes that it begins with.
+/// The file with the initial node list.
 const FILE: &str = "cakeshop-nodes.json";
 
-/// The plugin.
+/// A session of the `cakeshop` plugin.
 #[derive(Debug)]
 pub struct Cakeshop {
     nodes: Nodes,

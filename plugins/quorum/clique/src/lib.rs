@@ -1,6 +1,6 @@
-//! The consensus `clique`: signers are the addresses of accounts, named in the extra data of the genesis block.
+//! The consensus `clique`. Its signers are account addresses, listed in the extra data of the genesis block.
 //!
-//! Finality is probabilistic: more than half of the signers must run, and of two forks the heavier one wins.
+//! Finality is probabilistic: if the chain forks, the heavier fork wins. More than half of the signers must run.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +17,9 @@ use quorum_service::facts::{ConsensusFacts, Identity};
 use quorum_service::member::{self, MILLIS_PER_SECOND};
 use serde::Deserialize;
 
-/// The name by which clients know it.
+/// The name of the plugin, and the consensus kind in its facts.
 pub const KIND: &str = "clique";
 
-/// The options.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
@@ -34,7 +33,7 @@ struct Options {
     epoch_length: u64,
 }
 
-/// The plugin.
+/// A session of the `clique` plugin.
 #[derive(Debug)]
 pub struct Clique {
     nodes: Nodes,
@@ -75,7 +74,7 @@ impl Plugin for Clique {
             identity: Identity::Account,
             members: signers.iter().map(ToString::to_string).collect(),
             numbers: BTreeMap::new(),
-            // Clique ignores the mix hash; this is the one that qubernetes writes.
+            // Clique ignores the mix hash. This value matches what qubernetes writes.
             genesis: member::genesis_fields(
                 1,
                 &ISTANBUL_MIX_HASH,

@@ -1,4 +1,4 @@
-//! Signers are accounts, and their bytes are those of the published vector.
+//! Checks that the signers are accounts, and that the extra data matches the published vector.
 
 use super::*;
 use chain_plugin_sdk::TestHost;
@@ -56,7 +56,7 @@ fn node_addresses_do_not_sign() {
     let facts = configured(&fixture::host(2), 2);
     let decoded = Extra::decode(&hex_of(&facts.genesis.extra_data)).unwrap();
     let accounts: Vec<String> = (0..2)
-        .map(|it| fixture::client(it).account_address.unwrap())
+        .map(|index| fixture::client(index).account_address.unwrap())
         .collect();
     let signers: Vec<String> = decoded.signers.iter().map(ToString::to_string).collect();
     assert_eq!(signers, accounts);

@@ -1,7 +1,7 @@
 //! The privacy manager `constellation`, the predecessor of Tessera, for clients from before 2020.
 //!
-//! It takes its peers as IP addresses at its start, so a script resolves the names of the Services. One peer that it reaches
-//! is enough to find the others, so adding a node changes one object and restarts no other.
+//! Constellation needs its peers' IP addresses at startup, so a script resolves the Service names. One reachable peer is enough to
+//! discover the others, so adding a node changes one object and restarts no pod.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
@@ -19,7 +19,7 @@ use serde_json::json;
 
 /// The name of the container and of its image.
 const CONTAINER: &str = "constellation";
-/// The peers of all nodes, one URL a line.
+/// The file with the peer URLs of all nodes, one per line.
 const LIST: &str = "constellation-peers";
 /// The start script.
 const SCRIPT: &str = "constellation.sh";
@@ -33,7 +33,7 @@ struct Options {
     verbosity: u8,
 }
 
-/// The plugin.
+/// A session of the `constellation` plugin.
 #[derive(Debug)]
 pub struct Constellation {
     nodes: Nodes,
@@ -99,7 +99,7 @@ impl Plugin for Constellation {
             other_nodes: Vec::new(),
             verbosity: options.verbosity,
         };
-        // The script adds the peers, whose names it resolves.
+        // The script resolves the peers' names and adds this argument itself.
         let mut arguments = arguments.arguments();
         arguments.retain(|argument| !argument.starts_with("--othernodes"));
         let builder = RenderedBuilder::new().container(&json!({
@@ -115,7 +115,7 @@ impl Plugin for Constellation {
     }
 }
 
-/// A URL in which the script replaces `@NAME@` by an IP address. Constellation always uses its own TLS, so the scheme is
+/// Returns a URL in which the script replaces `@NAME@` with an IP address. Constellation always uses its own TLS, so the scheme is
 /// `https` for every host.
 fn url(host: &str, port: u16) -> String {
     let host = host.strip_prefix("https://").unwrap_or(host);

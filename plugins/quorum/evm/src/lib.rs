@@ -1,6 +1,6 @@
-//! The stack `evm`: networks of Ethereum clients whose validators are known, with Besu and QBFT when the user names no others.
+//! The stack `evm`: Ethereum networks with a known validator set. It defaults to Besu and QBFT.
 //!
-//! What it does is in the crate `quorum-stack`, which it shares with the stack `quorum`; it takes the plugins of that one, too.
+//! The implementation is in the crate `quorum-stack`, shared with the `quorum` stack. `evm` also accepts that stack's plugins.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub use quorum_stack::RunningOperation;
 use quorum_stack::convert::{Client, static_nodes};
 use quorum_stack::{Network, StackProfile};
 
-/// What distinguishes this stack.
+/// The settings that distinguish this stack from `quorum`.
 const PROFILE: StackProfile = StackProfile {
     name: EVM,
     summary: "permissioned Ethereum: Besu with QBFT, one pod per node",
@@ -23,7 +23,7 @@ const PROFILE: StackProfile = StackProfile {
     client: "besu",
 };
 
-/// The plugin.
+/// A session of the `evm` stack plugin.
 #[derive(Debug)]
 pub struct Evm(Network);
 

@@ -1,22 +1,21 @@
-//! What this client remembers of a chain beside the facts that every client gives.
+//! GoQuorum-specific facts about a chain, in addition to the facts that every client provides.
 //!
-//! They are told when the chain is made and stay as they are. A chain of an earlier version of this plugin has none of them, and
-//! each then means what that version did: so the pods of a chain that runs stay the same to the byte.
+//! These facts are set when the chain is created and never change. A chain from an earlier plugin version lacks them, and a missing
+//! fact selects the earlier behavior. The pods of a running chain therefore render exactly as before.
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_service::facts::{self, ClientChain};
 use quorum_service::{CHAIN, CLIENT};
 use serde::{Deserialize, Serialize};
 
-/// The facts.
+/// The GoQuorum-specific facts about a chain.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ChainFacts {
-    /// Milliseconds until a round without a block is given up, where the genesis file does not say it, and the client is told
-    /// by a flag.
+    /// The round timeout in milliseconds, if a flag sets it instead of the genesis file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_timeout_ms: Option<u64>,
-    /// Whether a signer whose account is locked is refused.
+    /// Whether a signer with a locked account is an error instead of a warning.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signers_unlocked: Option<bool>,
     /// The gas limit that flags must keep, because the client would move it.
@@ -24,7 +23,7 @@ pub struct ChainFacts {
     pub gas_limit: Option<u64>,
 }
 
-/// Both kinds of facts, as one object.
+/// The common facts and the GoQuorum-specific facts, serialized as one object.
 #[derive(Serialize)]
 struct All<'a> {
     #[serde(flatten)]
@@ -34,12 +33,12 @@ struct All<'a> {
 }
 
 impl ChainFacts {
-    /// Those of the chain.
+    /// Reads the chain's facts from the host.
     pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         at.fact(CHAIN, CLIENT)
     }
 
-    /// These and the common ones as JSON.
+    /// Serializes these facts together with the common facts as JSON.
     pub fn text(&self, common: &ClientChain) -> String {
         facts::text(&All { common, own: self })
     }

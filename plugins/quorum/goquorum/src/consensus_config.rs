@@ -14,9 +14,9 @@ pub const SUPPORTED: [&str; 4] = ["istanbul", "qbft", "raft", "clique"];
 
 /// The first version that supports QBFT.
 const FIRST_WITH_QBFT: Version = Version::new(21, 7, 0);
-/// The first version in which QBFT can wait with empty blocks.
+/// The first version in which QBFT supports a separate period for empty blocks.
 const FIRST_WITH_EMPTY_PERIOD: Version = Version::new(22, 7, 0);
-/// Milliseconds until the client gives up a round when nobody says it.
+/// The client's default round timeout in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 10_000;
 
 /// Why the client cannot run a consensus as it is configured.
@@ -33,18 +33,18 @@ fn seconds(milliseconds: u64, what: &str) -> Result<u64, UnsupportedConsensus> {
     }
 }
 
-/// Whether this version reads the block period from the genesis file, and not from a flag.
+/// Returns whether this version reads the block period from the genesis file instead of a flag.
 pub fn has_period_in_genesis(version: &Version) -> bool {
     *version >= Version::new(22, 4, 0)
 }
 
-/// Whether this version reads the request timeout from the genesis file. The two before it take the seconds there for
-/// milliseconds, so that no round would ever end with a block.
+/// Returns whether this version can use the request timeout in the genesis file. Versions 22.4.0 and 22.4.1 misread its seconds as
+/// milliseconds, so every round would time out.
 pub fn has_timeout_in_genesis(version: &Version) -> bool {
     *version >= Version::new(22, 4, 2)
 }
 
-/// The request timeout as a flag tells it, where the genesis file does not: nothing when it is the client's own.
+/// Returns the request timeout to pass as a flag if the genesis file has none, or `None` if the client's default applies.
 pub fn timeout_of_flag(facts: &ConsensusFacts) -> Option<u64> {
     facts
         .request_timeout_ms
@@ -52,13 +52,14 @@ pub fn timeout_of_flag(facts: &ConsensusFacts) -> Option<u64> {
         .filter(|timeout| *timeout != REQUEST_TIMEOUT_MS)
 }
 
-/// Whether a consensus has periods and timeouts that stand in the genesis file or are told by flags, as the version wants.
+/// Returns whether the consensus is Istanbul or QBFT, whose periods and timeouts are genesis settings or flags depending on the
+/// version.
 pub fn is_bft(kind: &str) -> bool {
     matches!(kind, "istanbul" | "qbft")
 }
 
-/// Refuses what the consensus is set to and a client of this version ignores. Only asked when a chain is made: one that runs
-/// goes on as it does.
+/// Rejects consensus settings that a client of this version would ignore. It runs only when a chain is created, so existing chains are
+/// unaffected.
 pub fn check_effect(facts: &ConsensusFacts, version: &Version) -> Result<(), UnsupportedConsensus> {
     if facts.empty_block_period_ms.is_none() {
         return Ok(());
@@ -77,7 +78,7 @@ pub fn check_effect(facts: &ConsensusFacts, version: &Version) -> Result<(), Uns
     Ok(())
 }
 
-/// The consensus as it stands in the genesis file for a client of this version.
+/// Returns the consensus section of the genesis file for a client of this version.
 pub fn consensus(
     facts: &ConsensusFacts,
     version: &Version,
@@ -147,7 +148,7 @@ pub fn consensus(
     })
 }
 
-/// The change to QBFT at a later block, where the genesis file for a client of this version lists transitions.
+/// Returns the transition that switches to QBFT at a later block, if this client version reads transitions.
 pub fn transitions(facts: &ConsensusFacts, version: &Version) -> Vec<Transition> {
     let block = facts
         .qbft_from_block
@@ -160,8 +161,10 @@ pub fn transitions(facts: &ConsensusFacts, version: &Version) -> Vec<Transition>
     block.map(change).into_iter().collect()
 }
 
-/// The consensus as flags of a client of this version. `period_in_genesis` tells whether the genesis file has the block
-/// period; when it is absent, the version tells. `request_timeout` is in milliseconds, where the genesis file has none.
+/// Returns the consensus flags for a client of this version.
+///
+/// `period_in_genesis` indicates whether the genesis file has the block period; if it is `None`, the version decides. `request_timeout`
+/// is the timeout in milliseconds if the genesis file has none.
 pub fn flags(
     facts: &ConsensusFacts,
     node: &ConsensusNode,
@@ -197,7 +200,7 @@ pub fn flags(
     })
 }
 
-/// The namespace and the method by which JSON-RPC lists the members of a consensus.
+/// Returns the JSON-RPC method that lists the members of a consensus.
 pub fn members_method(kind: &str) -> Option<&'static str> {
     match kind {
         "istanbul" | "qbft" => Some("istanbul_getValidators"),

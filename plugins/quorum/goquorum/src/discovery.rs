@@ -47,7 +47,10 @@ pub fn enable(client: &mut Value, options: &Options, host: &str) {
     bootnodes::add_discovery(client, &ports());
     if let Some(Value::Array(arguments)) = client.get_mut("args") {
         arguments.retain(|argument| argument != "--nodiscover");
-        if let Some(nat) = arguments.iter_mut().find(|it| **it == "--nat=none") {
+        if let Some(nat) = arguments
+            .iter_mut()
+            .find(|argument| **argument == "--nat=none")
+        {
             *nat = json!(format!("--nat=extip:{host}"));
         }
         if !has_names {

@@ -1,7 +1,6 @@
-//! An existing genesis file that the user gives: used byte for byte, after it was checked against the chain.
+//! Checks a genesis file that the user provides against the chain's settings. The file is then used unchanged.
 //!
-//! Its consensus, members and chain id must agree with the other settings; otherwise the nodes would start, and never make
-//! a block.
+//! The file's consensus, members and chain ID must match the other settings. Otherwise the nodes would start but never produce a block.
 
 use std::collections::BTreeSet;
 
@@ -19,23 +18,23 @@ use quorum_service::{Nodes, funded_account, gas_limit};
 
 use crate::options::Options;
 
-/// The path of the option.
+/// The JSON pointer of the `genesis` option.
 const PATH: &str = "/genesis";
 
-/// What a genesis file says, as far as it matters to the chain's other settings.
+/// The values from a genesis file that affect the chain's other settings.
 #[derive(Debug)]
 pub struct GenesisInfo {
-    /// The number that transactions are signed for.
+    /// The chain ID.
     pub chain_id: u64,
     /// Hash of block 0.
     pub hash: String,
     /// The gas limit of block 0.
     pub gas_limit: u64,
-    /// Whether it says how often blocks are made.
+    /// Whether the file sets the block period.
     pub period_in_genesis: bool,
-    /// Whether it has privacy enhancements.
+    /// Whether the file enables privacy enhancements.
     pub enhanced: bool,
-    /// What to know about it.
+    /// Warnings about the file.
     pub notes: Vec<Diagnostic>,
 }
 
@@ -198,7 +197,7 @@ fn check_kind(
     Ok(kind)
 }
 
-/// Refuses a client that looks for the first validators in the extra data alone.
+/// Rejects a client version that can read the initial validators only from the extra data, if the file stores them elsewhere.
 fn check_member_source(source: MemberSource, version: &Version) -> Result<(), Diagnostics> {
     let (place, since) = match source {
         MemberSource::ExtraData => return Ok(()),
@@ -215,7 +214,7 @@ fn check_member_source(source: MemberSource, version: &Version) -> Result<(), Di
     Err(refuse_with("genesis", PATH, message, hint))
 }
 
-/// What to know of a chain whose validators only its contract knows.
+/// Returns the warning that a contract manages the validators, so they cannot be checked.
 fn contract_note(contract: &Address) -> Diagnostic {
     let message = format!(
         "contract {contract} manages the validators; cannot check that it lists these nodes"
@@ -225,7 +224,8 @@ fn contract_note(contract: &Address) -> Diagnostic {
     )
 }
 
-/// Warns of a file by which a network that is cut in two goes on as two. Its rules belong to all who have the file.
+/// Warns if the file's quorum rule lets a network partition fork the chain. The rule cannot be changed here, because all parties share
+/// the file.
 fn fork_warning(file: &Summary) -> Option<Diagnostic> {
     let validators = file.members.len();
     (file.two_f_plus_one && matches!(validators, 2 | 3 | 6)).then(|| {
@@ -237,7 +237,7 @@ fn fork_warning(file: &Summary) -> Option<Diagnostic> {
     })
 }
 
-/// Refuses to join a Raft chain by its genesis file: Raft IDs follow from the list of founders, which is not in it.
+/// Rejects joining a Raft chain with only its genesis file. Raft IDs depend on the list of initial members, which the file lacks.
 fn check_raft(nodes: &Nodes) -> Result<(), Diagnostics> {
     if nodes.all().all(|node| !node.foreign) {
         return Ok(());
@@ -247,8 +247,8 @@ fn check_raft(nodes: &Nodes) -> Result<(), Diagnostics> {
     Err(refuse_with("genesis", PATH, message, hint))
 }
 
-/// Checks that the members in the file are the nodes of the chain. When the chain of another party is joined, differences are
-/// warnings: some of its first nodes may have been removed, and its members vote on ours.
+/// Checks that the members in the file match the chain's nodes. When joining another party's chain, differences are only warnings:
+/// initial members may have been removed, and new nodes are added by a vote.
 fn check_members(
     nodes: &Nodes,
     file: &[Address],

@@ -1,4 +1,4 @@
-//! The genesis block: the consensus plugin gives some of its fields, and every founder's account has a balance.
+//! Generates GoQuorum's genesis file. The consensus plugin provides some fields, and each founder's account is funded.
 
 use chain_plugin_sdk::{Blob, CallContext, Configured, Diagnostic, Diagnostics, Severity, Subject};
 use quorum_formats::address::Address;
@@ -19,7 +19,7 @@ use crate::existing_genesis::GenesisInfo;
 use crate::options::Options;
 use crate::{consensus_config, existing_genesis, kept_gas_limit, peers};
 
-/// The file.
+/// The name of the genesis file.
 pub const FILE: &str = "genesis.json";
 
 /// The first version of the privacy manager with privacy enhancements.
@@ -31,7 +31,7 @@ const FIRST_WITH_MINIMUM_GAS: Version = Version::new(22, 7, 0);
 /// The first version with the EVM of Istanbul.
 const FIRST_WITH_ISTANBUL: Version = Version::new(2, 6, 0);
 
-/// The configuration of the chain: the genesis file, Raft's list of founders, and the facts.
+/// Configures the chain, and returns the genesis file, Raft's list of founders, and the facts.
 pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Diagnostics> {
     let options = Options::of(at)?;
     let version = options.version(at)?;
@@ -70,7 +70,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         name: FILE.to_owned(),
         bytes: text.into_bytes(),
     }];
-    // The Raft ID of a founder is its place in this list, which therefore never changes.
+    // A founder's Raft ID is its position in this list, so the list must never change.
     if consensus.kind == "raft" {
         let founders = peers::list(nodes, at, nodes.founders())?;
         files.push(Blob {
@@ -78,7 +78,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
             bytes: founders.render().into_bytes(),
         });
     }
-    // A file of `istanbul` has no block period, and an image of 22.4 or later does not change that: the flag has to stay.
+    // An `istanbul` object has no block period, so the flag must stay even after an upgrade to 22.4 or later.
     let by_flag = !period_in_genesis && consensus_config::is_bft(&consensus.kind);
     let timeout_by_flag = match &options.genesis {
         Some(_) => by_flag,
@@ -124,7 +124,7 @@ fn compiler_note(options: &Options, version: &Version) -> Diagnostic {
     }
 }
 
-/// Makes a new genesis file: its text, and what it says.
+/// Generates a new genesis file. Returns its text and a summary of its values.
 fn generate(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -206,14 +206,14 @@ fn generate(
     Ok((text, genesis_info))
 }
 
-/// What a privacy manager may say about the chain beside [`PrivacyChain`].
+/// Optional facts of a privacy manager about the chain, in addition to [`PrivacyChain`].
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct PrivateStates {
     multiple_private_states: bool,
 }
 
-/// Refuses several private states without a privacy manager that keeps them apart: the client would not start.
+/// Rejects multiple private states unless the privacy manager enables them too. Otherwise the client would not start.
 fn check_private_states(at: &CallContext<'_>) -> Result<(), Diagnostics> {
     let privacy: Option<PrivateStates> = facts::optional(at, CHAIN, PRIVACY)?;
     if privacy.is_some_and(|privacy| privacy.multiple_private_states) {

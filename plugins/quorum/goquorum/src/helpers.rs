@@ -1,5 +1,5 @@
-//! The files in `/geth-helpers` of a node's container, for use by hand: scripts under the names that qubernetes gave them,
-//! test contracts for the console, the list of validators. They are updated while the pod runs.
+//! The files in a node's `/geth-helpers` directory, for manual use: scripts with their qubernetes names, test contracts for the
+//! console, and the validator list. They are updated while the pod runs.
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::address::Address;
@@ -11,21 +11,21 @@ use quorum_service::facts::{self, ClientFacts, ConsensusFacts, PrivacyNode};
 use quorum_service::fault::at as fault_at;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY};
 
-/// A contract that every node can read.
+/// The script that deploys a contract that every node can read.
 const PUBLIC_CONTRACT: &str = "public_contract.js";
-/// A contract for the node that deploys it and the first one.
+/// The script that deploys a private contract, shared between the deploying node and the first node.
 const PRIVATE_CONTRACT: &str = "private_contract.js";
 /// The list of validators, for Istanbul and QBFT.
 const VALIDATORS_FILE: &str = "istanbul-validator-config.toml";
 
-/// A file of the folder.
+/// A file in `/geth-helpers`.
 #[derive(Debug)]
 pub struct Helper {
-    /// Its name.
+    /// The file name.
     pub name: &'static str,
-    /// What it holds.
+    /// The file's content.
     pub text: String,
-    /// Whether it is a program.
+    /// Whether the file is executable.
     pub is_executable: bool,
 }
 
@@ -33,7 +33,7 @@ fn has_validators_file(kind: &str) -> bool {
     matches!(kind, "istanbul" | "qbft")
 }
 
-/// The names of all files of a chain of this consensus, with or without privacy managers.
+/// Returns the names of the helper files for a consensus. `private` indicates that the chain has a privacy manager.
 pub fn names(kind: &str, private: bool) -> Vec<&'static str> {
     let scripts = HELPERS.iter().chain(of_consensus(kind));
     let mut names: Vec<&str> = scripts.map(|script| script.name).collect();
@@ -43,7 +43,7 @@ pub fn names(kind: &str, private: bool) -> Vec<&'static str> {
     names
 }
 
-/// All of them.
+/// Returns all helper files of the chain.
 pub fn files(nodes: &Nodes, at: &CallContext<'_>) -> Result<Vec<Helper>, Diagnostics> {
     let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
     let scripts = HELPERS.iter().chain(of_consensus(&consensus.kind));

@@ -1,7 +1,7 @@
-//! The identity of a node: its node key, its account, and the account's keystore file with a password of its own.
+//! A node's identity: its node key, its account, and the account's keystore file and password.
 //!
-//! Both keys may be given by the user; they are checked when the node is created, and never read again. An account whose
-//! file has the empty password is encrypted anew under a random one.
+//! The user may provide both keys. They are validated when the node is created, and never read again. A keystore with an empty password
+//! is re-encrypted with a random password.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Item};
 use quorum_formats::account::{Account, Password};
@@ -14,30 +14,30 @@ use quorum_service::proposer_order;
 
 use crate::options::{ImportedKeys, Options};
 
-/// The node's private key.
+/// The name of the item that holds the node's private key.
 pub const NODE_KEY: &str = "nodekey";
-/// Its public half. Public items can be read on later runs, so this one also tells that the keys exist.
+/// The name of the item that holds the public key. Later runs can read public items, so its presence also shows that the keys exist.
 pub const NODE_ID: &str = "node-id";
-/// The file of the account.
+/// The name of the item that holds the account's keystore file.
 pub const KEYSTORE: &str = "keystore";
-/// The account's address.
+/// The name of the item that holds the account's address.
 pub const ACCOUNT: &str = "account-address";
-/// The password of the account's file.
+/// The name of the item that holds the keystore's password.
 pub const PASSWORD: &str = "password";
 
 /// How many node keys are tried for an address with a stable order. About one in three has one.
 const MAX_KEY_ATTEMPTS: usize = 64;
 
-/// The public halves.
+/// The public parts of a node's identity.
 #[derive(Debug)]
 pub struct Identity {
-    /// Public key of the node.
+    /// The node's public key.
     pub node: NodeId,
-    /// Address of its account.
+    /// The address of the node's account.
     pub account: String,
 }
 
-/// The node's identity, and the items to keep when it is created now.
+/// Returns the items to store if the node is new, and the node's identity.
 pub fn identity(at: &CallContext<'_>) -> Result<(Vec<Item>, Identity), Diagnostics> {
     if let (Some(node), Some(account)) = (at.kept_text(NODE_ID), at.kept_text(ACCOUNT)) {
         let node = node.parse().map_err(fault_at(NODE_ID, ""))?;
@@ -88,7 +88,7 @@ fn generate_node_key(at: &CallContext<'_>) -> Result<NodeKey, Diagnostics> {
     generate()
 }
 
-/// Encrypts an account into a new file, under a random password.
+/// Encrypts an account into a new keystore file with a random password.
 fn encrypt(
     at: &CallContext<'_>,
     account: Account,
@@ -103,7 +103,7 @@ fn encrypt(
     Ok((account, file, password))
 }
 
-/// Decrypts an account from the file that the user gave.
+/// Decrypts an account from the keystore file that the user provided.
 fn import(
     at: &CallContext<'_>,
     file: &str,

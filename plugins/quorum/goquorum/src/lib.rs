@@ -1,7 +1,7 @@
 //! The client `goquorum`: keys and accounts of nodes, the genesis block, the lists of nodes, and the container.
 //!
-//! The facts of the consensus and the privacy manager are turned into flags and configuration of the client's version here.
-//! The client's operations are votes on validators, scripts, and test contracts.
+//! The plugin translates the facts of the consensus and the privacy manager into flags and configuration for the client's version. Its
+//! operations vote on validators, run scripts and deploy test contracts.
 
 mod chain_facts;
 mod consensus_config;
@@ -38,7 +38,7 @@ use serde::Serialize;
 pub use crate::operations::RunningOperation;
 use crate::options::CONTAINER;
 
-/// What the plugin says about a node.
+/// The plugin's facts about a node.
 #[derive(Serialize)]
 struct NodeFacts {
     #[serde(flatten)]
@@ -51,7 +51,7 @@ struct NodeFacts {
     peering: Peering,
 }
 
-/// The plugin.
+/// A session of the `goquorum` plugin.
 #[derive(Debug)]
 pub struct GoQuorum {
     nodes: Nodes,

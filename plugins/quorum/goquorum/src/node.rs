@@ -25,19 +25,19 @@ use crate::chain_facts::ChainFacts;
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
 use crate::{discovery, genesis, helpers, keys, peers, permissions, recommit, transitions};
 
-/// The folder of the chain.
+/// The client's data directory.
 const DATA: &str = "/etc/quorum/qdata/dd";
-/// Where the privacy manager's socket appears.
+/// The directory of the privacy manager's socket.
 const SOCKETS: &str = "/run/quorum";
-/// Where the keys appear. Not in the chain's folder: a mount there would create folders that belong to root.
+/// The key directory. It is outside the data directory, where a mount would create directories owned by root.
 const KEYS: &str = "/etc/quorum/keys";
 /// The script that starts the client.
 const START: &str = "start.sh";
 
-/// Seconds that the client may take to write what it holds in memory.
+/// The time that the client has to flush its in-memory state on shutdown, in seconds.
 const GRACE_PERIOD_SECONDS: u32 = 120;
 
-/// The ports on which it listens.
+/// Returns the ports that the client listens on.
 pub fn ports() -> Vec<Port> {
     vec![
         container::port("rpc", 8545, "clients", "rpc"),
@@ -47,7 +47,7 @@ pub fn ports() -> Vec<Port> {
     ]
 }
 
-/// What the chain has once for all nodes: the list of nodes, and the scripts.
+/// Renders the files that all nodes share: the node list and the scripts.
 pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
     check_same_client(nodes, at.host, false)?;
     let options = Options::of(at)?;
@@ -76,7 +76,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     if let Some(text) = &options.permission_config {
         builder = builder.file(permissions::FILE, permissions::checked(text)?);
     }
-    // A chain that is joined has the chain id of the other party, which may have claimed it in this cluster too.
+    // A joined chain shares its ID with the other party's chain, which may already have claimed that ID in this cluster.
     if !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));
@@ -89,7 +89,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     Ok(transitions::add_files(builder, at)?.build())
 }
 
-/// The pod of a node.
+/// Renders a node's pod.
 pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
     let options = Options::of(at)?;
     let version = options.version(at)?;
@@ -99,7 +99,10 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     let chain: ClientChain = at.fact(CHAIN, CLIENT)?;
     let privacy: Option<PrivacyNode> = facts::optional(at, &node.id, PRIVACY)?;
     genesis::check_consensus(node, &member, &consensus.kind)?;
-    if privacy.as_ref().is_some_and(|it| it.socket.is_empty()) {
+    if privacy
+        .as_ref()
+        .is_some_and(|manager| manager.socket.is_empty())
+    {
         let message = format!(
             "the privacy manager of {} has no socket, which GoQuorum requires to connect to it",
             node.name
@@ -279,9 +282,8 @@ fn finality_flags(
     applies.then(|| json!({"name": "FINALITY_FLAGS", "value": FLAGS}))
 }
 
-/// Refuses a signer of Clique whose account is locked: it signs blocks with that account, and would never make one. Where a
-/// separate program signs, `--signer` says so. A chain that ran with such a signer before this was refused goes on, with a
-/// warning.
+/// Rejects a Clique signer whose account is locked, because it could never sign a block. The exception is a node with `--signer`, which
+/// uses an external signing program. A chain that predates this check gets only a warning.
 fn locked_signer(
     node: &Subject,
     options: &Options,
@@ -312,7 +314,7 @@ fn locked_signer(
     Ok(Some(warning("unlock", "/unlock", message).hint(hint)))
 }
 
-/// The files that the container reads. `genesis_file` is the one that the chain is made from.
+/// Mounts the files that the container reads. `genesis_file` is the file that the client initializes the chain from.
 fn bind_files(
     builder: RenderedBuilder,
     at: &CallContext<'_>,
@@ -363,8 +365,8 @@ fn bind_files(
     builder
 }
 
-/// Arguments that qubernetes did not set: where the keys are, that requests to names of Services and to every path of an
-/// Ingress are answered, and where metrics are served.
+/// Returns the arguments that qubernetes did not set. They configure the key locations and metrics, and make the client accept requests
+/// for any Service name and any Ingress path.
 fn further_arguments(options: &Options, version: &Version, nodes: &Nodes) -> Vec<String> {
     let new = *version >= Version::new(21, 4, 0);
     let (vhosts, cors, origins) = if new {
@@ -429,8 +431,8 @@ pub fn reserved_arguments() -> Value {
     })
 }
 
-/// An HTTP probe: the client answers GET without reading the chain. There is no liveness probe, since a client that hangs
-/// should be examined by a person, not restarted.
+/// Returns an HTTP probe. The client answers a GET without reading the chain. There is no liveness probe, because a hung client should
+/// be investigated instead of restarted.
 fn probe(period: u32, failures: u32) -> Value {
     json!({
         "httpGet": {"path": "/", "port": "rpc"},

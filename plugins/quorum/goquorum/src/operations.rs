@@ -1,4 +1,4 @@
-//! The operations of the client: votes on validators, scripts, test contracts.
+//! The client's operations, such as validator votes, console scripts and test contracts.
 
 pub mod script;
 
@@ -81,7 +81,7 @@ impl Operate for RunningOperation {
     }
 }
 
-/// The facts of other roles that the operations read.
+/// Returns the facts of other roles that the operations depend on.
 pub fn needs() -> Vec<Need> {
     vec![
         need(Phase::Operate, CONSENSUS, Phase::Configure, CHAIN, false),
@@ -89,7 +89,7 @@ pub fn needs() -> Vec<Need> {
     ]
 }
 
-/// The operations for the descriptor.
+/// Returns the descriptor entries of all operations.
 pub fn operations() -> Vec<Operation> {
     let of_node = |name: &str, summary: &str, args: serde_json::Value| Operation {
         name: name.to_owned(),

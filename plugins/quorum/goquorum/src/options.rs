@@ -15,17 +15,17 @@ use serde_json::{Value, json};
 /// The name of the container and of its image.
 pub const CONTAINER: &str = "quorum";
 
-/// The kind of the claim on a chain id: two chains with the same id would accept each other's transactions.
+/// The kind of the claim that keeps chain IDs unique. Two chains with the same ID would accept each other's transactions.
 pub const CHAIN_ID_CLAIM: &str = "quorum-chain-id";
 
-/// How the account's file derives its key from the password.
+/// The scrypt cost of the account's keystore file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ScryptStrength {
-    /// In a twelfth of a second, which is enough since the password is random and long.
+    /// Takes a twelfth of a second, which is enough because the password is long and random.
     #[default]
     Light,
-    /// In a second and 256 MiB, as the client itself does it.
+    /// Takes one second and 256 MiB, like the client's default.
     Standard,
 }
 
@@ -122,7 +122,7 @@ pub struct ImportedKeys {
 }
 
 impl ImportedKeys {
-    /// The keys given for the node of this call.
+    /// Parses the keys that the user provided for the node of this call.
     pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         let imported: Self = at.options()?;
         if imported.account_password.is_some() && imported.account_key.is_none() {
@@ -136,7 +136,7 @@ impl ImportedKeys {
         Ok(imported)
     }
 
-    /// The password of the account's file: the first line, as the client reads it; empty when there is none.
+    /// Returns the keystore's password. Like the client, it uses only the first line. The default is the empty password.
     pub fn password(&self) -> Password {
         Password::parse(self.account_password.as_deref().unwrap_or_default())
     }
@@ -157,7 +157,7 @@ fn consensus_rules() -> Value {
     ]})
 }
 
-/// The schema of the options.
+/// Returns the JSON schema of the options.
 pub fn schema() -> Value {
     let transitions = json!({"properties": {"transitions": quorum_service::transitions::schema()}});
     schema::merge([
@@ -170,7 +170,7 @@ pub fn schema() -> Value {
 }
 
 impl Options {
-    /// The first option that only a new genesis file reads, beside one that is there already.
+    /// Returns the name of the first option that is set but applies only to a generated genesis file.
     pub fn of_new_genesis(&self) -> Option<&'static str> {
         let given = [
             ("berlinBlock", self.berlin_block.is_some()),
@@ -185,26 +185,25 @@ impl Options {
         found.map(|(name, _)| name)
     }
 
-    /// The options of this call.
+    /// Parses the options of this call.
     pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         at.options()
     }
 
-    /// The number that transactions of the chain called `name` are signed for: the user's, or seven to ten digits that
-    /// follow from the name.
+    /// Returns the chain ID that the user set, or else a number of seven to ten digits derived from the chain's `name`.
     pub fn chain_id(&self, name: &str) -> u64 {
         self.chain_id
             .unwrap_or_else(|| quorum_service::genesis_settings::default_chain_id(name))
     }
 
-    /// What a founder's account has.
+    /// Parses the genesis balance of each founder's account.
     pub fn balance(&self) -> Result<Quantity, Diagnostics> {
         self.balance
             .parse()
             .map_err(fault_at("balance", "/balance"))
     }
 
-    /// The version of the client: what the user says, or the tag of the image.
+    /// Returns the client version from the `version` option, or else from the image tag.
     pub fn version(&self, at: &CallContext<'_>) -> Result<Version, Diagnostics> {
         if let Some(version) = &self.version {
             return version.parse().map_err(fault_at("version", "/version"));

@@ -1,4 +1,4 @@
-//! The lists of nodes that a client dials and admits. All nodes share one file, and reread it when it changes.
+//! The lists of nodes that a client dials and accepts. All nodes share one file, and reread it when it changes.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +10,13 @@ use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::nodes::enode;
 use quorum_service::{CLIENT, Nodes};
 
-/// The list of all nodes.
+/// The name of the file that lists all nodes.
 pub const LIST: &str = "permissioned-nodes.json";
 
-/// The list of the founders; their Raft IDs are their places in it.
+/// The name of the file that lists the founders. A founder's position in it is its Raft ID.
 pub const FOUNDERS: &str = "static-nodes.json";
 
-/// The list of these nodes, in their order.
+/// Builds a node list from `these`, keeping their order.
 pub fn list<'a>(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -41,7 +41,7 @@ pub fn enodes<'a>(
     enodes.collect()
 }
 
-/// Refuses two nodes with the same key: peers would take them for one node.
+/// Rejects two nodes with the same key, because peers would treat them as one node.
 pub fn distinct<'a>(
     at: &CallContext<'_>,
     these: impl Iterator<Item = &'a Subject>,

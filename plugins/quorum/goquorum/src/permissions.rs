@@ -1,24 +1,24 @@
-//! Permissions by contract: the file that names the contracts, and where the client looks for it.
+//! Contract-based permissioning: validates the file that lists the contracts, and puts it where the client expects it.
 
 use chain_plugin_sdk::Diagnostics;
 use quorum_formats::permission_config::PermissionConfig;
 use quorum_service::fault::at as fault_at;
 use serde_json::{Value, json};
 
-/// The file.
+/// The name of the permissioning file.
 pub const FILE: &str = "permission-config.json";
-/// Where it appears in the container.
+/// The path at which the file is mounted.
 pub const PATH: &str = "/etc/quorum/permissions/permission-config.json";
 
-/// The file as the client reads it, or why it would end at its start.
+/// Validates the file and returns it in the client's spelling. Fails if the client would refuse to start with it.
 pub fn checked(text: &str) -> Result<String, Diagnostics> {
     PermissionConfig::parse(text)
         .map(|config| config.render())
         .map_err(fault_at("permission-config", "/permissionConfig"))
 }
 
-/// The command of the container. The client looks for the file in its own folder, so a link is made there first; a chain without
-/// the file has the command that it always had.
+/// Returns the container's command. With permissioning, the command first links the file into the data directory, where the client
+/// expects it. Other chains keep the plain command, so their pods do not change.
 pub fn command(start: &str, has_permissions: bool) -> Value {
     if !has_permissions {
         return json!(["sh", start]);

@@ -1,4 +1,4 @@
-//! Keys are born once, genesis files are checked field by field for each consensus, and pods know nothing of peers.
+//! Checks that keys are generated only once, that each consensus has the right genesis fields, and that pods do not depend on peers.
 
 mod existing;
 mod genesis;
@@ -68,7 +68,12 @@ fn later_runs_derive_the_same_facts_from_the_public_items_alone() {
     let host = TestHost::new();
     let call = TestHost::call("node/node0", CLIENT, &json!({}), &[IMAGE]);
     let first = session(1, 0).provision(&host.at(&call)).unwrap();
-    let public: Vec<Item> = first.keep.iter().filter(|it| !it.secret).cloned().collect();
+    let public: Vec<Item> = first
+        .keep
+        .iter()
+        .filter(|item| !item.secret)
+        .cloned()
+        .collect();
     let host = TestHost::new().kept("node/node0", CLIENT, &public);
     let again = session(3, 1).provision(&host.at(&call)).unwrap();
     assert_eq!((again.keep.len(), &again.facts), (0, &first.facts));

@@ -1,7 +1,7 @@
-//! Rules that change at a later block, as GoQuorum takes them: by `geth init` with the same genesis block and another list.
+//! Rules that change at a later block. GoQuorum loads them through `geth init`, with the same genesis block and a new list.
 //!
-//! `geth init` keeps the database and replaces the configuration in it, as long as nothing changes at a block that the node has
-//! already. A chain whose options never had `transitions` has none of this.
+//! `geth init` keeps the database and replaces its stored configuration, provided that no rule changes at a block that the node already
+//! has. This module does nothing for a chain that never had the `transitions` option.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, RenderedBuilder};
 use quorum_formats::address::Address;
@@ -21,10 +21,10 @@ use crate::consensus_config::is_bft;
 use crate::genesis;
 use crate::options::Options;
 
-/// The script that runs `geth init` when the list has changed, and then the usual one.
+/// The script that runs `geth init` if the list has changed, and then runs the normal start script.
 pub const SCRIPT: &str = "transitions.sh";
 
-/// The first version that reads each of them.
+/// The first client version that supports each key of a transition.
 const SINCE: [(&str, Version); 6] = [
     ("blockPeriod", Version::new(22, 4, 0)),
     ("consensus", Version::new(22, 4, 0)),
@@ -34,13 +34,13 @@ const SINCE: [(&str, Version); 6] = [
     ("gasLimit", Version::new(22, 7, 0)),
 ];
 
-/// The gas limit above which the client goes only when it is told to.
+/// The client exceeds this gas limit only if a flag allows it.
 const MOST_GAS_LIMIT: u64 = 800_000_000;
 
 /// A block that no chain reaches.
 const NEVER: u64 = 9_007_199_254_740_991;
 
-/// Adds the files that all nodes of a chain with transitions read.
+/// Adds the genesis copy and the script that all nodes need if the chain has transitions.
 pub fn add_files(
     builder: RenderedBuilder,
     at: &CallContext<'_>,
@@ -68,7 +68,7 @@ fn extended(at: &CallContext<'_>, all: &[Transition]) -> Result<String, Diagnost
     transitions::with_config(&text, |config| extend(config, all, made.qbft_from))
 }
 
-/// The transitions for the pod of a node, whose version must know them.
+/// Returns the transitions for a node's pod. Fails if the node's client version does not support them.
 pub fn of_node(
     at: &CallContext<'_>,
     consensus: &ConsensusFacts,
@@ -79,22 +79,26 @@ pub fn of_node(
     Ok(all)
 }
 
-/// The bounds of the client between which a gas limit has an effect, where its own are too narrow. With `initial`, the
-/// limit that the chain keeps, neither full nor empty blocks move the limit.
+/// Returns the flags that widen the client's gas limit bounds, if a transition's limit is outside the defaults. If `initial` is set,
+/// the flags keep that limit, so that neither full nor empty blocks move it.
 pub fn arguments(all: &[Transition], initial: Option<u64>) -> Vec<String> {
-    let limits = || all.iter().filter_map(|it| it.gas_limit).chain(initial);
+    let limits = || {
+        all.iter()
+            .filter_map(|transition| transition.gas_limit)
+            .chain(initial)
+    };
     let least = limits()
         .min()
-        .filter(|it| initial.is_some() || *it < GOQUORUM_MINIMUM);
+        .filter(|limit| initial.is_some() || *limit < GOQUORUM_MINIMUM);
     let most = limits()
         .max()
-        .filter(|it| initial.is_some() || *it > MOST_GAS_LIMIT);
-    let least = least.map(|it| format!("--miner.gastarget={it}"));
-    let most = most.map(|it| format!("--miner.gaslimit={it}"));
+        .filter(|limit| initial.is_some() || *limit > MOST_GAS_LIMIT);
+    let least = least.map(|limit| format!("--miner.gastarget={limit}"));
+    let most = most.map(|limit| format!("--miner.gaslimit={limit}"));
     least.into_iter().chain(most).collect()
 }
 
-/// Refuses what a client of this version would ignore, or refuse itself when it starts.
+/// Rejects transitions that a client of this version would ignore or reject at startup.
 fn check(
     all: &[Transition],
     consensus: &ConsensusFacts,
@@ -122,7 +126,7 @@ fn check(
         }
         let block = transition.block;
         for (name, _) in transition.rules() {
-            let since = SINCE.into_iter().find(|(it, _)| *it == name);
+            let since = SINCE.into_iter().find(|(key, _)| *key == name);
             if let Some((_, since)) = since.filter(|(_, since)| version < since) {
                 return refused(
                     block,
@@ -161,20 +165,24 @@ fn check(
     Ok(())
 }
 
-/// Adds the transitions to the configuration of a genesis file that changes to QBFT at `qbft_from`.
+/// Adds the transitions to a genesis `config`. `qbft_from` is the block at which the file already switches to QBFT, if any.
 fn extend(
     config: &mut Map<String, Value>,
     all: &[Transition],
     qbft_from: Option<u64>,
 ) -> Result<(), Diagnostics> {
-    let has = |key: &str| config.keys().any(|it| it.eq_ignore_ascii_case(key));
+    let has = |key: &str| {
+        config
+            .keys()
+            .any(|existing| existing.eq_ignore_ascii_case(key))
+    };
     if has("maxCodeSize") {
         let message =
             "GoQuorum does not accept transitions when the genesis file has `maxCodeSize`";
         return Err(refuse("transitions", PATH, message));
     }
     if let Some(from) = qbft_from
-        && all.iter().any(|it| it.consensus.is_some())
+        && all.iter().any(|transition| transition.consensus.is_some())
     {
         let message = format!("the genesis file already switches to qbft at block {from}");
         let hint = "remove `consensus` from the transition";
@@ -190,7 +198,7 @@ fn extend(
             "GoQuorum cannot update a genesis file that has `2FPlus1Enabled` in its transitions";
         return Err(refuse("transitions", PATH, message));
     }
-    // The client takes the limit of contracts from one of two places.
+    // The client reads the contract size limit from either `maxCodeSizeConfig` or the transitions, but not both.
     let mut sizes = take_list(config, "maxCodeSizeConfig");
     for transition in all {
         let mut entry = entry(transition)?;
@@ -202,10 +210,10 @@ fn extend(
         entries.push(serde_json::to_value(entry).map_err(fault_at("transitions", PATH))?);
     }
     if entries.is_empty() {
-        // The client refuses a file without transitions once it had one with some.
+        // Once the client has had transitions, it rejects a file without any.
         entries.push(json!({"block": NEVER}));
     }
-    // It stops reading at the first entry that is still to come.
+    // The client stops reading at the first entry for a future block.
     entries.sort_by_key(block_of);
     sizes.sort_by_key(block_of);
     config.insert("transitions".to_owned(), Value::Array(entries));
@@ -215,7 +223,7 @@ fn extend(
     Ok(())
 }
 
-/// A transition in the client's own form.
+/// Converts a transition to the client's format.
 fn entry(transition: &Transition) -> Result<Entry, Diagnostics> {
     let contract = transition.validator_contract.as_deref();
     let contract: Option<Address> = contract

@@ -1,7 +1,7 @@
-//! The consensus `ibft2` of Besu: validators are the addresses of node keys, named in the extra data of the genesis block.
+//! Besu's consensus `ibft2`. Its validators are node key addresses, listed in the extra data of the genesis block.
 //!
-//! It only gives facts, such as block period and validators; the client's plugin turns them into its configuration. It is for
-//! networks that are there already: QBFT is what Besu recommends for others.
+//! The plugin only provides facts, such as the block period and the validators. The client plugin turns them into configuration. IBFT 2
+//! is meant for existing networks; Besu recommends QBFT for new networks.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
@@ -10,10 +10,10 @@ use chain_plugin_sdk::{
 use quorum_formats::extra_data::bft::{Bft, Dialect};
 use quorum_service::{EVM, EVM_RELEASE, Nodes, bft, member};
 
-/// The name by which clients know it.
+/// The name of the plugin, and the consensus kind in its facts.
 pub const KIND: &str = "ibft2";
 
-/// The plugin.
+/// A session of the `ibft2` plugin.
 #[derive(Debug)]
 pub struct Ibft2 {
     nodes: Nodes,

@@ -1,7 +1,7 @@
-//! The consensus `istanbul`: validators are the addresses of node keys, named in the extra data of the genesis block.
+//! The consensus `istanbul`. Its validators are node key addresses, listed in the extra data of the genesis block.
 //!
-//! It only gives facts, such as block period and validators; the client's plugin turns them into flags. The seal in the extra
-//! data of the genesis block is 65 zero bytes, as qubernetes writes it.
+//! The plugin only provides facts, such as the block period and the validators. The client plugin turns them into flags. The seal in
+//! the genesis block's extra data is 65 zero bytes, as in qubernetes.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::schema::{self, JsonSchema, MAX_SAFE_INTEGER, schemars};
@@ -12,10 +12,10 @@ use quorum_formats::extra_data::istanbul::Istanbul as Extra;
 use quorum_service::{Nodes, bft, member};
 use serde::Deserialize;
 
-/// The name by which clients know it.
+/// The name of the plugin, and the consensus kind in its facts.
 pub const KIND: &str = "istanbul";
 
-/// The option that QBFT does not have.
+/// The option that Istanbul has in addition to the shared BFT options.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
@@ -25,7 +25,7 @@ struct Options {
     qbft_block: Option<u64>,
 }
 
-/// The plugin.
+/// A session of the `istanbul` plugin.
 #[derive(Debug)]
 pub struct Istanbul {
     nodes: Nodes,

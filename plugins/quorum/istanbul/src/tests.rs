@@ -1,4 +1,4 @@
-//! The extra data is the published vector's, for the nodes whose keys the vector has.
+//! Checks that the extra data matches the published vector, using the vector's node keys.
 
 use super::*;
 use chain_plugin_sdk::TestHost;

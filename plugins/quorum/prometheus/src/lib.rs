@@ -1,6 +1,6 @@
 //! The monitor `prometheus`: one pod for the chain, which collects the metrics of every client.
 //!
-//! It rereads the file with the list of nodes, so adding a node restarts nothing. Clients serve metrics when the chain has a
+//! Prometheus rereads the file that lists the nodes, so adding a node restarts nothing. Clients serve metrics if the chain has a
 //! monitor.
 
 mod rules;
@@ -21,15 +21,15 @@ use serde_json::json;
 const CONTAINER: &str = "prometheus";
 /// The volume of the collected metrics.
 const VOLUME: &str = "metrics";
-/// The configuration, which names no node.
+/// The configuration file, which does not list the nodes.
 const CONFIG: &str = "prometheus.yml";
 /// The alert rules.
 const RULES: &str = "rules.yml";
-/// The list of clients, for Prometheus' file-based service discovery, which rereads it.
+/// The list of clients, for Prometheus's file-based service discovery. Prometheus rereads it when it changes.
 const TARGETS: &str = "targets.json";
 
-/// The text of the configuration: the scrape job of qubernetes, with its targets in a file of their own. The job has the name of
-/// the client's program where that is known by its path of metrics.
+/// Returns the configuration: the scrape job of qubernetes, with its targets in a separate file. The job is named after the client
+/// plugin if that plugin declares a metrics path, and `geth` otherwise.
 fn config_text(nodes: &Nodes) -> String {
     let port = nodes.extra.port(CLIENT, "metrics");
     let named = port.filter(|port| !port.path.is_empty());
@@ -54,7 +54,6 @@ scrape_configs:
     )
 }
 
-/// What the user chooses.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Options {
@@ -63,7 +62,7 @@ struct Options {
     dashboards: bool,
 }
 
-/// The plugin.
+/// A session of the `prometheus` plugin.
 #[derive(Debug)]
 pub struct Prometheus {
     nodes: Nodes,

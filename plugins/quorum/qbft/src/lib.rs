@@ -1,7 +1,7 @@
-//! The consensus `qbft`: validators are the addresses of node keys, named in the extra data of the genesis block.
+//! The consensus `qbft`. Its validators are node key addresses, listed in the extra data of the genesis block.
 //!
-//! It only gives facts, such as block period and validators; the client's plugin turns them into flags. The extra data has the
-//! same bytes in every client that supports QBFT.
+//! The plugin only provides facts, such as the block period and the validators. The client plugin turns them into flags. The extra data
+//! is identical in every client that supports QBFT.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
@@ -10,10 +10,10 @@ use chain_plugin_sdk::{
 use quorum_formats::extra_data::bft::{Bft, Dialect};
 use quorum_service::{Nodes, bft, member};
 
-/// The name by which clients know it.
+/// The name of the plugin, and the consensus kind in its facts.
 pub const KIND: &str = "qbft";
 
-/// The plugin.
+/// A session of the `qbft` plugin.
 #[derive(Debug)]
 pub struct Qbft {
     nodes: Nodes,

@@ -1,4 +1,4 @@
-//! The extra data is the published vector's, for the nodes whose keys the vector has.
+//! Checks that the extra data matches the published vector, using the vector's node keys.
 
 use super::*;
 use chain_plugin_sdk::{Severity, TestHost};
@@ -16,7 +16,11 @@ fn configured(session: &Qbft, options: &Value) -> (ConsensusFacts, Vec<String>) 
     let host = fixture::host(7);
     let call = TestHost::call("chain", "consensus", options, &[]);
     let configured = session.configure(&host.at(&call)).unwrap();
-    let notes = configured.notes.iter().map(|it| it.code.clone()).collect();
+    let notes = configured
+        .notes
+        .iter()
+        .map(|note| note.code.clone())
+        .collect();
     (from_str(&configured.facts).unwrap(), notes)
 }
 
@@ -53,7 +57,9 @@ fn every_fact_is_in_terms_of_the_field() {
         facts.genesis.mix_hash,
         "0x63746963616c2062797a616e74696e65206661756c7420746f6c6572616e6365"
     );
-    let addresses: Vec<String> = (0..4).map(|it| fixture::client(it).node_address).collect();
+    let addresses: Vec<String> = (0..4)
+        .map(|index| fixture::client(index).node_address)
+        .collect();
     assert_eq!(facts.members, addresses);
     assert!(notes.is_empty());
 }

@@ -1,8 +1,8 @@
-//! Reads `qubernetes.yaml` as a chain, or as the nodes of another party, and writes the list of external nodes with which a
-//! network of qubernetes joins ours.
+//! Converts `qubernetes.yaml` to a chain, or to a bundle of another party's nodes. Also exports the list of external nodes that a
+//! qubernetes network needs to join this chain.
 //!
-//! Every key without effect is reported with its line and the reason. What is not supported is refused, or reported with
-//! what to type instead.
+//! Every ignored key is reported with its line and the reason. An unsupported setting is either rejected, or reported with an
+//! alternative.
 
 mod client;
 mod consensus;
@@ -31,10 +31,10 @@ use self::notes::Notes;
 use self::overlay::Overlay;
 use self::take_over::take_over;
 
-/// The format.
+/// The name of the format.
 pub const QUBERNETES: &str = "qubernetes";
 
-/// The format for the descriptor: by which names and keys a file of it is recognised.
+/// Returns the format's descriptor entry, with the file names and keys that identify such a file.
 pub fn formats() -> Vec<Format> {
     let names = [
         "qubernetes.yaml",
@@ -43,7 +43,7 @@ pub fn formats() -> Vec<Format> {
         "qubernetes-generated.yaml",
         "quick-start.yaml",
     ];
-    // The present schema, the export of external nodes, and two versions of the schema before 0.1.3.
+    // These keys identify the current schema, an export of external nodes, and the two variants of the schema before 0.1.3.
     let keys = [
         "genesis nodes",
         "external_nodes",
@@ -59,7 +59,7 @@ pub fn formats() -> Vec<Format> {
     }]
 }
 
-/// The converter.
+/// Converts between chains and the files of qubernetes and other GoQuorum tools.
 #[derive(Debug)]
 pub struct Converter;
 
@@ -80,7 +80,7 @@ impl Convert for Converter {
         let mut live = LiveObjects::default();
         texts.retain(|text| !live.take(text));
         if !live.is_empty() {
-            // The keys are those with which the nodes run.
+            // Use the keys of the running nodes instead of any key files.
             found_keys = FoundKeys::default();
         }
         let (text, second) = match texts.as_slice() {
@@ -92,11 +92,12 @@ impl Convert for Converter {
                 return Err(refuse(QUBERNETES, "", message));
             }
         };
-        let (mut tree, mut notes) = if Qubernetes::is_external(text).map_err(|it| fault(&it))? {
-            external::read(text)?
-        } else {
-            network(text, second, &found_keys)?
-        };
+        let (mut tree, mut notes) =
+            if Qubernetes::is_external(text).map_err(|error| fault(&error))? {
+                external::read(text)?
+            } else {
+                network(text, second, &found_keys)?
+            };
         if !live.is_empty() {
             notes.extend(take_over(&mut tree, &live)?);
         }
@@ -124,7 +125,7 @@ fn known(format: &str) -> Result<(), Diagnostics> {
     ))
 }
 
-/// An error of the reader with all its causes.
+/// Converts a parse error and all its causes to a diagnostic.
 fn fault(error: &QubernetesError) -> Diagnostics {
     let mut message = error.to_string();
     let mut cause = error.source();
@@ -135,19 +136,19 @@ fn fault(error: &QubernetesError) -> Diagnostics {
     refuse(QUBERNETES, "", message)
 }
 
-/// A network, as the user's own file.
+/// Converts a network's file to the content of `chain.yaml`.
 fn network(
     text: &str,
     second: Option<&str>,
     found_keys: &FoundKeys,
 ) -> Result<(Value, Diagnostics), Diagnostics> {
-    let mut read = Qubernetes::parse_with_nodes(text, second).map_err(|it| fault(&it))?;
+    let mut read = Qubernetes::parse_with_nodes(text, second).map_err(|error| fault(&error))?;
     if second.is_some() && !read.legacy {
         let message =
             "the file already lists its nodes; only the schema before 0.1.3 uses a second file";
         return Err(refuse(QUBERNETES, "", message));
     }
-    let mut notes = Notes::new(text, &read).map_err(|it| fault(&it))?;
+    let mut notes = Notes::new(text, &read).map_err(|error| fault(&error))?;
     keys::check_genesis_file(&mut read, found_keys, &mut notes);
     let mut client = client::service(&read, &mut notes)?;
     let mut privacy = privacy::service(&read, &mut notes)?;
@@ -194,7 +195,7 @@ fn network(
     ))
 }
 
-/// The entry of the node at `index`. A `late` one is no validator of the genesis file, and must be voted in.
+/// Builds the entry of the node at `index`. A `late` node is not a validator in the genesis file and must be voted in.
 fn entry(node: &NodeEntry, index: usize, client: &Overlay, privacy: &Overlay, late: bool) -> Value {
     let mut entry = json!({"name": node.name});
     if let (true, Some(entry)) = (late, entry.as_object_mut()) {

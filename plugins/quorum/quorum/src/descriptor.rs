@@ -1,4 +1,4 @@
-//! The descriptor of the stack: that of the family, with GoQuorum as the usual client, and the files that are read and written.
+//! The stack's descriptor: the shared descriptor with GoQuorum as the default client, plus the file formats that it converts.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use quorum_service::{RELEASE, STACK};
@@ -7,7 +7,7 @@ use quorum_stack::convert::Client;
 
 use crate::convert;
 
-/// What distinguishes this stack.
+/// The settings that distinguish this stack from `evm`.
 const PROFILE: StackProfile = StackProfile {
     name: STACK,
     summary: "GoQuorum: one pod per node, with the client and an optional privacy manager",
@@ -15,7 +15,7 @@ const PROFILE: StackProfile = StackProfile {
     client: "goquorum",
 };
 
-/// The descriptor of the stack.
+/// Builds the descriptor of the stack.
 pub fn descriptor() -> Descriptor {
     Descriptor {
         formats: [convert::formats(), Client::GoQuorum.formats()].concat(),

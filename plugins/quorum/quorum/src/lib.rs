@@ -1,7 +1,6 @@
 //! The stack `quorum`: GoQuorum, release v24.4.1, and other clients that work with its consensus and privacy managers.
 //!
-//! What it does is in the crate `quorum-stack`, which it shares with the stack `evm`. It also reads and writes the files of
-//! qubernetes.
+//! The implementation is in the crate `quorum-stack`, shared with the `evm` stack. This plugin also reads and writes qubernetes files.
 
 mod convert;
 mod descriptor;
@@ -20,7 +19,7 @@ use quorum_stack::{Network, names};
 
 pub use crate::convert::Converter;
 
-/// The plugin.
+/// A session of the `quorum` stack plugin.
 #[derive(Debug)]
 pub struct Quorum(Network);
 

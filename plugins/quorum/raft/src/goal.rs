@@ -1,4 +1,4 @@
-//! The membership that an operation is to reach, and the request that leads there.
+//! The target membership state of an operation, and the request that achieves it.
 
 use quorum_service::raft_cluster::{Member, has_quorum};
 use serde_json::{Value, json};
@@ -8,36 +8,36 @@ use serde_json::{Value, json};
 pub enum MemberName {
     /// A node, by its public key.
     Node(String),
-    /// A member, by its number.
+    /// A member, by its Raft ID.
     RaftId(u16),
 }
 
-/// What an operation is to reach.
+/// The membership state that an operation must reach.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Goal {
-    /// The node of this key and URL is a member.
+    /// The node with this key and URL is a member.
     Member {
-        /// Its public key.
+        /// The node's public key.
         node_id: String,
-        /// Where the members reach it.
+        /// The enode URL that the members connect to.
         enode: String,
         /// Whether it is added without a vote.
         learner: bool,
     },
-    /// It is no longer a member.
+    /// The node is no longer a member.
     Removed(MemberName),
-    /// It has a vote.
+    /// The node is a voting member.
     Voter(MemberName),
 }
 
-/// What is left to do for a [`Goal`].
+/// The remaining work for a [`Goal`].
 #[derive(Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// Nothing; with the Raft ID of the member, if there is one.
+    /// The goal is reached. Holds the member's Raft ID, if it has one.
     Reached(Option<u16>),
-    /// A member must get this JSON-RPC request: method and parameters.
+    /// A member must receive a JSON-RPC request with this method and these parameters.
     Requires(&'static str, Value),
-    /// It cannot be reached, for this reason.
+    /// The goal cannot be reached. Holds the reason.
     Impossible(String),
 }
 
@@ -51,7 +51,7 @@ impl MemberName {
 }
 
 impl Goal {
-    /// The goal that the node of this key and URL is a member, and has a vote if it is added.
+    /// Creates the goal of making a node a member. If the node must be added, it is added as a voter.
     pub fn member(node_id: String, enode: String) -> Self {
         Self::Member {
             node_id,
@@ -60,17 +60,17 @@ impl Goal {
         }
     }
 
-    /// Whether the members have a quorum now, and would lose it by the removal.
+    /// Returns whether the cluster has a quorum now and would lose it through this removal.
     pub fn loses_quorum(&self, members: &[Member]) -> bool {
         let Self::Removed(target) = self else {
             return false;
         };
-        let goes = target.of(members).map(|it| it.number);
+        let goes = target.of(members).map(|member| member.number);
         let remaining = members.iter().filter(|member| Some(member.number) != goes);
         has_quorum(members) && !has_quorum(remaining)
     }
 
-    /// What is left to do, given the present members.
+    /// Returns the remaining work, given the current members.
     pub fn progress(&self, members: &[Member]) -> Progress {
         match self {
             Self::Member {
@@ -91,7 +91,7 @@ impl Goal {
             },
             Self::Voter(target) => match target.of(members) {
                 None => Progress::Impossible("the node is not a Raft member".to_owned()),
-                // Without a leader nobody has a role, and who is promoted needlessly is refused.
+                // Without a leader, all roles are empty. Try the promotion anyway: the client rejects it if it is unnecessary.
                 Some(member) if member.role == "learner" || member.role.is_empty() => {
                     Progress::Requires("raft_promoteToPeer", json!([member.number]))
                 }

@@ -1,7 +1,7 @@
-//! The consensus `raft`: for parties that trust each other; a leader makes blocks, a majority of the members goes on.
+//! The consensus `raft`, for parties that trust each other. A leader produces blocks as long as a majority of the members runs.
 //!
-//! Members are known by their Raft ID. That of a founder is its place in the first list of nodes; a node that is added later
-//! gets one from the members before it starts (`join`). The operation stores the ID. It changes only when the node is repaired.
+//! Members are identified by Raft ID. A founder's ID is its position in the initial node list. A node that is added later gets an ID
+//! from the members before it starts (`join`), and the operation stores that ID. An ID changes only when the node is repaired.
 
 mod goal;
 mod leader_last;
@@ -33,13 +33,12 @@ pub use crate::quorum::RunningOperation;
 use crate::records::{StoredRaftId, is_founding_member};
 use chain_plugin_sdk::descriptor::Changes;
 
-/// The name by which clients know it.
+/// The name of the plugin, and the consensus kind in its facts.
 pub const KIND: &str = "raft";
 
 /// The smallest number of members that tolerates the loss of one.
 const MIN_FAULT_TOLERANT: usize = 3;
 
-/// What the user may say.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
@@ -52,7 +51,7 @@ struct Options {
     fragile: bool,
 }
 
-/// The plugin.
+/// A session of the `raft` plugin.
 #[derive(Debug)]
 pub struct Raft {
     nodes: Nodes,
@@ -168,7 +167,7 @@ impl Plugin for Raft {
         Ok(facts::provisioned(&ConsensusNode {
             kind: KIND.to_owned(),
             founder: is_founding_member(&self.nodes, at.host, node),
-            member_number: StoredRaftId::of(at.host, &node.id).map(|it| it.number),
+            member_number: StoredRaftId::of(at.host, &node.id).map(|stored| stored.number),
         }))
     }
 
@@ -203,7 +202,7 @@ impl Plugin for Raft {
             qbft_from_block: None,
             identity: Identity::Number,
             members: Vec::new(),
-            // The client counts places in its list of founders, from 1.
+            // The client numbers the founders by their position in the list, starting at 1.
             numbers: self
                 .nodes
                 .founders()
@@ -217,7 +216,7 @@ impl Plugin for Raft {
     }
 }
 
-/// The Raft ID of a member: the stored one, or its place among the founders.
+/// Returns a member's stored Raft ID, or else its position among the founders.
 pub(crate) fn raft_id(host: &dyn Host, node: &str) -> Option<u16> {
     if let Some(StoredRaftId { number }) = StoredRaftId::of(host, node) {
         return Some(number);
@@ -228,7 +227,7 @@ pub(crate) fn raft_id(host: &dyn Host, node: &str) -> Option<u16> {
     facts.numbers.get(&id).copied()
 }
 
-/// Node ID and enode URL of a node, from the facts of the client.
+/// Returns a node's ID and enode URL from the client's facts.
 pub(crate) fn node_id(host: &dyn Host, node: &str) -> Option<(String, String)> {
     let (_, text) = host.facts(node, CLIENT).into_iter().next()?;
     let facts: Value = serde_json::from_str(&text).ok()?;

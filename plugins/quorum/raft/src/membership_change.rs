@@ -161,7 +161,7 @@ impl Change {
             Self::Number(node, number) => {
                 StoredRaftId { number }.store(runner, &node).await?;
                 stored.store_vote(runner, &node, true).await?;
-                // The spec does not change: the stored Raft ID is rendered.
+                // An empty amendment leaves the spec unchanged, but renders the node again with its stored Raft ID.
                 let render = Act::Amend("{}".to_owned());
                 perform(runner, step(CHAIN, format!("starting {node}"), 0, render)).await?;
                 has_id(&node, number)
@@ -212,7 +212,7 @@ fn named<'a>(
     })
 }
 
-/// A member as the user names it, by the name of its node or by its Raft ID, and the id of its node if that is known.
+/// Parses a node name or a Raft ID. Returns the member, and the ID of its node if known.
 fn parse_member(
     text: &str,
     nodes: &Nodes,

@@ -1,7 +1,7 @@
-//! The hook `quorum`: the members with a vote, as a member lists them. Where none answers, those that are stored.
+//! The `quorum` hook, which reports the voting members as a member lists them. If no member responds, it uses the stored list.
 //!
-//! A node becomes a member before it starts and stops being one before it is removed (`join`, `leave`). So a removed node is
-//! never counted as down, but many nodes that are added at once would be.
+//! A node becomes a member before it starts (`join`), and stops being a member before it is removed (`leave`). A removed node therefore
+//! never counts as down, but many nodes added at once would.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::Group;
@@ -44,7 +44,7 @@ fn members(
     let probe = ChainProbe::new(topology, host)?;
     let nodes = &probe.nodes;
     let without_vote = StoredMembership::of(host).without_vote;
-    // No Raft ID is stored for nodes of other parties; they are members since the parties joined.
+    // Other parties' nodes have no stored Raft ID. They have been members since their party joined.
     let voters = nodes
         .all()
         .filter(|node| node.foreign || has_raft_id(nodes, host, node))
@@ -90,7 +90,7 @@ mod tests {
         json!({"raftId": index + 1, "nodeId": id, "role": role, "nodeActive": active})
     }
 
-    /// What the hook answers of three founders and a node that came later, when these may be asked and answer so.
+    /// Runs the hook on three founders and one later node. The `ready` nodes respond with `answers`.
     fn told(host: &TestHost, ready: &[&str], answers: &[Option<Value>]) -> (Quorum, Value) {
         let what = fixture::request(CONSENSUS, NAME, "chain", &json!({"ready": ready}));
         let mut run = RunningOperation::start(fixture::topology(4, 1), what, host).unwrap();
@@ -122,7 +122,9 @@ mod tests {
     fn members_with_a_vote_are_those_that_the_members_list() {
         let host = raft_host();
         let nodes = |all: &[u32]| -> Vec<String> {
-            all.iter().map(|it| format!("node/node{it}")).collect()
+            all.iter()
+                .map(|index| format!("node/node{index}"))
+                .collect()
         };
         let recorded = told(&host, &[], &[]).0;
         assert_eq!(recorded.voters, nodes(&[0, 1, 2]));
@@ -138,7 +140,7 @@ mod tests {
             member(1, "verifier", false),
             member(3, "learner", true),
         ]);
-        // One that is no member any more lists nobody, and one that never was is not asked.
+        // A former member returns an empty list. A node that was never a member is not queried.
         let ready = ["node/node3", "node/node1", "node/node0"];
         let answers = [Some(json!([])), Some(list)];
         let (living, members) = told(&raft_host(), &ready, &answers);

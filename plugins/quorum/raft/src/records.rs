@@ -13,7 +13,7 @@ use serde_json::json;
 /// The stored state of a node that was added or repaired after the chain was created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredRaftId {
-    /// Its Raft ID.
+    /// The node's Raft ID.
     pub number: u16,
 }
 

@@ -26,7 +26,7 @@ use crate::records::{StoredMembership, StoredRaftId};
 /// The name of the operation.
 pub const NAME: &str = "raft-rejoin";
 
-/// The entry for the descriptor.
+/// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     let summary = "assign a new Raft ID to a node that has lost its Raft log";
     descriptor::repair(NAME, summary, "node", true)

@@ -1,11 +1,11 @@
-//! The operations against members that live here, with connections that break where it hurts.
+//! Tests the operations against a simulated cluster whose connections fail at critical moments.
 
 use super::*;
 use crate::records::StoredMembership;
 use chain_plugin_sdk::{Act, Failure, Operate, Outcome, Request, Response, TestHost, Turn};
 use quorum_service::fixture;
 
-/// Members of a cluster, and when connections to them break.
+/// A simulated Raft cluster, with the failures to inject.
 #[derive(Default)]
 struct Members {
     all: Vec<(u16, String, &'static str)>,
@@ -18,9 +18,9 @@ struct Members {
     /// Requests that never arrive.
     drop: Vec<&'static str>,
     dead: Vec<&'static str>,
-    /// One that was removed, and lists nobody.
+    /// A removed node, which returns an empty member list.
     outcast: Option<&'static str>,
-    /// Numbers of members that the others do not hear.
+    /// The Raft IDs of the members that the others cannot reach.
     away: Vec<u16>,
 }
 
@@ -54,7 +54,7 @@ impl Members {
                 let body: Value = serde_json::from_slice(&http.body).unwrap();
                 let method = body["method"].as_str().unwrap().to_owned();
                 let take = |list: &mut Vec<&'static str>| {
-                    let place = list.iter().position(|it| *it == method);
+                    let place = list.iter().position(|name| *name == method);
                     place.map(|place| list.remove(place)).is_some()
                 };
                 if take(&mut self.drop) {
@@ -98,11 +98,11 @@ impl Members {
                 json!(self.last)
             }
             "raft_removePeer" => {
-                self.all.retain(|it| it.0 != number());
+                self.all.retain(|member| member.0 != number());
                 Value::Null
             }
             "raft_promoteToPeer" => {
-                let member = self.all.iter_mut().find(|it| it.0 == number()).unwrap();
+                let member = self.all.iter_mut().find(|member| member.0 == number()).unwrap();
                 member.2 = "verifier";
                 json!(true)
             }
@@ -134,7 +134,7 @@ fn request(operation: &str, subject: &str, args: &Value) -> Request {
     fixture::request(CONSENSUS, operation, subject, args)
 }
 
-/// Runs to the end, or until so many steps were taken (a process that is killed).
+/// Runs an operation until it ends, or for at most `most` turns to simulate a killed process.
 fn drive(members: &mut Members, what: Request, host: &TestHost, most: usize) -> Option<Turn> {
     let mut run = MembershipChange::start(fixture::topology(5, 2), what, host).unwrap();
     let mut turn = run.next(Vec::new(), host);
@@ -144,7 +144,7 @@ fn drive(members: &mut Members, what: Request, host: &TestHost, most: usize) -> 
         };
         let outcomes = steps
             .iter()
-            .map(|it| members.answer(&it.on, &it.act))
+            .map(|step| members.answer(&step.on, &step.act))
             .collect();
         turn = run.next(outcomes, host);
     }
@@ -206,7 +206,7 @@ fn a_dead_member_is_passed_over_and_without_any_it_fails_with_the_reason() {
     );
 }
 
-/// Who was removed itself answers with an empty list, which does not mean that the others are gone.
+/// A removed node returns an empty list, which does not mean that the other members were removed.
 #[test]
 fn a_node_that_is_no_member_itself_is_passed_over() {
     let host = fixture::host(5);
@@ -215,7 +215,7 @@ fn a_node_that_is_no_member_itself_is_passed_over() {
     let leave = || request("leave", "node/node2", &json!({}));
     let end = drive(&mut members, leave(), &host, 100);
     assert!(matches!(end, Some(Turn::Done(_))), "{end:?}");
-    let left: Vec<u16> = members.all.iter().map(|it| it.0).collect();
+    let left: Vec<u16> = members.all.iter().map(|member| member.0).collect();
     assert_eq!(left, [1, 2], "the membership of the third has ended");
 }
 
@@ -287,11 +287,11 @@ fn a_founder_goes_by_its_number() {
     let leave = request("leave", "node/node1", &json!({}));
     let end = drive(&mut members, leave, &host, 100);
     assert!(matches!(end, Some(Turn::Done(_))));
-    let left: Vec<u16> = members.all.iter().map(|it| it.0).collect();
+    let left: Vec<u16> = members.all.iter().map(|member| member.0).collect();
     assert_eq!(left, [1, 3]);
 }
 
-/// Another party's node, which is reached from outside.
+/// Adds another party's node with external addresses.
 fn foreign(topology: &mut Topology) {
     let endpoint = |port: &str, address: &str| chain_plugin_sdk::Endpoint {
         port: port.to_owned(),
@@ -332,7 +332,7 @@ fn another_partys_node_is_added_at_its_address_and_told_its_number() {
                     );
                 }
             }
-            let outcomes = steps.iter().map(|it| members.answer(&it.on, &it.act));
+            let outcomes = steps.iter().map(|step| members.answer(&step.on, &step.act));
             turn = run.next(outcomes.collect(), &host);
         }
         let Turn::Done(report) = turn else {
@@ -423,7 +423,7 @@ fn a_membership_without_which_too_few_run_is_not_ended() {
         Some(Turn::Done(_))
     ));
     assert_eq!(members.all.len(), 2);
-    // The one that is away may go.
+    // Removing the unreachable member itself is allowed.
     let mut members = Members::of(3);
     members.away = vec![3];
     assert!(matches!(

@@ -1,7 +1,7 @@
-//! What a node was made with: the version of Tessera that began its database, and the secrets that its user gave it.
+//! Records how a node was created: the Tessera version that initialized its database, and which secrets the user provided.
 //!
-//! Kept items never change, so they tell later runs what an image or an option does not: which H2 wrote the files. Nodes of
-//! earlier versions of this plugin have no such item; nothing is known of them, and nothing is asked.
+//! Kept items never change, so later runs can tell which H2 version wrote the files, whatever the current image is. Nodes from earlier
+//! plugin versions have no such record, and skip these checks.
 
 use chain_plugin_sdk::descriptor::KeptSpec;
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
@@ -11,28 +11,28 @@ use quorum_service::container::{item, kept};
 use quorum_service::fault::{refuse, refuse_with};
 use serde::{Deserialize, Serialize};
 
-/// The item that tells of the others.
+/// The name of the item that holds the [`Birth`] record.
 const BIRTH: &str = "birth.json";
-/// The password of the database, as a script for `sed` that puts it in the place of [`PASSWORD_PLACEHOLDER`].
+/// The name of the item that holds the database password, as a `sed` script that replaces [`PASSWORD_PLACEHOLDER`].
 pub const PASSWORD: &str = "database.sed";
-/// The key with which the node proves to its peers who it is.
+/// The name of the item that holds the node's TLS private key.
 pub const TLS_KEY: &str = "tls.key";
-/// What stands in the shared configuration for the password.
+/// The placeholder for the password in the shared configuration.
 pub const PASSWORD_PLACEHOLDER: &str = "%DATABASE_PASSWORD%";
 
-/// What a node was made with.
+/// The settings that a node was created with.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Birth {
     /// The version of Tessera.
     pub tessera: Option<String>,
-    /// Whether there is [`PASSWORD`].
+    /// Whether the node has the [`PASSWORD`] item.
     pub password: bool,
-    /// Whether there is [`TLS_KEY`].
+    /// Whether the node has the [`TLS_KEY`] item.
     pub tls_key: bool,
 }
 
-/// Secrets of the user, read only when a node is made. Not `Debug`, so that none is ever printed.
+/// The user's secrets, read only when a node is created. Not `Debug`, so that they are never printed.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Secrets {
@@ -45,14 +45,14 @@ pub struct Secrets {
 }
 
 impl Birth {
-    /// What is known of the node of this call.
+    /// Reads the record of this call's node. Returns the default if the node has none.
     pub fn of(at: &CallContext<'_>) -> Self {
         let text = at.kept_text(BIRTH).unwrap_or_default();
         serde_json::from_str(&text).unwrap_or_default()
     }
 }
 
-/// The entries of the descriptor.
+/// Returns the descriptor entries of the kept items.
 pub fn kept_items() -> [KeptSpec; 3] {
     [
         kept(BIRTH, false),
@@ -61,7 +61,7 @@ pub fn kept_items() -> [KeptSpec; 3] {
     ]
 }
 
-/// The items of a new node.
+/// Creates the kept items of a new node.
 pub fn items(at: &CallContext<'_>, version: &Version) -> Result<Vec<Item>, Diagnostics> {
     let secrets: Secrets = at.options()?;
     let birth = Birth {
@@ -73,7 +73,7 @@ pub fn items(at: &CallContext<'_>, version: &Version) -> Result<Vec<Item>, Diagn
         serde_json::to_string(&birth).map_err(|fault| refuse("birth", "", fault.to_string()))?;
     let mut items = vec![item(BIRTH, &text, false)];
     if let Some(password) = secrets.jdbc_password {
-        // The first line, as of every password that comes from a file.
+        // Use only the first line, as for every password that comes from a file.
         let password = password.lines().next().unwrap_or_default();
         items.push(item(PASSWORD, &sed_script(password), true));
     }
@@ -91,7 +91,7 @@ pub fn items(at: &CallContext<'_>, version: &Version) -> Result<Vec<Item>, Diagn
     Ok(items)
 }
 
-/// Replaces the placeholder by a password, which stands between the quotation marks of a JSON string.
+/// Returns a `sed` script that replaces the placeholder with the password, escaped for a JSON string.
 fn sed_script(password: &str) -> String {
     let quoted = serde_json::Value::from(password).to_string();
     let text = quoted

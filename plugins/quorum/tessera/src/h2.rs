@@ -1,19 +1,19 @@
-//! The files of H2, the database in the pod: a release of Tessera cannot always read what an earlier one wrote.
+//! Checks the file format of H2, the embedded database. A Tessera release cannot always read an earlier release's files.
 //!
-//! 22.1.0 went from H2 1.4 to 2.0, and 24.4.2 to a later one; the notes on both releases ask for an export and an import. With the
-//! new image alone Tessera ends at its start, and with it the private transactions of the node.
+//! Tessera 22.1.0 upgraded H2 from 1.4 to 2.0, and 24.4.2 upgraded it again. The notes of both releases require an export and an
+//! import. Without that step, Tessera exits at startup and the node cannot process private transactions.
 
 use chain_plugin_sdk::Diagnostics;
 use quorum_formats::version::Version;
 use quorum_service::fault::refuse_with;
 
-/// How many times files that this release writes are of a new kind.
+/// Returns the number of file format changes up to this release.
 fn generation(version: &Version) -> usize {
     let changes = [Version::new(22, 1, 0), Version::new(24, 4, 2)];
     changes.iter().filter(|since| version >= *since).count()
 }
 
-/// Refuses an image that cannot read the files of a node.
+/// Rejects a Tessera version that cannot read the node's database files.
 pub fn check(node: &str, written: &Version, version: &Version) -> Result<(), Diagnostics> {
     if generation(written) == generation(version) {
         return Ok(());

@@ -1,7 +1,7 @@
 //! The privacy manager `tessera`: sends private payloads directly between nodes; the chain contains only their hashes.
 //!
-//! All nodes share one configuration, in the form that the version reads, and each puts its own host name in when it starts.
-//! So adding a node changes one object and restarts no other: Tessera tells its peers of the ones that it discovers.
+//! All nodes share one configuration file, in the format of their Tessera version. Each node fills in its own host name at startup.
+//! Adding a node therefore changes one object and restarts no pod, because Tessera propagates the peers that it discovers.
 
 mod birth;
 mod h2;
@@ -29,41 +29,41 @@ use crate::options::Options;
 
 /// The name of the container and of its image.
 const CONTAINER: &str = "tessera";
-/// The configuration of all nodes.
+/// The configuration file that all nodes share.
 const CONFIG: &str = "tessera-config.json";
 /// The start script.
 const SCRIPT: &str = "tessera.sh";
-/// The placeholder that a node replaces by its own host name.
+/// The placeholder that a node replaces with its own host name.
 const HOST: &str = "%TESSERA_HOST%";
 /// The first version with privacy enhancements.
 const FIRST_WITH_ENHANCEMENTS: Version = Version::new(1, 0, 0);
 
-/// The script that puts the node's own settings into the configuration, where there are some.
+/// The script that fills the node's own settings, if any, into the configuration.
 const SETTINGS: &str = "settings.sh";
-/// The placeholders that it replaces, beside that of the password: the node's public key, and its name.
+/// The placeholders for the node's public key and name. The script replaces them along with the password placeholder.
 const KEY_PLACEHOLDER: &str = "%TESSERA_KEY%";
 const NODE_PLACEHOLDER: &str = "%TESSERA_NODE%";
-/// The first version that keeps several private states.
+/// The first version that supports multiple private states.
 const FIRST_WITH_PRIVATE_STATES: Version = Version::new(21, 4, 0);
-/// Who signed the certificates of the nodes; a file of the chain.
+/// The chain-wide file with the CA certificate that signed the nodes' certificates.
 const AUTHORITY: &str = "tls-authority.pem";
-/// The certificate of a node.
+/// The file with a node's certificate.
 const CERTIFICATE: &str = "tls.crt";
-/// The folder of both in the container.
+/// The directory in which both certificates are mounted.
 const TLS: &str = "/etc/quorum/tls";
 
-/// What this plugin says about the chain.
+/// The plugin's facts about the chain.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ChainFacts {
     #[serde(flatten)]
     common: PrivacyChain,
-    /// Whether several private states are kept apart; absent for no.
+    /// Whether multiple private states are enabled. `None` means that they are not.
     #[serde(skip_serializing_if = "Option::is_none")]
     multiple_private_states: Option<bool>,
 }
 
-/// The plugin.
+/// A session of the `tessera` plugin.
 #[derive(Debug)]
 pub struct Tessera {
     nodes: Nodes,
@@ -212,7 +212,7 @@ impl Tessera {
         Ok(builder.build())
     }
 
-    /// The database outside of the pods, where there is one. Each node needs one of its own.
+    /// Returns the settings of the external database, if any. Each node needs its own database.
     fn database(&self, options: &Options) -> Result<Option<Jdbc>, Diagnostics> {
         let Some(url) = &options.jdbc_url else {
             return Ok(None);
@@ -235,7 +235,7 @@ impl Tessera {
     fn node(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let options: Options = at.options()?;
         let node = self.nodes.subject(&at.call.subject)?;
-        // The name by which peers reach it: with the namespace when the nodes are in several.
+        // This is the host name that peers connect to. It includes the namespace if the nodes span several namespaces.
         let (host, _) = self.nodes.address(None, node, PEERS)?;
         let birth = Birth::of(at);
         let written = options.database_version.as_ref().or(birth.tessera.as_ref());
@@ -255,7 +255,7 @@ impl Tessera {
         if own_settings {
             environment.push(json!({"name": "TESSERA_NODE", "value": node.name}));
         }
-        // The configuration is read at the start alone: another URL has to start the pod anew.
+        // Tessera reads its configuration only at startup. This variable makes the pod restart when the URL changes.
         if let Some(url) = &options.jdbc_url {
             environment.push(json!({"name": "TESSERA_DATABASE", "value": url}));
         }

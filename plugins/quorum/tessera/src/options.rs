@@ -1,4 +1,4 @@
-//! The options of Tessera. Those that came later have no default, so that the stored settings of a chain that runs stay as they are.
+//! The options of Tessera. Options added later have no default, so that the stored settings of existing chains do not change.
 
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics};
@@ -11,12 +11,12 @@ use serde_json::Value;
 use crate::CONTAINER;
 use crate::birth::Secrets;
 
-/// What stands for the name of a node in the URL of its database.
+/// The placeholder for a node's name in its database URL.
 pub const NODE: &str = "{node}";
 /// The pattern of a Tessera version.
 const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 
-/// The options.
+/// The options of the `tessera` plugin.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
@@ -55,7 +55,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// The version of Tessera: what the user says, or the tag of the image.
+    /// Returns the Tessera version from the `version` option, or else from the image tag.
     pub fn version(&self, at: &CallContext<'_>) -> Result<Version, Diagnostics> {
         if let Some(version) = &self.version {
             return version.parse().map_err(fault_at("version", "/version"));
@@ -66,18 +66,18 @@ impl Options {
         })
     }
 
-    /// Whether a node keeps several private states.
+    /// Returns whether multiple private states are enabled.
     pub fn has_private_states(&self) -> bool {
         self.multiple_private_states == Some(true)
     }
 
-    /// Whether the shared configuration has places that each node fills with something of its own.
+    /// Returns whether the shared configuration has placeholders for per-node settings.
     pub fn has_own_settings(&self) -> bool {
         self.has_private_states() || self.jdbc_url.is_some()
     }
 }
 
-/// The schema of the options.
+/// Returns the JSON schema of the options.
 pub fn schema() -> Value {
     let key = schema::of::<privacy::ImportedKey>();
     schema::merge([schema::of::<Options>(), schema::of::<Secrets>(), key])

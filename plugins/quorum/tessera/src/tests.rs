@@ -1,4 +1,4 @@
-//! One configuration for all nodes, keys by reference, and versions that are compared as numbers.
+//! Checks that all nodes share one configuration, that keys are mounted by reference, and that versions compare numerically.
 
 use super::*;
 use chain_plugin_sdk::{Content, Source, TestHost};
@@ -33,7 +33,7 @@ fn a_key_is_born_once_and_known_by_its_public_half() {
     let secret: Vec<(&str, bool)> = first
         .keep
         .iter()
-        .map(|it| (it.name.as_str(), it.secret))
+        .map(|item| (item.name.as_str(), item.secret))
         .collect();
     let birth = ("birth.json", false);
     assert_eq!(secret, [(KEY, true), (PUBLIC_KEY, false), birth]);
@@ -196,7 +196,7 @@ fn the_script_puts_the_nodes_name_in_and_takes_an_old_socket_away() {
     assert!(!run().status.success());
 }
 
-/// A node that was made with this version and these secrets, as a later run sees it.
+/// Creates a node with this version and these options. Returns a test host with its kept items, as a later run sees them.
 fn born(version: &str, options: &Value) -> TestHost {
     let image = [("tessera", format!("t:{version}"))];
     let images = [(image[0].0, image[0].1.as_str())];
@@ -231,7 +231,7 @@ fn an_image_that_cannot_read_the_database_is_refused_until_it_was_moved() {
             assert!(render(&host, image, &elsewhere).is_ok());
         }
     }
-    // A node of an earlier version of the plugin, of which nothing is known, has the pod that it always had.
+    // A node from an earlier plugin version has no creation record, and its pod stays the same.
     let before = render(&host(true), IMAGE.1, &json!({})).unwrap();
     assert_eq!(
         before,

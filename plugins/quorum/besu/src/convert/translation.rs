@@ -46,7 +46,7 @@ pub enum Omission {
     NodeList,
 }
 
-/// The result.
+/// The result of translating Besu settings into the client's options.
 #[derive(Debug, Default)]
 pub struct Translation {
     /// The client's options, including `extraArgs`.

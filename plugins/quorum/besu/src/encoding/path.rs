@@ -122,7 +122,7 @@ pub fn best_flag(validators: &[Validator]) -> bool {
     cost(true) < cost(false)
 }
 
-/// Returns whether the validators still need the flag when all of them have their targets.
+/// Returns whether the validators still need the legacy encoding flag after all of them run their target versions.
 pub fn is_needed_at_the_end(validators: &[Validator]) -> bool {
     mismatches(validators, true) < mismatches(validators, false)
 }

@@ -77,7 +77,7 @@ fn removed(setting: &Setting, options: &Options, version: Option<&Version>) -> O
     Some(warning(code, "", message).hint(hint))
 }
 
-/// `effective` has the plugin's own arguments too.
+/// Returns a note if a setting has no effect. `effective` also includes the plugin's own arguments.
 fn without_effect(
     setting: &Setting,
     settings: &Settings,

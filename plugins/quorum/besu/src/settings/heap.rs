@@ -61,7 +61,7 @@ fn fits(size: &Size, limit: u64) -> bool {
     size.bytes <= limit / 100 * MAX_PERCENT
 }
 
-/// Returns whether the user's option replaces that of the script in any case.
+/// Returns whether the user's heap option always overrides the start script's option.
 fn overrides_script(container: &Container) -> bool {
     let mut options = ["-Xmx", "-XX:MaxHeapSize="].into_iter();
     options.any(|prefix| last(container, prefix).is_some_and(|(name, _)| name == LAST_VARIABLE))

@@ -1,8 +1,8 @@
-//! Genesis files of Besu networks that are there already.
+//! Tests for the genesis files of existing Besu networks.
 
 use super::*;
 
-/// The facts about the golden network after a change of its file.
+/// Applies `change` to the reference network's genesis file, imports the file, and returns the chain's facts.
 fn taken(change: impl FnOnce(&mut Value)) -> Result<Value, Diagnostics> {
     let options = json!({"chainId": 1337, "gasLimit": 0x0047_b760, "fork": "berlin"});
     let (mut file, _) = configured(&consensus("qbft"), &options).unwrap();
@@ -10,7 +10,7 @@ fn taken(change: impl FnOnce(&mut Value)) -> Result<Value, Diagnostics> {
     configured(&consensus("qbft"), &json!({"genesis": file.to_string()})).map(|made| made.1)
 }
 
-/// The hashes are those of the headers that `besu blocks export` of Besu 26.8.0 wrote.
+/// The expected hashes come from the headers that `besu blocks export` (Besu 26.8.0) wrote.
 #[test]
 fn vector_hash_of_block_0_under_london_and_prague() {
     let london = taken(|file| {
@@ -44,7 +44,7 @@ fn other_periods_than_the_latest_of_the_file_are_refused_with_the_flags() {
     assert_eq!(faults[0].hint.as_deref(), Some(flags));
 }
 
-/// The hash is that of the header that `besu blocks export` of Besu 26.8.0 wrote.
+/// The expected hash comes from the header that `besu blocks export` (Besu 26.8.0) wrote.
 #[test]
 fn vector_hash_of_a_file_with_unusual_spelling() {
     let extra_data = EXTRA_DATA

@@ -1,4 +1,4 @@
-//! A chain that comes from GoQuorum makes no block before it has the old ones.
+//! Checks that a chain migrated from GoQuorum produces no block before it has imported the old blocks.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};

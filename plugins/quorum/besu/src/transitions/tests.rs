@@ -1,4 +1,4 @@
-//! Transitions stand in a copy of the genesis file, and what Besu would ignore is refused by name.
+//! Checks that transitions are written to a copy of the genesis file, and that errors name each setting that Besu would ignore.
 
 use chain_plugin_sdk::{Content, Item, Plugin as _, Rendered, Source, TestHost};
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, fixture};
@@ -49,7 +49,7 @@ fn config(own: &Value, kind: &str, all: &Value, image: &str) -> Result<Value, Di
     let options = json!({"transitions": all});
     let rendered = rendered(own, kind, &options, CHAIN, image)?;
     let mut files = rendered.files.iter();
-    let file = files.find(|it| it.name == transitions::FILE).unwrap();
+    let file = files.find(|file| file.name == transitions::FILE).unwrap();
     let Content::Bytes(bytes) = &file.content else {
         panic!("{:?}", file.content)
     };
@@ -153,10 +153,13 @@ fn nodes_read_the_copy_only_while_there_are_transitions() {
     let own = json!({"chainId": 7, "qbft": {}});
     let source = |options: &Value| {
         let rendered = rendered(&own, "qbft", options, "node/node0", IMAGE).unwrap();
-        let names = rendered.bindings.iter().map(|it| match &it.source {
-            Source::File(file) => file.name.clone(),
-            Source::Volume(_) => String::new(),
-        });
+        let names = rendered
+            .bindings
+            .iter()
+            .map(|binding| match &binding.source {
+                Source::File(file) => file.name.clone(),
+                Source::Volume(_) => String::new(),
+            });
         names
             .filter(|name| name.starts_with("genesis"))
             .collect::<Vec<_>>()

@@ -1,7 +1,7 @@
 //! Finds out which running nodes know the time of a fork, and whether the chain has passed that time.
 //!
-//! A block needs a quorum, so nodes with different rules cannot both advance. The danger is a wrong history: all nodes must end
-//! up with a time if the chain used the new rules from then on, and with a later time if it did not.
+//! A block needs a quorum, so nodes with different rules cannot both advance. The risk is a configuration that contradicts the history.
+//! If the chain switched rules at the scheduled time, all nodes must keep that time. Otherwise, all nodes need a later time.
 
 use std::collections::BTreeSet;
 
@@ -139,7 +139,7 @@ impl Survey {
             .count()
     }
 
-    /// Whether the other validators are too few for a block without this many.
+    /// Returns whether the chain loses its quorum without this many validators.
     fn blocks_quorum(&self, validators: usize) -> bool {
         self.validators.saturating_sub(validators) < self.quorum
     }

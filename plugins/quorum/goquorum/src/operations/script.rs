@@ -1,4 +1,4 @@
-//! The console of a node: an expression that is evaluated there, or the user's own terminal at it.
+//! Operations on a node's console: evaluating one expression, or attaching the user's terminal.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::{Act, Diagnostics, Exec, Report, Request, Topology};
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::options::CONTAINER;
 
-/// Milliseconds that an expression may take.
+/// The timeout for evaluating an expression, in milliseconds.
 const SCRIPT_TIMEOUT_MS: u32 = 120_000;
 
 #[derive(Deserialize)]
@@ -60,7 +60,7 @@ async fn run(
         };
     }
     let text = String::from_utf8_lossy(&answer.body).trim().to_owned();
-    // The console prints an error and still ends with 0.
+    // The console exits with 0 even after it prints an error.
     if answer.code != 0 || console::failed(&text) {
         let more: Value = serde_json::from_str(&answer.more).unwrap_or_default();
         let stderr = more.get("stderr").and_then(Value::as_str);

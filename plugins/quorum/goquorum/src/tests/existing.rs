@@ -1,4 +1,4 @@
-//! Keys and genesis files that are there already, and nodes of other parties.
+//! Tests for existing keys and genesis files, and for other parties' nodes.
 
 use super::genesis::{consensus, host};
 use super::*;
@@ -102,7 +102,7 @@ fn keys_are_brought_at_birth_only() {
     assert_eq!(facts.node_id, text(&born(), keys::NODE_ID));
 }
 
-/// What configure makes of a genesis option, or of none.
+/// Runs the configure phase for the chain with these options.
 fn configured(
     session: &GoQuorum,
     host: &TestHost,
@@ -135,7 +135,7 @@ fn two_nodes_with_one_key_are_named() {
     }
 }
 
-/// The genesis file that is made for a consensus.
+/// Generates the genesis file for a consensus. Returns its text and the client's facts.
 fn made(kind: &str, nodes: u32) -> (String, ClientChain) {
     let host = host(&consensus(kind, nodes), nodes);
     let made = configured(&session(nodes, 0), &host, &json!({"chainId": 10})).unwrap();
@@ -199,11 +199,13 @@ fn a_genesis_file_of_another_chain_is_refused() {
 #[test]
 fn validators_of_a_list_or_a_contract_are_taken_as_the_client_takes_them() {
     let (file, _) = made("qbft", 4);
-    let addresses: Vec<String> = (0..4).map(|it| fixture::client(it).node_address).collect();
+    let addresses: Vec<String> = (0..4)
+        .map(|index| fixture::client(index).node_address)
+        .collect();
     let with = |qbft: &Value, version: &str| {
         let mut file: Value = from_str(&file).unwrap();
         file["config"]["qbft"] = qbft.clone();
-        // The same validators as in the extra data would prove nothing.
+        // Clear the validators in the extra data, so that they cannot make the check pass.
         let none = format!("0xe5a0{}c0c080c0", "0".repeat(64));
         file["extraData"] = json!(none);
         let host = host(&consensus("qbft", 4), 4);
@@ -241,7 +243,10 @@ fn validators_of_a_list_or_a_contract_are_taken_as_the_client_takes_them() {
 fn a_file_by_which_halves_go_on_alone_is_told() {
     let file = |ceil: Value| {
         let members = consensus("istanbul", 7).members;
-        let members: Vec<_> = members[..2].iter().map(|it| it.parse().unwrap()).collect();
+        let members: Vec<_> = members[..2]
+            .iter()
+            .map(|member| member.parse().unwrap())
+            .collect();
         let extra = quorum_formats::extra_data::istanbul::Istanbul::genesis(members).encode();
         json!({
             "alloc": {}, "difficulty": "0x1", "gasLimit": "0xe0000000", "extraData": format!("0x{}", hex::encode(extra)),
@@ -261,7 +266,7 @@ fn a_file_by_which_halves_go_on_alone_is_told() {
     assert_eq!(fault[0].path, "/berlinBlock");
 }
 
-/// One node of our own, and the others those of another party, reached from outside.
+/// Opens a session with `all` nodes. The first `own` are local, and the rest are another party's nodes with external addresses.
 fn joined(own: u32, all: u32) -> GoQuorum {
     let mut topology = fixture::topology(all, 0);
     for subject in topology.subjects.iter_mut().skip(1).skip(own as usize) {
@@ -289,7 +294,7 @@ fn nodes_of_others_stand_in_the_list_where_they_are_reached() {
         panic!("no bytes")
     };
     let list: Vec<String> = serde_json::from_slice(list).unwrap();
-    assert_eq!(list[..2], [0, 1].map(|it| fixture::client(it).enode));
+    assert_eq!(list[..2], [0, 1].map(|index| fixture::client(index).enode));
     let theirs = format!(
         "enode://{}@192.0.2.3:31003?discport=0&raftport=31004",
         fixture::client(3).node_id
@@ -323,7 +328,7 @@ fn nodes_of_others_change_no_genesis_and_none_is_made_without_theirs() {
     assert_eq!(taken.files[0].bytes, file.as_bytes());
     assert_eq!(taken.fingerprint, Some(facts.genesis_hash));
     assert!(taken.notes.is_empty());
-    // A node that the members there must vote on.
+    // The local node is not in this genesis block, so the existing members must vote it in.
     let (small, _) = made("qbft", 1);
     let ours = configured(&joined(1, 4), &host, &json!({"genesis": small})).unwrap();
     assert_eq!(ours.notes.len(), 1);

@@ -1,4 +1,4 @@
-//! For each consensus: the genesis file is decoded and checked field by field, against what the nodes are.
+//! Decodes the genesis file of each consensus, and checks every field against the nodes.
 
 use super::*;
 use chain_plugin_sdk::Diagnostics;
@@ -12,7 +12,7 @@ const VANITY: &str = "0000000000000000000000000000000000000000000000000000000000
 const BFT_MIX: &str = "0x63746963616c2062797a616e74696e65206661756c7420746f6c6572616e6365";
 const RAFT_MIX: &str = "0x00000000000000000000000000000000000000647572616c65787365646c6578";
 
-/// What a consensus says about a chain of so many nodes: written by hand here, with the vectors' extra data.
+/// Returns hard-coded consensus facts for a chain of `nodes` nodes, with the extra data from the vectors.
 pub(crate) fn consensus(kind: &str, nodes: u32) -> ConsensusFacts {
     let vectors: Value = from_str(include_str!(
         "../../../../../tests/fixtures/quorum/vectors.json"
@@ -30,9 +30,11 @@ pub(crate) fn consensus(kind: &str, nodes: u32) -> ConsensusFacts {
             .to_owned()
     };
     let accounts: Vec<String> = (0..nodes)
-        .map(|it| nodes_of(it).account_address.unwrap())
+        .map(|index| nodes_of(index).account_address.unwrap())
         .collect();
-    let addresses: Vec<String> = (0..nodes).map(|it| nodes_of(it).node_address).collect();
+    let addresses: Vec<String> = (0..nodes)
+        .map(|index| nodes_of(index).node_address)
+        .collect();
     let (identity, members, extra_data) = match kind {
         "qbft" => (
             Identity::Node,
@@ -45,7 +47,10 @@ pub(crate) fn consensus(kind: &str, nodes: u32) -> ConsensusFacts {
             case("istanbul_extraData", "validators"),
         ),
         "clique" => {
-            let signers: String = accounts.iter().map(|it| it[2..].to_lowercase()).collect();
+            let signers: String = accounts
+                .iter()
+                .map(|account| account[2..].to_lowercase())
+                .collect();
             let extra = format!("0x{VANITY}{signers}{}", "0".repeat(130));
             (Identity::Account, accounts, extra)
         }
@@ -72,7 +77,7 @@ pub(crate) fn consensus(kind: &str, nodes: u32) -> ConsensusFacts {
     }
 }
 
-/// A host that knows nodes and a consensus.
+/// Returns a test host with the facts of the nodes and the consensus.
 pub(crate) fn host(facts: &ConsensusFacts, nodes: u32) -> TestHost {
     let host = fixture::host(nodes).fact(CHAIN, CONSENSUS, &json!(facts));
     (0..nodes).fold(host, |host, index| {
@@ -108,11 +113,11 @@ fn of(kind: &str, nodes: u32) -> (Value, ClientChain, Vec<String>, Summary) {
     (genesis, facts, names, summary)
 }
 
-/// What is the same in every genesis file.
+/// Checks the fields that are the same in every genesis file.
 fn common(genesis: &Value, facts: &ClientChain, nodes: u32) {
     let alloc = genesis["alloc"].as_object().unwrap();
     let mut accounts: Vec<String> = (0..nodes)
-        .map(|it| fixture::client(it).account_address.unwrap())
+        .map(|index| fixture::client(index).account_address.unwrap())
         .collect();
     accounts.sort();
     let mut funded: Vec<String> = alloc.keys().cloned().collect();
@@ -205,7 +210,7 @@ fn istanbul() {
         json!({"epoch": 100, "policy": 0, "ceil2Nby3Block": 0})
     );
     assert_eq!(old["config"]["maxCodeSize"], 35);
-    // A version is a number: 10 is later than 2.6.
+    // Versions compare numerically, so 10 is later than 2.6.
     let (later, ..) = configured(&host, 7, &json!({}), "q:10.0.0").unwrap();
     assert!(later["config"].get("maxCodeSizeConfig").is_some());
 }
@@ -224,7 +229,7 @@ fn clique() {
     assert_eq!(summary.consensus, Some(Kind::Clique));
     let signers: Vec<String> = summary.members.iter().map(ToString::to_string).collect();
     let accounts: Vec<String> = (0..3)
-        .map(|it| fixture::client(it).account_address.unwrap())
+        .map(|index| fixture::client(index).account_address.unwrap())
         .collect();
     assert_eq!(signers, accounts);
     assert_eq!(facts.members_method.as_deref(), Some("clique_getSigners"));
@@ -300,7 +305,7 @@ fn genesis_options_stand_under_the_clients_names() {
     assert!(fault[0].message.contains("22.1.0"), "{fault:?}");
 }
 
-/// A fixed option with a default would be a change of every chain that was made without it.
+/// A default on a new fixed option would change every chain that was created before the option existed.
 #[test]
 fn fixed_options_that_came_later_have_no_default() {
     let schema = options::schema();

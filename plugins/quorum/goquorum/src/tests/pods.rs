@@ -1,4 +1,4 @@
-//! A node's pod is byte for byte the same whoever else there is; what is told of the client follows its version.
+//! Checks that a node's pod does not depend on the other nodes, and that the client's flags match its version.
 
 use super::genesis::consensus;
 use super::*;
@@ -6,7 +6,7 @@ use chain_plugin_sdk::{Content, Delivery, Plugin as _, Rendered, Source, Target}
 use serde_json::Value;
 
 pub(super) fn host(kind: &str, nodes: u32, late: u32, number: Option<u16>) -> TestHost {
-    // The genesis fields do not matter here; vectors have them for these numbers.
+    // The genesis fields do not matter here. The vectors have extra data for these node counts.
     let facts = consensus(kind, if kind == "istanbul" { 7 } else { 4 });
     let chain =
         json!({"chainId": 1337, "networkId": 1337, "genesisHash": format!("0x{}", "a".repeat(64))});
@@ -50,7 +50,7 @@ fn container(rendered: &Rendered) -> Value {
     let mut bodies = rendered
         .fragments
         .iter()
-        .map(|it| from_str::<Value>(&it.body).unwrap());
+        .map(|fragment| from_str::<Value>(&fragment.body).unwrap());
     bodies
         .find_map(|body| body.pointer("/spec/containers/0").cloned())
         .unwrap()
@@ -59,7 +59,7 @@ fn container(rendered: &Rendered) -> Value {
 pub(super) fn args(rendered: &Rendered) -> String {
     let container = container(rendered);
     let args = container["args"].as_array().unwrap().iter();
-    args.map(|it| it.as_str().unwrap())
+    args.map(|argument| argument.as_str().unwrap())
         .collect::<Vec<_>>()
         .join(" ")
 }
@@ -67,7 +67,7 @@ pub(super) fn args(rendered: &Rendered) -> String {
 fn env(rendered: &Rendered, name: &str) -> Option<String> {
     let container = container(rendered);
     let all = container["env"].as_array().unwrap();
-    let found = all.iter().find(|it| it["name"] == name)?;
+    let found = all.iter().find(|variable| variable["name"] == name)?;
     Some(found["value"].as_str().unwrap().to_owned())
 }
 
@@ -113,8 +113,8 @@ fn the_list_is_live_and_everything_secret_goes_by_reference() {
             assert_eq!(from.subject, CHAIN, "{path}");
         }
     }
-    let helper = |it: &&(&str, &str)| it.1.starts_with("/geth-helpers/");
-    let lists: Vec<_> = live.iter().filter(|it| !helper(it)).collect();
+    let helper = |entry: &&(&str, &str)| entry.1.starts_with("/geth-helpers/");
+    let lists: Vec<_> = live.iter().filter(|entry| !helper(entry)).collect();
     assert_eq!(
         lists,
         [&(CHAIN, "/etc/quorum/nodes/permissioned-nodes.json")]
@@ -144,7 +144,7 @@ fn a_consensus_has_its_helpers_and_the_validators_are_those_of_the_nodes() {
             file(&chain, there).is_some() && file(&chain, not).is_none(),
             "{kind}"
         );
-        // What a node binds is there.
+        // Every chain file that a node mounts must exist.
         for binding in &rendered(kind, 4, 0, "node/node1").bindings {
             let Source::File(from) = &binding.source else {
                 continue;
@@ -278,7 +278,7 @@ fn a_node_that_joins_raft_starts_with_its_number_and_not_before_it_has_one() {
     assert_eq!(env(&founder, "CHAIN_JOIN"), None);
 }
 
-/// The client ends at its start when the genesis block has privacy enhancements and no manager answers.
+/// The client exits at startup if the genesis block enables privacy enhancements and no privacy manager responds.
 #[test]
 fn a_chain_with_privacy_enhancements_keeps_its_privacy_managers() {
     let render = |enhanced: bool, private: bool| {
@@ -370,7 +370,7 @@ fn a_signer_of_clique_must_be_able_to_sign() {
     let mut chain =
         json!({"chainId": 1, "networkId": 1, "genesisHash": format!("0x{}", "a".repeat(64))});
     let locked = json!({"unlock": false});
-    // A chain that runs already goes on.
+    // An existing chain gets only a warning.
     let before = render(&chain, true, &locked).unwrap();
     assert!(before.notes[0].message.contains("cannot sign blocks"));
     chain["signersUnlocked"] = json!(true);
@@ -395,7 +395,7 @@ fn the_permission_file_lies_where_the_client_looks_for_it() {
         chain
             .files
             .iter()
-            .any(|it| it.name == "permission-config.json")
+            .any(|file| file.name == "permission-config.json")
     );
     let node = rendered_as(&host, 4, 0, "node/node0", &options, IMAGE.1);
     let command = container(&node)["command"][2].as_str().unwrap().to_owned();

@@ -1,4 +1,4 @@
-//! What a chain is told depends on the release of its client: the same setting stands in the genesis file, in a flag, or is refused.
+//! Checks that, depending on the client's release, a setting goes into the genesis file, becomes a flag, or is rejected.
 
 use super::genesis::{configured, consensus, host};
 use super::pods::{args, rendered_as};
@@ -7,7 +7,7 @@ use chain_plugin_sdk::{Diagnostics, Plugin as _};
 use quorum_service::facts::ConsensusFacts;
 use serde_json::Value;
 
-/// With the rule of 2F + 1, one of 2 or 3 validators is enough for a block, and 3 of 6: two halves would make two chains.
+/// With the 2F + 1 rule, 1 of 2 or 3 validators, or 3 of 6, can commit a block. A network partition could then fork the chain.
 #[test]
 fn a_network_that_is_cut_in_two_does_not_go_on_as_two() {
     for (kind, nodes) in [("qbft", 4), ("istanbul", 7)] {
@@ -46,7 +46,7 @@ fn options_without_an_effect_are_refused_and_told_by_flag_where_one_has_it() {
     let fault = of("istanbul", "q:24.4.1", &empty).unwrap_err();
     assert!(fault[0].message.contains("requires qbft"), "{fault:?}");
 
-    // The fixture gives up a round after 4 seconds.
+    // The fixture's round timeout is 4 seconds.
     for (image, seconds, flag) in [
         ("q:24.4.1", json!(4), Value::Null),
         ("q:22.4.1", json!(0), json!(4000)),
@@ -58,7 +58,7 @@ fn options_without_an_effect_are_refused_and_told_by_flag_where_one_has_it() {
     }
 }
 
-/// What was made for an older client lacks the periods in its genesis file, whatever image it runs later.
+/// A genesis file generated for an older client has no periods, even after the image is upgraded.
 #[test]
 fn a_chain_made_for_an_old_client_keeps_its_times_under_a_new_one() {
     let facts = consensus("qbft", 4);
@@ -71,7 +71,7 @@ fn a_chain_made_for_an_old_client_keeps_its_times_under_a_new_one() {
         let told = "--istanbul.blockperiod 2 --istanbul.requesttimeout 4000";
         assert!(args.contains(told), "{image}: {args}");
     }
-    // A chain of an earlier version of the plugin has no such facts, and the arguments that it always had.
+    // A chain from an earlier plugin version lacks these facts and keeps its original arguments.
     let before = super::pods::host("qbft", 4, 0, None);
     let args = args(&rendered_as(
         &before,

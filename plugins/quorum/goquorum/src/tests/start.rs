@@ -1,4 +1,4 @@
-//! The start script itself, run by `sh` on folders, with a client that writes down what it is told.
+//! Runs the start script with `sh` in temporary directories, with a fake client that records its arguments.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -7,8 +7,8 @@ use std::process::{Command, Output};
 
 const SCRIPT: &str = include_str!("../start.sh");
 
-/// A node's folders, and a `geth` that fails at `init` as long as a file `broken` is there, and at everything, as the real
-/// one does, while the socket of the privacy manager that it is told of is not there.
+/// A node's directories and a fake `geth`. Its `init` fails while the file `broken` exists. Like the real client, it fails every
+/// command while the privacy manager's socket is missing.
 struct Node {
     folder: tempfile::TempDir,
 }
@@ -119,7 +119,7 @@ fn an_init_that_fails_leaves_no_marker_and_is_begun_again() {
     assert!(String::from_utf8_lossy(&failed.stderr).contains("geth init refuses"));
     assert!(!node.at("dd/chain-genesis").exists());
     assert_eq!(node.told().len(), 1, "the client itself was not started");
-    // A run that was cut off while it wrote.
+    // Simulate a run that was interrupted while writing.
     fs::write(node.at("dd/chain-genesis"), "").unwrap();
     fs::write(node.at("dd/chain-genesis.new"), "0x").unwrap();
     fs::remove_file(node.at("broken")).unwrap();
@@ -183,7 +183,7 @@ fn the_client_waits_for_the_privacy_manager() {
     let text = socket.display().to_string();
     let linked = node.at("dd/geth/static-nodes.json");
     let opened = std::thread::spawn(move || {
-        // The lists are linked right before it waits.
+        // The script links the node lists just before it waits for the socket.
         for _ in 0..600 {
             if linked.is_symlink() {
                 break;

@@ -1,4 +1,5 @@
-//! Transitions stand in a copy of the genesis file, which the client gets by its own `init`; chains without any know nothing of it.
+//! Checks that transitions go into a copy of the genesis file that `geth init` loads, and that chains without transitions are
+//! unaffected.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,7 +17,7 @@ use crate::transitions::{FILE, SCRIPT};
 
 const CONTRACT: &str = "0x0000000000000000000000000000000000007777";
 
-/// A chain that was made by a client of this image: what its plugin knows, and its genesis file.
+/// Creates a chain with this client image. Returns a test host with the chain's facts, and the genesis file.
 fn made(kind: &str, nodes: u32, image: &str) -> (TestHost, String) {
     let host = host(&consensus(kind, nodes), nodes);
     let (_, facts, _, text) = configured(&host, nodes, &json!({}), image).unwrap();
@@ -44,11 +45,11 @@ fn render(
     session(nodes, 0).render(&host.at(&call))
 }
 
-/// The configuration in the copy of the genesis file.
+/// Returns the `config` of the genesis file's copy with the transitions `all`.
 fn config(kind: &str, all: &Value, images: [&str; 2]) -> Result<Value, Diagnostics> {
     let rendered = render(kind, &json!({"transitions": all}), CHAIN, images)?;
     let mut files = rendered.files.iter();
-    let file = files.find(|it| it.name == FILE).unwrap();
+    let file = files.find(|file| file.name == FILE).unwrap();
     let Content::Bytes(bytes) = &file.content else {
         panic!("{:?}", file.content)
     };
@@ -96,7 +97,7 @@ fn a_chain_of_an_older_client_keeps_its_limit_of_contracts_where_it_is() {
         changed["maxCodeSizeConfig"],
         json!([{"block": 0, "size": 32}, {"block": 500, "size": 64}])
     );
-    // The client refuses to forget that there were transitions: one that changes nothing stands for none.
+    // The client rejects removing all transitions, so an empty list becomes one transition that changes nothing.
     let none = config("qbft", &json!([]), images).unwrap();
     assert_eq!(
         none["transitions"],
@@ -161,7 +162,7 @@ fn nodes_read_the_copy_and_are_as_they_were_without_the_option() {
     let pod = |options: &Value| rendered_as(&host, 4, 0, "node/node0", options, IMAGE.1);
     let reads = |rendered: &Rendered, name: &str| {
         let mut bindings = rendered.bindings.iter();
-        bindings.any(|it| matches!(&it.source, Source::File(file) if file.name == name))
+        bindings.any(|binding| matches!(&binding.source, Source::File(file) if file.name == name))
     };
     let (without, with) = (
         pod(&json!({})),
@@ -170,7 +171,7 @@ fn nodes_read_the_copy_and_are_as_they_were_without_the_option() {
     let of = |rendered: &Rendered| [GENESIS, FILE, SCRIPT].map(|name| reads(rendered, name));
     assert_eq!(of(&without), [true, false, false]);
     assert_eq!(of(&with), [false, true, true]);
-    // Beyond its own bounds the client follows no gas limit.
+    // The client ignores a gas limit outside the bounds that its flags set.
     assert!(args(&with).contains("--miner.gaslimit=900000000"));
     assert!(!args(&with).contains("gastarget") && !args(&without).contains("--miner.gas"));
 }
@@ -206,14 +207,14 @@ fn the_client_takes_a_list_once_and_a_refusal_ends_the_start() {
         (output.status.success(), told)
     };
     let (plain, taken) = ("start --datadir\n", "geth init\nstart --datadir\n");
-    // start.sh makes the chain of a new node.
+    // On a new node, `start.sh` initializes the chain.
     assert_eq!(start("one"), (true, plain.to_owned()));
     fs::write(at("chain-genesis"), "0xaa\n").unwrap();
     assert_eq!(start("one"), (true, taken.to_owned()));
     assert_eq!(start("one"), (true, plain.to_owned()));
     assert_eq!(start("two"), (true, taken.to_owned()));
     assert_eq!(start("past"), (false, "geth init\n".to_owned()));
-    // Another chain is refused by start.sh, and stays as it is.
+    // Another chain's data is left unchanged, for `start.sh` to reject.
     fs::write(at("chain-genesis"), "0xbb\n").unwrap();
     assert_eq!(start("two"), (true, plain.to_owned()));
 }

@@ -1,4 +1,4 @@
-//! Votes, contracts and acceptance against a chain that lives here, with connections that break where it hurts.
+//! Tests votes, contracts and acceptance against a simulated chain whose connections fail at critical moments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,15 +12,15 @@ use serde_json::Value;
 const GENESIS: &str = "0x1111111111111111111111111111111111111111111111111111111111111111";
 const CONTRACT: &str = "0x1932c48b2bf8102ba33b4a6b545c32236e342f34";
 
-/// A chain: who may vote, which votes are pending, and what one contract holds for whom.
+/// A simulated chain with validators, pending votes and one contract.
 struct Chain {
     nodes: u32,
     validators: BTreeSet<String>,
-    /// Votes by node: address to in or out.
+    /// Each node's pending votes: a map from address to `true` (add) or `false` (remove).
     pending: BTreeMap<String, BTreeMap<String, bool>>,
-    /// Votes ever cast, by node.
+    /// The total number of votes that each node has cast.
     cast: BTreeMap<String, u32>,
-    /// Nodes that see the contract, and what it holds.
+    /// The nodes that can read the contract.
     readers: BTreeSet<String>,
     stored: u64,
     now_ms: u64,
@@ -78,7 +78,7 @@ impl Chain {
                 let take = |list: &mut Vec<&'static str>| {
                     let place = list
                         .iter()
-                        .position(|it| calls.iter().any(|call| call["method"] == *it));
+                        .position(|method| calls.iter().any(|call| call["method"] == *method));
                     place.map(|place| list.remove(place)).is_some()
                 };
                 if take(&mut self.drop) {
@@ -122,7 +122,7 @@ impl Chain {
         }
     }
 
-    /// A block is made: votes of more than half of the validators come to their result.
+    /// Simulates a block, which applies every vote that more than half of the validators support.
     fn count(&mut self) {
         let all: Vec<(String, bool)> = self
             .pending
@@ -136,7 +136,7 @@ impl Chain {
                     && self
                         .pending
                         .get(&node(*index))
-                        .and_then(|it| it.get(&address))
+                        .and_then(|votes| votes.get(&address))
                         == Some(&vote)
             });
             if alike.count() > self.validators.len() / 2 {
@@ -229,7 +229,7 @@ fn request(operation: &str, subject: &str, args: &Value) -> Request {
     fixture::request(CLIENT, operation, subject, args)
 }
 
-/// Runs to the end, or until so many turns were taken (a process that is killed).
+/// Runs an operation until it ends, or for at most `most` turns to simulate a killed process.
 fn drive(chain: &mut Chain, host: &TestHost, mut what: Request, most: usize) -> Option<Turn> {
     what.now_ms = chain.now_ms;
     let mut run = RunningOperation::start(fixture::topology(chain.nodes, 0), what, host).unwrap();
@@ -240,7 +240,7 @@ fn drive(chain: &mut Chain, host: &TestHost, mut what: Request, most: usize) -> 
         };
         let outcomes = steps
             .iter()
-            .map(|it| chain.answer(&it.on, &it.act))
+            .map(|step| chain.answer(&step.on, &step.act))
             .collect();
         turn = run.next(outcomes, host);
     }
@@ -367,7 +367,7 @@ fn a_private_contract_that_a_stranger_reads_is_a_failure() {
     while let Turn::Steps(steps) = &turn {
         let outcomes = steps
             .iter()
-            .map(|it| chain.answer(&it.on, &it.act))
+            .map(|step| chain.answer(&step.on, &step.act))
             .collect();
         chain.readers = (0..4).map(node).collect();
         turn = run.next(outcomes, &host);
@@ -407,7 +407,7 @@ fn the_console_evaluates_and_its_errors_are_errors() {
     assert_eq!(report.text, "", "what was said stands on the terminal");
 }
 
-/// What the hook answers, when these nodes may be asked.
+/// Runs the `quorum` hook with these ready nodes. Returns the quorum and the number of notes.
 fn quorum(chain: &mut Chain, host: &TestHost, ready: &[u32]) -> (Quorum, usize) {
     let ready: Vec<String> = ready.iter().copied().map(node).collect();
     let what = request("validators", CHAIN, &json!({"ready": ready}));
@@ -422,7 +422,7 @@ fn quorum(chain: &mut Chain, host: &TestHost, ready: &[u32]) -> (Quorum, usize) 
 fn the_chain_says_who_is_a_validator_and_else_the_records_do() {
     let founders = host(5, "qbft", false);
     let mut chain = Chain::new(5, 5);
-    let voters = |it: (Quorum, usize)| (it.0.voters.len(), it.1);
+    let voters = |result: (Quorum, usize)| (result.0.voters.len(), result.1);
     assert_eq!(voters(quorum(&mut chain, &founders, &[0])), (5, 0));
     chain.silent = [node(0)].into();
     assert_eq!(voters(quorum(&mut chain, &founders, &[0, 1])), (5, 0));
@@ -462,7 +462,7 @@ fn a_vote_after_which_too_few_run_is_not_cast() {
             &json!({"validator": who, "allowQuorumLoss": allow}),
         )
     };
-    // One that is down comes to one that runs; one that runs goes from one that is down.
+    // The first case adds a validator that is down. The second removes a running validator while another is down.
     for (nodes, validators, silent, operation, who) in [
         (2, 1, 1, "add-validator", "node1"),
         (3, 3, 2, "remove-validator", "node1"),

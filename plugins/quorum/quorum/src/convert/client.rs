@@ -1,4 +1,4 @@
-//! The client of each node: image, version, network, arguments.
+//! Converts each node's client settings: image, version, network ID and arguments.
 
 use chain_plugin_sdk::Diagnostics;
 use quorum_formats::qubernetes::{Image, NodeEntry, Qubernetes};
@@ -34,7 +34,7 @@ const MANAGED_ARGUMENTS: [&str; 17] = [
     "--ws.port",
 ];
 
-/// The service of all nodes.
+/// Converts the client settings of all nodes.
 pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnostics> {
     let mut all = Vec::new();
     for (index, node) in read.nodes.iter().enumerate() {
@@ -68,13 +68,13 @@ pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnost
     Ok(service)
 }
 
-/// Index of the first node whose image has the version that the genesis block is made for; else 0.
+/// Returns the index of the first image with `version`, which the genesis block was generated for. Defaults to 0.
 pub fn reference_node(images: &[&Image], version: &str) -> usize {
     let fits = |image: &&Image| image.version == version;
     images.iter().position(fits).unwrap_or_default()
 }
 
-/// Tells that images given as `Docker_Repo_Full` are pulled now; qubernetes never pulled them.
+/// Warns that `Docker_Repo_Full` images are now pulled. Qubernetes never pulled them.
 fn warn_of_full_references(read: &Qubernetes, notes: &mut Notes) {
     let of_node = |node: &NodeEntry| {
         node.client.full_reference.is_some() || node.tm.image.full_reference.is_some()
@@ -105,13 +105,13 @@ fn of_node(node: &NodeEntry, index: usize, notes: &mut Notes) -> NodeService {
     NodeService { image, options }
 }
 
-/// Whether the tag of an image does not tell its version, so that the option `version` must.
+/// Returns whether the image tag does not contain `version`, so that the `version` option must be set.
 pub fn tag_lacks_version(image: &str, version: &str) -> bool {
     let said = version.parse::<Version>();
     said.is_ok() && Version::of_image(image).ok() != said.ok()
 }
 
-/// The further arguments of a node, without those that the plugin `goquorum` sets itself.
+/// Returns a node's extra arguments, without the flags that the `goquorum` plugin sets itself.
 fn arguments(node: &NodeEntry, index: usize, notes: &mut Notes) -> Vec<String> {
     let path = format!("/nodes/{index}/geth/Geth_Startup_Params");
     let paths = [path.as_str(), "/geth/Geth_Startup_Params"];
@@ -152,7 +152,7 @@ fn set_network_ids(read: &Qubernetes, service: &mut Overlay) -> Result<(), Diagn
             "use the same `geth.network.id` for all nodes",
         ));
     }
-    // A genesis file that is there says the id of its chain itself.
+    // An existing genesis file already contains the chain ID.
     if read.existing.genesis_file.is_none() {
         service.chain_option("chainId", json!(read.genesis.chain_id));
     }

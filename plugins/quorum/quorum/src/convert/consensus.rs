@@ -1,4 +1,4 @@
-//! The role `consensus` of a converted network: its plugin, and options that qubernetes had as arguments of the client.
+//! Converts the consensus: selects the plugin, and turns the client arguments that qubernetes used into its options.
 
 use chain_plugin_sdk::Diagnostics;
 use quorum_formats::qubernetes::{ConsensusKind, NodeEntry, Qubernetes};
@@ -10,14 +10,14 @@ use super::QUBERNETES;
 use super::notes::Notes;
 use super::overlay::Overlay;
 
-/// The first version of GoQuorum that can change to QBFT.
+/// The first GoQuorum version that can switch to QBFT.
 const FIRST_WITH_QBFT: Version = Version::new(21, 7, 0);
 /// The smallest number of Raft members that tolerates the loss of one.
 const MIN_FAULT_TOLERANT: usize = 3;
-/// Seconds between the blocks of Istanbul and QBFT, which qubernetes always set.
+/// The block period of Istanbul and QBFT in seconds, which qubernetes always set.
 const ISTANBUL_PERIOD: u64 = 3;
 
-/// The entry `consensus` under `services`.
+/// Builds the `services.consensus` entry.
 pub fn service(
     read: &Qubernetes,
     client: &mut Overlay,
@@ -35,7 +35,7 @@ pub fn service(
                 options.insert("qbftBlock".to_owned(), json!(block));
                 "istanbul"
             }
-            // The generator of qubernetes writes 0 when nobody says a block.
+            // The qubernetes generator defaults to block 0.
             None if kind == ConsensusKind::Qbft => "qbft",
             None => {
                 return Err(refuse_with(
@@ -76,7 +76,7 @@ pub fn service(
     Ok(service)
 }
 
-/// The value that a block time argument has on all nodes; nothing, and a warning, where they differ.
+/// Extracts a block time argument that has the same value on all nodes. If the values differ, warns and returns `None`.
 fn shared_argument(client: &mut Overlay, argument: &str, notes: &mut Notes) -> Option<u64> {
     let Ok(value) = client.common_argument(argument) else {
         let reason = format!("{argument} differs between nodes, so it remains a per-node argument");
@@ -86,7 +86,7 @@ fn shared_argument(client: &mut Overlay, argument: &str, notes: &mut Notes) -> O
     value
 }
 
-/// Refuses nodes with different consensus. Until its block of change, qibft is istanbul, and so is qbft with a block.
+/// Rejects nodes with different consensus settings. `qibft` counts as `istanbul`, and so does `qbft` if it starts at a later block.
 fn check_single_consensus(read: &Qubernetes, kind: ConsensusKind) -> Result<(), Diagnostics> {
     let changes = read.genesis.qbft_block.is_some_and(|block| block > 0);
     let plain = |kind: ConsensusKind| match kind {
@@ -109,7 +109,7 @@ fn check_single_consensus(read: &Qubernetes, kind: ConsensusKind) -> Result<(), 
     ))
 }
 
-/// Refuses clients that are too old to change to QBFT.
+/// Rejects clients that are too old to switch to QBFT.
 fn check_qbft_support(read: &Qubernetes) -> Result<(), Diagnostics> {
     let old = |node: &&NodeEntry| {
         let version = node.client.version.parse::<Version>();

@@ -1,11 +1,11 @@
-//! The settings of a converted network beside its nodes: exposure, Ingress, policy, volumes, explorer, monitor.
+//! Converts a network's deployment settings: exposure, Ingress, network policy, volumes, explorer and monitor.
 
 use quorum_formats::qubernetes::{IngressStrategy, Qubernetes, ServiceKind};
 use serde_json::{Map, Value, json};
 
 use super::notes::Notes;
 
-/// The type of a Service, as Kubernetes spells it.
+/// Returns the Kubernetes name of a Service type.
 pub const fn type_of(kind: ServiceKind) -> &'static str {
     match kind {
         ServiceKind::ClusterIp => "ClusterIP",
@@ -14,7 +14,7 @@ pub const fn type_of(kind: ServiceKind) -> &'static str {
     }
 }
 
-/// The options of the stack `quorum`.
+/// Builds the options of the `quorum` stack.
 pub fn options(read: &Qubernetes, notes: &mut Notes) -> Map<String, Value> {
     let mut options = Map::new();
     options.insert("networkPolicy".to_owned(), json!(read.k8s.network_policy));
@@ -56,7 +56,7 @@ pub fn options(read: &Qubernetes, notes: &mut Notes) -> Map<String, Value> {
     options
 }
 
-/// The section `storage`.
+/// Builds the `storage` section.
 pub fn storage(read: &Qubernetes, notes: &mut Notes) -> Value {
     let storage = &read.k8s.storage;
     let mut made = json!({"size": storage.capacity});
@@ -78,7 +78,7 @@ pub fn storage(read: &Qubernetes, notes: &mut Notes) -> Value {
     made
 }
 
-/// The patch that gives pods their security context.
+/// Builds the patch that sets the pods' security context.
 pub fn security(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     let mut context = read.k8s.security_context.clone()?;
     let path = "/k8s/securityContext";
@@ -102,7 +102,7 @@ pub fn security(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     }))
 }
 
-/// Cakeshop.
+/// Builds the `explorer` service if the file enables Cakeshop.
 pub fn explorer(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     let cakeshop = read.cakeshop.as_ref()?;
     if cakeshop.service != read.k8s.service {
@@ -131,7 +131,7 @@ pub fn explorer(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     Some(json!({"plugin": "cakeshop", "image": image}))
 }
 
-/// Prometheus.
+/// Builds the `monitor` service if the file enables Prometheus.
 pub fn monitor(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     read.prometheus.as_ref()?;
     notes.warn_if_present(
@@ -147,7 +147,7 @@ pub fn monitor(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     Some(json!({"plugin": "prometheus"}))
 }
 
-/// Warns of the remaining keys, which have no counterpart.
+/// Warns about the remaining keys, which have no equivalent.
 pub fn rest(read: &Qubernetes, notes: &mut Notes) {
     if !read.k8s.separate_files {
         notes.warn(

@@ -1,4 +1,4 @@
-//! `external_nodes` of qubernetes: the nodes of another party, read as its bundle; and our own nodes, written for a party that
+//! The `external_nodes` list of qubernetes. Imports another party's nodes as a bundle, and exports this party's nodes for a party that
 //! still uses qubernetes.
 
 use std::collections::BTreeSet;
@@ -16,15 +16,15 @@ use super::notes::Notes;
 use super::{QUBERNETES, fault};
 use crate::names;
 
-/// The name of the other party, which the file does not tell.
+/// The default name of the other party. The file does not contain one.
 const DEFAULT_PARTY: &str = "external";
-/// The name of the file that is written.
+/// The name of the exported file.
 const FILE: &str = "external_nodes.yaml";
 
-/// The bundle of another party.
+/// Converts a file of external nodes to another party's bundle.
 pub fn read(text: &str) -> Result<(Value, Diagnostics), Diagnostics> {
-    let read = Qubernetes::parse_external(text).map_err(|it| fault(&it))?;
-    let mut notes = Notes::of(text, &read.ignored_keys).map_err(|it| fault(&it))?;
+    let read = Qubernetes::parse_external(text).map_err(|error| fault(&error))?;
+    let mut notes = Notes::of(text, &read.ignored_keys).map_err(|error| fault(&error))?;
     let mut taken = BTreeSet::new();
     let mut keys = BTreeSet::new();
     let mut subjects = Vec::new();
@@ -52,7 +52,7 @@ pub fn read(text: &str) -> Result<(Value, Diagnostics), Diagnostics> {
     Ok((bundle, notes.into_diagnostics()))
 }
 
-/// Warns of external nodes in the file of a network: they must be joined separately.
+/// Warns about external nodes in a network's file, because they must be joined separately.
 pub fn warn_of_external_nodes(read: &Qubernetes, notes: &mut Notes) {
     if read.external_nodes.is_empty() {
         return;
@@ -69,7 +69,7 @@ fn entry_error(node: &ExternalNode, index: usize, key: &str, message: &str) -> D
     refuse(QUBERNETES, &path, format!("line {}: {message}", node.line))
 }
 
-/// A unique name for a node: the one in the file, where it is a valid label.
+/// Returns a unique name for a node, based on its name in the file if that is a valid DNS label.
 fn name(node: &ExternalNode, index: usize, taken: &mut BTreeSet<String>) -> String {
     let given = node.name.clone();
     let mut name = given
@@ -121,7 +121,7 @@ fn subject(node: &ExternalNode, index: usize, name: &str) -> Result<Value, Diagn
     }))
 }
 
-/// The `host:port` of a privacy manager, also when it is written as a URL.
+/// Extracts a privacy manager's `host:port`, which may be written as a URL.
 fn host_and_port(url: &str) -> Option<&str> {
     let url = url.trim();
     let rest = url
@@ -129,8 +129,9 @@ fn host_and_port(url: &str) -> Option<&str> {
         .or_else(|| url.strip_prefix("https://"));
     let address = rest.unwrap_or(url).trim_end_matches('/');
     let (host, port) = address.rsplit_once(':')?;
-    let good =
-        !host.is_empty() && !host.contains('/') && port.parse::<u16>().is_ok_and(|it| it > 0);
+    let good = !host.is_empty()
+        && !host.contains('/')
+        && port.parse::<u16>().is_ok_and(|number| number > 0);
     good.then_some(address)
 }
 
@@ -142,7 +143,7 @@ fn host_port(host: &str, port: u16) -> String {
     }
 }
 
-/// Our own nodes, for another party's file.
+/// Exports this party's nodes as a file for another party.
 pub fn write(all: Topology, host: &dyn Host) -> Result<Vec<Blob>, Diagnostics> {
     let nodes = Nodes::new(all);
     let list = nodes
@@ -171,7 +172,10 @@ fn external(node: &Subject, host: &dyn Host) -> Result<ExternalNode, Diagnostics
     let id: quorum_formats::enode::NodeId =
         facts.node_id.parse().map_err(fault_at("node-id", ""))?;
     let outside = |port: &str| {
-        let endpoint = node.endpoints.iter().find(|it| it.port == port)?;
+        let endpoint = node
+            .endpoints
+            .iter()
+            .find(|endpoint| endpoint.port == port)?;
         endpoint.outside.clone()
     };
     let place = outside(P2P).and_then(|address| {

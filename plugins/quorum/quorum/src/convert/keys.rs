@@ -1,6 +1,6 @@
-//! Keys and the genesis file that qubernetes has already generated, found by their paths.
+//! Finds the keys and the genesis file that qubernetes has already generated.
 //!
-//! Like qubernetes, this uses the keys in a node's folder where there is one, and gives new keys to a node without one.
+//! Like qubernetes, the converter uses the keys in a node's directory if it exists. Other nodes get new keys.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ use super::QUBERNETES;
 use super::notes::Notes;
 use super::overlay::Overlay;
 
-/// Where qubernetes writes the keys of all nodes, each in a folder.
+/// The directory in which qubernetes creates one key directory per node.
 const KEY_FOLDER: &str = "out/config";
 /// Where qubernetes writes the genesis file.
 const GENESIS_FILE: &str = "out/config/genesis.json";
 
-/// The keys and the genesis file, for which the host looks beside the converted file. It reports what it found in this order.
+/// Returns the locations of the keys and the genesis file, relative to the converted file. The host reports its results in this order.
 pub fn key_locations() -> Vec<CompanionLocation> {
     let place = |key: &str, usual: &str| CompanionLocation {
         format: QUBERNETES.to_owned(),
@@ -33,7 +33,7 @@ pub fn key_locations() -> Vec<CompanionLocation> {
     ]
 }
 
-/// What the host found at the [`key_locations`]; nothing at all from a host that does not look.
+/// The files that the host found at the [`key_locations`]. Both fields are `None` if the host does not search for them.
 #[derive(Debug, Default)]
 pub struct FoundKeys {
     keys: Option<LocationListing>,
@@ -41,7 +41,7 @@ pub struct FoundKeys {
 }
 
 impl FoundKeys {
-    /// Takes what the host found, in the order of the [`key_locations`].
+    /// Stores the host's results, which are in the order of [`key_locations`].
     pub fn new(found: Option<Vec<LocationListing>>) -> Self {
         let mut found = found.into_iter().flatten();
         Self {
@@ -51,8 +51,8 @@ impl FoundKeys {
     }
 }
 
-/// Sets the options that name the existing key files of each node. Returns the indexes of nodes whose new keys the existing
-/// genesis file cannot name, so that they must be voted in.
+/// Sets the options that point to each node's existing key files. Returns the indexes of the nodes that must be voted in, because their
+/// new keys are not in the existing genesis file.
 pub fn use_existing_keys(
     read: &Qubernetes,
     found_keys: &FoundKeys,
@@ -80,7 +80,7 @@ pub fn use_existing_keys(
             ));
             return Vec::new();
         }
-        // The host has not looked: a folder that the file names must exist.
+        // The host did not search, so assume that the directory named in the file exists.
         None if read.existing.key_dir_base.is_some() => None,
         None => return Vec::new(),
     };
@@ -156,7 +156,7 @@ fn kept_keys_message(base: &str, locked: bool) -> String {
     )
 }
 
-/// Ignores a genesis file that is named but does not exist yet, and tells of one that exists but is not named.
+/// Ignores a configured genesis file that does not exist yet, and reports a genesis file that exists but is not configured.
 pub fn check_genesis_file(read: &mut Qubernetes, found_keys: &FoundKeys, notes: &mut Notes) {
     let exists = found_keys
         .genesis
@@ -180,7 +180,7 @@ fn folder(node: &NodeEntry) -> &str {
     node.key_dir.trim_start_matches("./").trim_end_matches('/')
 }
 
-/// The key files in the folder of a node, by their paths in it; none for what is missing.
+/// The paths of a node's key files, relative to its directory. A missing file is `None`.
 #[derive(Debug, Default)]
 struct KeyFiles {
     node: Option<String>,
@@ -190,7 +190,7 @@ struct KeyFiles {
 }
 
 impl KeyFiles {
-    /// The names that qubernetes gives them.
+    /// Returns the file names that qubernetes uses.
     fn default_names() -> Self {
         let name = |name: &str| Some(name.to_owned());
         Self {
@@ -212,7 +212,7 @@ impl KeyFiles {
             let found = own.iter().find(|(name, _)| fits(name));
             found.map(|(name, _)| (*name).to_owned())
         };
-        // The client itself names accounts by time and address, and keeps them in a folder.
+        // The client names account files by time and address, and stores them in `keystore/`.
         let account = |name: &str| {
             let name = name.strip_prefix("keystore/").unwrap_or(name);
             name.starts_with("UTC--") && !name.contains('/')

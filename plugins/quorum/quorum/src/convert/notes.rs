@@ -1,4 +1,4 @@
-//! The warnings about a converted file: which key has no effect, on which line, and why.
+//! Collects the warnings about a converted file: each ignored key, its line, and the reason.
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, warning};
 use quorum_formats::qubernetes::{IgnoredKey, Qubernetes, QubernetesError};
@@ -6,7 +6,7 @@ use quorum_formats::yaml::{Kind, Node};
 
 use super::QUBERNETES;
 
-/// The notes about a file.
+/// The diagnostics about one converted file.
 #[derive(Debug)]
 pub struct Notes {
     root: Node,
@@ -14,12 +14,12 @@ pub struct Notes {
 }
 
 impl Notes {
-    /// The notes of the reader about a file.
+    /// Creates the notes for a parsed file, starting with a warning for each ignored key.
     pub fn new(text: &str, read: &Qubernetes) -> Result<Self, QubernetesError> {
         Self::of(text, &read.ignored_keys)
     }
 
-    /// As [`new`](Self::new), of keys that have no effect.
+    /// Like [`new`](Self::new), but takes the ignored keys directly.
     pub fn of(text: &str, ignored_keys: &[IgnoredKey]) -> Result<Self, QubernetesError> {
         let all = ignored_keys.iter().map(|note| {
             let message = format!("line {}: {}: {}", note.line, note.path, note.reason);
@@ -31,7 +31,7 @@ impl Notes {
         })
     }
 
-    /// The line of a key, when the file has it.
+    /// Returns the line of the key at `path`, if the file has it.
     pub fn line(&self, path: &str) -> Option<usize> {
         let mut node = &self.root;
         let mut mark = node.mark;
@@ -41,7 +41,7 @@ impl Notes {
                     node = items.get(part.parse::<usize>().ok()?)?;
                     mark = node.mark;
                 }
-                // One map stands for a list of it.
+                // A single map counts as a one-item list.
                 Kind::Map(_) if part == "0" => {}
                 Kind::Map(entries) => {
                     let entry = entries.iter().find(|entry| entry.key == part)?;
@@ -54,7 +54,7 @@ impl Notes {
         (!node.is_null()).then_some(mark.line)
     }
 
-    /// A warning about a key, if the file has it. Of several paths, as the schemas have them, the first that is there.
+    /// Adds a warning for the first of `paths` that exists in the file. A key can have a different path in each schema.
     pub fn warn_if_present(&mut self, paths: &[&str], reason: &str, hint: Option<&str>) {
         for path in paths {
             if let Some(line) = self.line(path) {
@@ -66,7 +66,7 @@ impl Notes {
         }
     }
 
-    /// A warning about a key, also if the file does not have it.
+    /// Adds a warning about a key, even if the file does not have it.
     pub fn warn(&mut self, path: &str, reason: &str, hint: Option<&str>) {
         let line = self.line(path);
         let place = line
@@ -78,7 +78,7 @@ impl Notes {
             .push((line.unwrap_or_default(), Diagnostic { hint, ..note }));
     }
 
-    /// A remark that needs no action.
+    /// Adds an informational note.
     pub fn info(&mut self, message: &str) {
         let note = Diagnostic {
             severity: Severity::Info,
@@ -87,7 +87,7 @@ impl Notes {
         self.all.push((usize::MAX, note));
     }
 
-    /// All of them, in the order of lines.
+    /// Returns all notes, sorted by line.
     pub fn into_diagnostics(mut self) -> Diagnostics {
         self.all.sort_by_key(|(line, _)| *line);
         self.all.into_iter().map(|(_, note)| note).collect()

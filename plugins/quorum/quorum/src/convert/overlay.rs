@@ -1,20 +1,20 @@
-//! A service that all nodes have: what they share is written once, under `services`, and what differs under each node.
+//! Splits a service's settings into a shared part under `services`, and overrides under each node.
 
 use serde_json::{Map, Value, json};
 
-/// The option that holds further command line arguments.
+/// The option that holds extra command-line arguments.
 pub const ARGUMENTS: &str = "extraArgs";
 
-/// A service as each node has it.
+/// One node's settings for a service.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct NodeService {
-    /// Its image.
+    /// The image reference.
     pub image: String,
-    /// Its options.
+    /// The plugin's options.
     pub options: Map<String, Value>,
 }
 
-/// The nodes have different values where the chain can only have one.
+/// The error for nodes that disagree on a chain-wide setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ValuesDiffer;
 
@@ -26,7 +26,7 @@ impl NodeService {
     }
 }
 
-/// Takes an argument with a number out of a command line: its value, and the remaining arguments.
+/// Removes a numeric flag from a command line. Returns its value and the remaining arguments.
 fn take_argument(arguments: &[String], name: &str) -> (Option<u64>, Vec<String>) {
     let (mut value, mut left) = (None, Vec::new());
     let mut all = arguments.iter().peekable();
@@ -54,14 +54,14 @@ fn take_argument(arguments: &[String], name: &str) -> (Option<u64>, Vec<String>)
 pub struct Overlay {
     plugin: &'static str,
     nodes: Vec<NodeService>,
-    /// Index of the node whose settings are written for all.
+    /// The index of the node whose settings become the shared settings.
     reference_node: usize,
     /// Options that belong to the chain and to no single node.
     chain: Map<String, Value>,
 }
 
 impl Overlay {
-    /// The service of `plugin` with the settings of each node. Those of `reference_node` are written for all nodes.
+    /// Creates the service of `plugin` from each node's settings. The settings of `reference_node` become the shared settings.
     pub fn new(plugin: &'static str, nodes: Vec<NodeService>, reference_node: usize) -> Self {
         Self {
             plugin,
@@ -71,20 +71,19 @@ impl Overlay {
         }
     }
 
-    /// An option that belongs to the chain.
+    /// Sets a chain-wide option.
     pub fn chain_option(&mut self, name: &str, value: Value) {
         self.chain.insert(name.to_owned(), value);
     }
 
-    /// An option of one node that no other shares.
+    /// Sets an option for one node only.
     pub fn own_option(&mut self, node: usize, name: &str, value: Value) {
         if let Some(node) = self.nodes.get_mut(node) {
             node.options.insert(name.to_owned(), value);
         }
     }
 
-    /// The value of an argument that is the same on all nodes, which is then removed from their arguments. Where nodes differ
-    /// the arguments stay as they are.
+    /// Removes a flag from all nodes and returns its value. If the values differ, fails and leaves the arguments unchanged.
     pub fn common_argument(&mut self, name: &str) -> Result<Option<u64>, ValuesDiffer> {
         let mut values: Vec<Option<u64>> = Vec::new();
         let mut left = Vec::new();
@@ -106,7 +105,7 @@ impl Overlay {
         Ok(first)
     }
 
-    /// The entry under the chain's `services`.
+    /// Builds the entry under the chain's `services`.
     pub fn base(&self) -> Value {
         let reference_node = self
             .nodes
@@ -124,7 +123,7 @@ impl Overlay {
         base
     }
 
-    /// The entry under a node's `services`: settings that differ from the shared ones; nothing when none does.
+    /// Builds the entry under a node's `services`, with the settings that differ from the shared ones. Returns `None` if none differ.
     pub fn overrides(&self, index: usize) -> Option<Value> {
         let node = self.nodes.get(index)?;
         let reference_node = self.nodes.get(self.reference_node)?;
@@ -146,10 +145,14 @@ impl Overlay {
         (!over.is_empty()).then_some(Value::Object(over))
     }
 
-    /// The reference node's options that every node has, even if with other values. Those that name files, such as keys, are
-    /// never shared.
+    /// Returns the reference node's options that every node sets, even with different values. Options that name files, such as keys,
+    /// are never shared.
     fn shared(&self, reference_node: &NodeService) -> Map<String, Value> {
-        let everywhere = |name: &str| self.nodes.iter().all(|it| it.options.contains_key(name));
+        let everywhere = |name: &str| {
+            self.nodes
+                .iter()
+                .all(|node| node.options.contains_key(name))
+        };
         let secret = |name: &str| name.ends_with("File");
         reference_node
             .options

@@ -1,4 +1,4 @@
-//! The role `privacy` of a converted network: the nodes may differ in its image, not in its kind.
+//! Converts the privacy manager. Nodes may use different images, but must use the same kind of manager.
 
 use chain_plugin_sdk::Diagnostics;
 use quorum_formats::qubernetes::{Image, Manager, Qubernetes};
@@ -14,13 +14,13 @@ use super::overlay::{NodeService, Overlay};
 /// The first version of Tessera with privacy enhancements.
 const FIRST_WITH_ENHANCEMENTS: Version = Version::new(1, 0, 0);
 
-/// The service of all nodes.
+/// Converts the privacy manager settings of all nodes.
 pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnostics> {
     let manager = read
         .nodes
         .first()
-        .map_or(Manager::Tessera, |it| it.tm.manager);
-    if let Some(other) = read.nodes.iter().find(|it| it.tm.manager != manager) {
+        .map_or(Manager::Tessera, |node| node.tm.manager);
+    if let Some(other) = read.nodes.iter().find(|node| node.tm.manager != manager) {
         return Err(refuse_with(
             QUBERNETES,
             "/nodes",
@@ -39,7 +39,7 @@ pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnost
         image: image.reference(plugin),
         options: Map::new(),
     };
-    let images: Vec<&Image> = read.nodes.iter().map(|it| &it.tm.image).collect();
+    let images: Vec<&Image> = read.nodes.iter().map(|node| &node.tm.image).collect();
     let mut all: Vec<NodeService> = images.iter().map(|image| one(image)).collect();
     let unknown = |image: &&Image| tag_lacks_version(&image.reference(plugin), &image.version);
     if manager == Manager::Tessera && images.iter().any(unknown) {
@@ -53,7 +53,7 @@ pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnost
     let enhanced = |version: &str| {
         version
             .parse::<Version>()
-            .is_ok_and(|it| it >= FIRST_WITH_ENHANCEMENTS)
+            .is_ok_and(|parsed| parsed >= FIRST_WITH_ENHANCEMENTS)
     };
     if let (Some(said), Some(image)) = (of_genesis, images.get(reference_node))
         && enhanced(said) != enhanced(&image.version)

@@ -1,8 +1,8 @@
-//! Takes over a network of qubernetes that runs: its volumes, keys and genesis block, and the names by which it is reached.
+//! Takes over a running qubernetes network, with its volumes, keys, genesis block and Service names.
 //!
-//! The converted file says what the network is, and the objects of the cluster where everything lies. The result is a chain
-//! without a running pod, whose workloads say in whose place they step; `kubectl chain take-over` then moves one node after
-//! the other. New pods have the labels of the old ones, too: so the Services that are there lead to both.
+//! The converted file describes the network, and the cluster's objects show where its data is. The result is a stopped chain, in which
+//! each workload names the workload that it replaces. `kubectl chain take-over` then migrates the nodes one at a time. New pods also
+//! get the old pods' labels, so the existing Services route to both.
 
 use std::collections::BTreeSet;
 
@@ -15,21 +15,20 @@ use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::{CLIENT, PRIVACY};
 use serde_json::{Map, Value, json};
 
-/// The code of its diagnostics.
+/// The code of this module's diagnostics.
 const CODE: &str = "take-over";
-/// The annotation by which the host knows the workload that a new one replaces.
+/// The annotation that tells the host which workload a new workload replaces.
 const REPLACES: &str = "chain.dev/replaces";
-/// The command that prints all objects.
+/// The hint with the command that exports all required objects.
 const HINT: &str =
     "to export all required objects, run: kubectl get deployments,configmaps -o yaml";
-/// Where the genesis file appears in the containers of qubernetes.
+/// The path of the genesis file in qubernetes containers.
 const GENESIS: &str = "/etc/quorum/genesis/genesis-geth.json";
-/// Where the client of qubernetes has its data, unless the variable `QUORUM_DATA_DIR` says otherwise; and where the plugin
-/// `goquorum` has them.
+/// The client's data directory in the `goquorum` plugin. It is also the default of `QUORUM_DATA_DIR` in qubernetes.
 const CLIENT_DATA: &str = "/etc/quorum/qdata/dd";
-/// The same for privacy managers, and their variable `DDIR`.
+/// The privacy manager's data directory. It is also the default of `DDIR` in qubernetes.
 const PRIVACY_DATA: &str = quorum_service::privacy::DATA;
-/// The options of the stack that make an Ingress: the one that is there stays.
+/// The stack options that create an Ingress. They are removed, because the existing Ingress stays.
 const INGRESS: [&str; 6] = [
     "ingress",
     "ingressHost",
@@ -39,29 +38,28 @@ const INGRESS: [&str; 6] = [
     "ingressPrivacy",
 ];
 
-/// What the objects say about one node.
+/// A running node, as described by the cluster's objects.
 struct RunningNode<'a> {
     name: &'a str,
     labels: Map<String, Value>,
     client: Container<'a>,
-    /// The privacy manager, and the name of its container.
+    /// The name of the privacy manager's container, and the container itself.
     privacy: Option<(&'static str, Container<'a>)>,
 }
 
-/// What a chain says about a node that goes on.
+/// The settings that a node needs to continue with its existing data and keys.
 struct NodeSettings {
-    /// Values by their places in the entry of the node.
+    /// The values to set, each with its path in the node's entry.
     values: Vec<(Vec<&'static str>, Value)>,
-    /// The patch of its workload.
+    /// The patch for the node's workload.
     patch: Value,
-    /// Whether the genesis block does not know it.
+    /// Whether the node is missing from the genesis block.
     late: bool,
 }
 
-/// Changes a converted chain so that it goes on with the volumes, keys and genesis block of the network in `live`.
+/// Changes a converted chain to use the volumes, keys and genesis block of the network in `live`.
 ///
-/// # Errors
-/// The objects do not describe the same network, or lack something that a node needs.
+/// Fails if the objects describe a different network, or lack something that a node needs.
 pub fn take_over(chain: &mut Value, live: &LiveObjects) -> Result<Diagnostics, Diagnostics> {
     let names: Vec<String> = nodes(chain)
         .filter_map(|node| Some(node.get("name")?.as_str()?.to_owned()))
@@ -118,14 +116,14 @@ pub fn take_over(chain: &mut Value, live: &LiveObjects) -> Result<Diagnostics, D
     Ok(notes)
 }
 
-/// The nodes of a converted chain.
+/// Returns the node entries of a converted chain.
 fn nodes(chain: &Value) -> impl Iterator<Item = &Value> {
     let nodes = chain.pointer("/spec/nodes").and_then(Value::as_array);
     nodes.into_iter().flatten()
 }
 
-/// Leaves out the Services and Ingresses that face outside, and the `NetworkPolicy`: those that are there go on, and nodes of
-/// both kinds must reach each other.
+/// Disables external Services, Ingresses and the `NetworkPolicy`. The existing objects stay in use, and old and new nodes must be able
+/// to reach each other.
 fn keep_services(chain: &mut Value) {
     set(chain, &["spec", "options", "networkPolicy"], json!(false));
     if let Some(options) = chain
@@ -137,7 +135,7 @@ fn keep_services(chain: &mut Value) {
     set(chain, &["spec", "expose"], json!({"type": "ClusterIP"}));
 }
 
-/// What to know before the nodes are moved.
+/// Returns the notes that the user should read before the migration.
 fn remarks(chain: &Value) -> Diagnostics {
     let mut notes = vec![
         warning(
@@ -164,12 +162,14 @@ fn remarks(chain: &Value) -> Diagnostics {
     notes
 }
 
-/// The genesis file that all nodes have.
+/// Returns the genesis file. Fails unless all nodes have the same file.
 fn genesis(running: &[RunningNode<'_>]) -> Result<String, Diagnostics> {
-    let files: BTreeSet<Option<String>> =
-        running.iter().map(|it| it.client.file(GENESIS)).collect();
+    let files: BTreeSet<Option<String>> = running
+        .iter()
+        .map(|node| node.client.file(GENESIS))
+        .collect();
     match (files.first().and_then(Option::as_ref), files.len()) {
-        // An option with a line end is a text, and no path.
+        // The trailing newline marks the option's value as content instead of a path.
         (Some(text), 1) => Ok(format!("{}\n", text.trim_end())),
         _ => Err(refuse_with(
             CODE,
@@ -181,7 +181,7 @@ fn genesis(running: &[RunningNode<'_>]) -> Result<String, Diagnostics> {
 }
 
 impl<'a> RunningNode<'a> {
-    /// The node in the objects.
+    /// Finds the node's Deployment and containers in the cluster's objects.
     fn find(name: &'a str, live: &'a LiveObjects) -> Result<Self, Diagnostics> {
         let deployment = format!("{name}-deployment");
         let lacks = |what: String| refuse_with(CODE, "", what, HINT);
@@ -204,7 +204,7 @@ impl<'a> RunningNode<'a> {
         })
     }
 
-    /// The settings with which the node goes on.
+    /// Returns the settings that let the node continue with its existing data and keys.
     fn settings(&self, genesis: &Summary) -> Result<NodeSettings, Diagnostics> {
         let lacks = |what: &str| {
             let message = format!("{}: the exported objects have no {what}", self.name);
@@ -272,7 +272,7 @@ impl<'a> RunningNode<'a> {
         })
     }
 
-    /// The address by which the genesis block may name the node.
+    /// Returns the address that would identify the node in the genesis block.
     fn member(&self, genesis: &Summary, key: &str, account: &str) -> Result<Address, Diagnostics> {
         if genesis.consensus != Some(Kind::Clique) {
             let key = NodeKey::parse(key.trim_end()).map_err(fault_at("node-key", ""))?;
@@ -285,15 +285,15 @@ impl<'a> RunningNode<'a> {
     }
 }
 
-/// A container whose mount at `path` shows a folder of the claim that is there.
+/// Builds a container patch that mounts `folder` of the existing PVC at `path`.
 fn mount(container: &str, path: &str, folder: &str) -> Value {
     json!({"name": container, "volumeMounts": [{"mountPath": path, "subPath": folder}]})
 }
 
-/// What keeps a node from being taken over: another image than the file says, or a Raft ID that does not follow from the list.
+/// Returns the errors that prevent a takeover: an image that differs from the file, or a Raft ID that does not match the node list.
 fn check(chain: &Value, index: usize, node: &RunningNode<'_>) -> Diagnostics {
     let mut faults = Vec::new();
-    let privacy = node.privacy.as_ref().map(|(_, it)| it);
+    let privacy = node.privacy.as_ref().map(|(_, container)| container);
     for (role, container) in [(CLIENT, Some(&node.client)), (PRIVACY, privacy)] {
         let own = format!("/spec/nodes/{index}/services/{role}/image");
         let shared = format!("/spec/services/{role}/image");
@@ -322,7 +322,7 @@ fn check(chain: &Value, index: usize, node: &RunningNode<'_>) -> Diagnostics {
     faults
 }
 
-/// Puts settings into the entry of a node, in the place of files with keys.
+/// Writes `settings` into a node's entry, and removes its key file options.
 fn use_settings(entry: &mut Value, settings: Vec<(Vec<&'static str>, Value)>) {
     for (role, files) in [
         (
@@ -341,7 +341,7 @@ fn use_settings(entry: &mut Value, settings: Vec<(Vec<&'static str>, Value)>) {
     }
 }
 
-/// Sets a value, and makes the maps on the way to it.
+/// Sets the value at `path`, creating any missing parent maps.
 fn set(mut at: &mut Value, path: &[&str], value: Value) {
     for key in path {
         if !at.is_object() {

@@ -1,4 +1,4 @@
-//! Files in the shapes of the reference, as chains, as bundles, and back.
+//! Tests for converting qubernetes files to chains and bundles, and for exporting nodes.
 
 mod external;
 mod network;
@@ -7,7 +7,7 @@ use self::network::LEGACY;
 use super::*;
 use chain_plugin_sdk::Severity;
 
-/// A file of so many nodes with sections of its own.
+/// Returns a file with `nodes` nodes and the extra `sections`.
 fn file(sections: &str, nodes: u32) -> String {
     let mut text = String::from(
         "genesis:\n  consensus: istanbul\n  Quorum_Version: 2.7.0\n  Tm_Version: 0.10.6\n  Chain_Id: \"1000\"\n",
@@ -37,8 +37,8 @@ fn read(text: &str) -> Result<(Value, Vec<String>), Diagnostics> {
 
 fn read_all(files: Vec<Blob>) -> Result<(Value, Vec<String>), Diagnostics> {
     let (json, notes) = Converter::read(QUBERNETES, files)?;
-    assert!(notes.iter().all(|it| it.severity != Severity::Error));
-    let said = notes.into_iter().map(|it| it.message).collect();
+    assert!(notes.iter().all(|note| note.severity != Severity::Error));
+    let said = notes.into_iter().map(|note| note.message).collect();
     Ok((serde_json::from_str(&json).unwrap(), said))
 }
 

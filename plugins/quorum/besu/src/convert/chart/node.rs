@@ -329,7 +329,7 @@ fn add_defaults(options: &mut Map<String, Value>, image: &str) {
     }
 }
 
-/// The labels keep the old Service working, and the annotations keep Prometheus scraping.
+/// Builds the pod template patch. Its labels keep the old Service working, and its annotations keep Prometheus scraping.
 fn template(set: &Node, pod: &Node) -> Value {
     let is_own = |key: &str| {
         key.strip_prefix("app.kubernetes.io/")

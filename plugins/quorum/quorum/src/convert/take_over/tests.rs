@@ -1,4 +1,4 @@
-//! The objects of a network that runs, as a chain that goes on with what they name.
+//! Tests for converting a running network's objects into a chain that reuses its volumes and keys.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ use chain_plugin_sdk::{Blob, Convert as _};
 const OBJECTS: &str =
     include_str!("../../../../../../tests/fixtures/quorum/qubernetes-objects.yaml");
 
-/// The file of the network, with so many nodes and this version of the client.
+/// Returns the network's file with this node count and client version.
 fn network(nodes: u32, version: &str) -> String {
     let mut text = format!(
         "genesis: {{consensus: istanbul, Quorum_Version: {version}, Tm_Version: 21.10.2, Chain_Id: 1234}}\n\
@@ -59,7 +59,7 @@ fn a_running_network_keeps_volumes_keys_genesis_and_names() {
         Some(1234)
     );
 
-    // Nothing runs, and nothing that leads to the nodes is made a second time.
+    // The chain is stopped, and the existing Services and Ingress are not duplicated.
     assert_eq!(spec["stopped"], true);
     assert_eq!(spec["expose"], json!({"type": "ClusterIP"}));
     assert_eq!(spec["options"], json!({"networkPolicy": false}));
@@ -79,7 +79,7 @@ fn a_running_network_keeps_volumes_keys_genesis_and_names() {
             },
         })
     );
-    let said = |part: &str| notes.iter().any(|it| it.message.contains(part));
+    let said = |part: &str| notes.iter().any(|remark| remark.message.contains(part));
     assert!(said("private keys") && said("take-over") && said("user 1000"));
 }
 
@@ -87,7 +87,7 @@ fn a_running_network_keeps_volumes_keys_genesis_and_names() {
 fn a_file_that_does_not_describe_what_runs_is_refused() {
     let refused = |files: &[&str]| {
         let faults = read(files).unwrap_err();
-        let messages: Vec<String> = faults.into_iter().map(|it| it.message).collect();
+        let messages: Vec<String> = faults.into_iter().map(|fault| fault.message).collect();
         messages.join("\n")
     };
     let said = refused(&[&network(1, "22.7.0"), OBJECTS]);
@@ -113,9 +113,8 @@ fn a_node_that_came_later_is_no_first_validator() {
     let listed = &chain["spec"]["nodes"];
     assert_eq!(listed[0]["options"], json!({"validator": false}));
     assert!(listed[1].get("options").is_none());
-    assert!(
-        notes
-            .iter()
-            .any(|it| it.message.starts_with("node1 is not in the genesis block"))
-    );
+    assert!(notes.iter().any(|note| {
+        note.message
+            .starts_with("node1 is not in the genesis block")
+    }));
 }

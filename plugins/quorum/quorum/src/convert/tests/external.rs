@@ -1,4 +1,4 @@
-//! Nodes of other clusters: read as a bundle, and ours written for them.
+//! Tests for importing another cluster's nodes as a bundle, and for exporting this party's nodes.
 
 use super::*;
 use chain_plugin_sdk::{Endpoint, TestHost};
@@ -87,7 +87,7 @@ fn labels_of_other_clusters_may_be_alike_or_no_names() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| it["name"].as_str().unwrap())
+        .map(|subject| subject["name"].as_str().unwrap())
         .collect();
     assert_eq!(names, ["quorum-node1", "quorum-node1-1", "node2"]);
 }
@@ -112,7 +112,7 @@ fn external_nodes_beside_a_network_are_told_where_they_belong() {
     );
 }
 
-/// Our nodes, as others reach them.
+/// Returns a topology whose nodes have external addresses on `host`.
 fn outside(nodes: u32, host: Option<&str>) -> Topology {
     let mut topology = fixture::topology(nodes, 0);
     for subject in &mut topology.subjects {

@@ -1,4 +1,4 @@
-//! A network: what becomes of every section, and which keys are told.
+//! Tests for how each section of a network's file is converted, and which keys are reported.
 
 use super::*;
 
@@ -56,7 +56,7 @@ fn sections_around_the_nodes_are_kept() {
     let explorer = json!({"plugin": "cakeshop", "image": "quorumengineering/cakeshop:0.12.1"});
     assert_eq!(spec["services"]["explorer"], explorer);
     assert_eq!(spec["services"]["monitor"], json!({"plugin": "prometheus"}));
-    // Of the explorer's and the monitor's pods.
+    // The only note is about the security context of the explorer and monitor pods.
     assert_eq!(notes.len(), 1);
     assert!(
         notes[0].starts_with("line 8: /k8s/securityContext: "),
@@ -106,7 +106,7 @@ fn every_key_without_effect_is_told_with_line_and_reason() {
         ]
     );
     assert!(notes.last().unwrap().contains("verbosity 9"), "{notes:?}");
-    // What the first node has is said once, what others have under each.
+    // The first node's settings become the shared settings. The other nodes get overrides.
     assert_eq!(
         chain["spec"]["services"]["client"]["options"]["verbosity"],
         5
@@ -263,7 +263,7 @@ fn a_change_to_qbft_needs_a_client_that_can() {
     let (chain, _) = read(&qibft("\n  qibftBlock: 50").replace("2.7.0", "22.7.1")).unwrap();
     assert_eq!(chain["spec"]["services"]["consensus"], later);
 
-    // As the newest schema says it.
+    // The newest schema expresses the switch with `Test_QBFT_Block`.
     let newest = |block: u64| {
         let genesis = format!("consensus: qbft\n  Test_QBFT_Block: {block}");
         file("", 4)
