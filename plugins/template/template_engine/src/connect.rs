@@ -41,9 +41,13 @@ pub fn answer(
         .map(|(name, declared)| endpoint(plugin, name, declared));
     let endpoints = endpoints.collect::<Result<Vec<_>, _>>()?;
     let mut scope = plugin.scope(context)?;
-    let urls = endpoints.iter().map(|it| (&it.name, arguments.url(it)));
+    let urls = endpoints
+        .iter()
+        .map(|endpoint| (&endpoint.name, arguments.url(endpoint)));
     scope.insert("urls", Value::from_pairs(urls));
-    let addresses = endpoints.iter().map(|it| (&it.name, arguments.address(it)));
+    let addresses = endpoints
+        .iter()
+        .map(|endpoint| (&endpoint.name, arguments.address(endpoint)));
     scope.insert("addresses", Value::from_pairs(addresses));
     let scope = Value::from_pairs(scope);
     let mut variables = Vec::new();
@@ -78,9 +82,17 @@ fn endpoint(
     let own = plugin
         .variables
         .subjects()
-        .filter(|it| !it.foreign && it.workload.is_some());
+        .filter(|subject| !subject.foreign && subject.workload.is_some());
     let serving: Vec<_> = own
-        .filter_map(|it| Some((it, it.endpoints.iter().find(|it| it.port == declared.port)?)))
+        .filter_map(|subject| {
+            Some((
+                subject,
+                subject
+                    .endpoints
+                    .iter()
+                    .find(|endpoint| endpoint.port == declared.port)?,
+            ))
+        })
         .collect();
     let (subject, first) = serving.first().ok_or_else(|| {
         format!(
@@ -89,8 +101,8 @@ fn endpoint(
         )
     })?;
     let ports = &plugin.bundle.descriptor.ports;
-    let own = ports.iter().find(|it| it.name == declared.port);
-    let port = own.map_or(first.number, |it| it.number);
+    let own = ports.iter().find(|port| port.name == declared.port);
+    let port = own.map_or(first.number, |port| port.number);
     let service = if plugin.bundle.stack.is_some() && own.is_some_and(stack::is_for_clients) {
         &stack::client_service(plugin.variables.chain())
     } else {
@@ -101,7 +113,7 @@ fn endpoint(
         scheme: declared.scheme.clone(),
         port,
         local_port: declared.local_port.unwrap_or(port),
-        nodes: serving.iter().map(|(it, _)| it.id.clone()).collect(),
+        nodes: serving.iter().map(|(node, _)| node.id.clone()).collect(),
         service: format!("{service}.{}.svc:{}", subject.namespace, first.number),
         outside: first.outside.clone().unwrap_or_default(),
     })

@@ -86,7 +86,7 @@ fn value<'a>(index: &str, values: &'a [Json]) -> Option<&'a Json> {
 fn fill(text: &str, unquoted: bool, values: &[Json]) -> Result<Json, &'static str> {
     let index = text
         .strip_prefix(OPEN)
-        .and_then(|it| it.strip_suffix(CLOSE));
+        .and_then(|rest| rest.strip_suffix(CLOSE));
     match index.and_then(|index| value(index, values)) {
         Some(value) if unquoted => Ok(value.clone()),
         _ => interpolate(text, values).map(Json::String),

@@ -179,7 +179,7 @@ impl Templates {
             let offset = offset.min(output.len().checked_sub(1)?);
             let span = spans
                 .iter()
-                .find(|it| it.output_range().contains(&offset))?;
+                .find(|span| span.output_range().contains(&offset))?;
             let before = output.get(span.output_range().start..offset)?;
             let line = span.line() + before.matches('\n').count();
             Some(format!("{}:{line}", span.name()))
@@ -228,7 +228,9 @@ pub fn is_yaml(name: &str) -> bool {
 /// Formats the innermost error as `FILE:LINE: MESSAGE`. Outer errors only report that an include failed.
 fn describe(error: Error) -> Failure {
     let mut innermost = &error;
-    while let Some(inner) = std::error::Error::source(innermost).and_then(|it| it.downcast_ref()) {
+    while let Some(inner) =
+        std::error::Error::source(innermost).and_then(|source| source.downcast_ref())
+    {
         innermost = inner;
     }
     let message = match (innermost.kind(), innermost.detail()) {

@@ -92,7 +92,7 @@ impl Algorithm {
 
 impl Key {
     pub fn belongs_to(&self, kind: &str) -> bool {
-        self.kinds.iter().any(|it| it == kind)
+        self.kinds.iter().any(|own| own == kind)
     }
 
     fn is_pair(&self) -> bool {

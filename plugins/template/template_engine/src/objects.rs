@@ -69,7 +69,12 @@ pub fn render(plugin: &TemplatePlugin, context: &CallContext<'_>) -> Result<Rend
     if let Some(settings) = settings.filter(|_| kind == stack::CHAIN) {
         settings.requests.check(plugin, context)?;
     }
-    if settings.is_some_and(|stack| stack.rendered_kinds.iter().all(|it| it != kind)) {
+    if settings.is_some_and(|stack| {
+        stack
+            .rendered_kinds
+            .iter()
+            .all(|rendered_kind| rendered_kind != kind)
+    }) {
         let mut rendered = RenderedBuilder::new().build();
         stack::add_services(plugin, &context.call.subject, &mut rendered);
         return Ok(rendered);
@@ -140,7 +145,9 @@ impl Output<'_> {
         for list in lists.as_flattened() {
             let containers = document.pointer_mut(list).and_then(Json::as_array_mut);
             for (position, container) in containers.into_iter().flatten().enumerate() {
-                let mounts = container.as_object_mut().and_then(|it| it.remove("mounts"));
+                let mounts = container
+                    .as_object_mut()
+                    .and_then(|fields| fields.remove("mounts"));
                 let Some(mounts) = mounts else { continue };
                 let pointer = |rest: &str| format!("{list}/{position}/mounts{rest}");
                 let mounts: Vec<Mount> = Node::of_json(&mounts)
@@ -279,7 +286,7 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// The private keys that the host lets `render` read: those of the subject, and those of an add-on's own subjects.
+    /// Returns the private keys that `render` may read: the subject's keys, and for an add-on also the keys of its own subjects.
     fn secrets(&self) -> Value {
         let (call, variables) = (self.context.call, &self.plugin.variables);
         Value::from_pairs(self.plugin.bundle.keys.iter().filter_map(|(name, key)| {

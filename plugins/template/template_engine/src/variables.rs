@@ -92,16 +92,18 @@ impl Variables {
     }
 
     pub fn kind(&self, subject: &str) -> &str {
-        self.subjects.get(subject).map_or("", |(it, _)| &it.kind)
+        self.subjects
+            .get(subject)
+            .map_or("", |(found, _)| &found.kind)
     }
 
     /// Returns the subject whose copy of `key` is used for `subject`: the subject itself, its nearest ancestor that has the
     /// key, or else the first subject that has it.
     pub fn owner(&self, key: &Key, subject: &str) -> Option<&str> {
         let find = |id: &str| self.subjects.get(id).map(|(subject, _)| subject);
-        let lineage = std::iter::successors(find(subject), |it| find(it.parent.as_deref()?));
+        let lineage = std::iter::successors(find(subject), |child| find(child.parent.as_deref()?));
         let mut candidates = lineage.chain(self.subjects());
-        let owner = candidates.find(|it| key.belongs_to(&it.kind))?;
+        let owner = candidates.find(|candidate| key.belongs_to(&candidate.kind))?;
         Some(&owner.id)
     }
 

@@ -81,7 +81,7 @@ impl Network {
         let listed = ["ready", "running"].map(|key| arguments.get(key).and_then(Json::as_array));
         let listed = listed.into_iter().flatten().next();
         let nodes = self.plugin.variables.nodes().map(|node| node.id.as_str());
-        let is_listed = |id: &&str| listed.is_none_or(|ids| ids.iter().any(|it| it == id));
+        let is_listed = |id: &&str| listed.is_none_or(|ids| ids.iter().any(|entry| entry == id));
         let nodes: Vec<&str> = nodes.filter(is_listed).collect();
         match request.operation.as_str() {
             "status" => self.status(runner, &request.subject).await,
@@ -230,7 +230,11 @@ impl Network {
             states = self.states(runner, &ids).await;
         }
         let members = self.members(runner, states).await;
-        notes.extend(members.iter().filter_map(|it| self.finding(it, &before)));
+        notes.extend(
+            members
+                .iter()
+                .filter_map(|member| self.finding(member, &before)),
+        );
         Report {
             notes,
             ..Report::from_table(&health::Answer::new(outages))
@@ -317,7 +321,9 @@ impl Network {
 
     async fn test(&self, runner: &StepRunner, ready: &[&str], timeout_ms: u64) -> Report {
         let members = self.members(runner, self.states(runner, ready).await).await;
-        let responding = members.iter().filter(|it| it.state != Liveness::Unknown);
+        let responding = members
+            .iter()
+            .filter(|member| member.state != Liveness::Unknown);
         let best = responding.min_by_key(|member| member.state != Liveness::Alive);
         let outcome = match best {
             None => Err(warning("test", "", "no node responds")),

@@ -95,7 +95,8 @@ impl Client<'_> {
 
     /// Sends the requests `height`, `peers` and `caughtUp`. Equal requests are sent once.
     pub async fn state(&self, requests: &Requests) -> Result<NodeState, Failure> {
-        let evaluate = |declared: Option<&Json>| declared.map(|it| self.request(it)).transpose();
+        let evaluate =
+            |declared: Option<&Json>| declared.map(|request| self.request(request)).transpose();
         let height = evaluate(requests.height.as_ref())?.ok_or("`requests.height` is missing")?;
         let first = self.send(&height, TIMEOUT_MS).await?;
         let respond = async |declared: Option<&Json>| -> Result<_, Failure> {
