@@ -17,7 +17,8 @@ const PRESETS: [&str; 3] = [
     "GENERAL_KEEPALIVE_SERVERMININTERVAL",
 ];
 
-/// The descriptor of an orderer: facts about the chain, a pod for each orderer. `options` is the schema of its own options.
+/// Builds the descriptor of an orderer plugin, which provides chain facts and one pod per orderer. `options` is the schema of the
+/// plugin's specific options.
 pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value) -> Descriptor {
     let options = schema::merge([schema::of::<PodOptions>(), options]);
     Descriptor {
@@ -36,7 +37,7 @@ pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value)
         )],
         takes: takes_identity(),
         container: CONTAINER.to_owned(),
-        // The same for all: orderers of a chain can change their consensus, and keep the images that the user set.
+        // All orderer plugins use the same image name, so a chain can change its consensus and keep the user's image overrides.
         images: image::images(CONTAINER, REPOSITORY),
         ports: listeners(series),
         volumes: vec![disk(LEDGER, "10Gi", kind::ORDERER)],
@@ -45,7 +46,7 @@ pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value)
     }
 }
 
-/// The ports of an orderer. The channel participation API exists since releases without a system channel, on loopback only.
+/// Returns an orderer's ports. Releases without a system channel add the channel participation API, which listens only on loopback.
 pub fn listeners(series: &[Release]) -> Vec<Port> {
     let mut all = vec![
         port(ports::ORDERER, 7050, "peers", "rpc"),
@@ -55,7 +56,7 @@ pub fn listeners(series: &[Release]) -> Vec<Port> {
         all.push(port(ports::ADMIN, 9443, "pod", "admin"));
     }
     for port in &mut all {
-        // The stack joins channels and asks after their health.
+        // The stack uses these ports to join channels and to check health.
         port.operators = vec![role::STACK.to_owned()];
     }
     all

@@ -1,4 +1,4 @@
-//! What the containers of Fabric's plugins have in common: requests, ports, environment, and the folder of their identity.
+//! Container settings that Fabric's plugins share: resource requests, ports, environment, and the identity directory.
 
 use chain_plugin_sdk::{Change, Delivery, Ref, RenderedBuilder, reference};
 use serde_json::{Value, json};
@@ -8,10 +8,10 @@ pub use plugin_pods::container::{ports, requests};
 use crate::facts::OrgIdentity;
 use crate::{item, role};
 
-/// Where the identity of a node or user lies in its container: `msp/` and `tls/`.
+/// The container directory that holds a node's or user's identity, in `msp/` and `tls/`.
 pub const IDENTITY: &str = "/etc/hyperledger/id";
 
-/// The environment of a container.
+/// Converts name-value pairs to a container's `env`.
 pub fn environment<N: AsRef<str>, V: AsRef<str>>(all: &[(N, V)]) -> Vec<Value> {
     all.iter()
         .map(|(name, value)| json!({"name": name.as_ref(), "value": value.as_ref()}))
@@ -39,7 +39,7 @@ pub fn with_variable_rules(mut options: Value, prefix: &str, presets: &[&str]) -
     options
 }
 
-/// An HTTP probe of a named port.
+/// Returns an HTTP probe for a named port.
 pub fn probe(path: &str, port: &str, period: u32, failures: u32) -> Value {
     json!({
         "httpGet": {"path": path, "port": port},
@@ -75,9 +75,10 @@ pub fn linger_after_stop(container: &mut Value, start: &str) {
     }
 }
 
-/// Binds the identity of `subject`, whose organisation is `org`, into a container: the tree that `peer`, `orderer` and
-/// the command line read, below [`IDENTITY`]. Keys are bound by reference. Without `NodeOUs` the administrators are
-/// listed by certificate: `administrators` are ids of users.
+/// Mounts the identity of `subject`, a member of `org`, under [`IDENTITY`] in the layout that `peer`, `orderer` and the CLI read. Keys
+/// are bound by reference.
+///
+/// Without `NodeOUs`, the MSP lists its administrators by certificate. `administrators` holds their subject IDs.
 pub fn identity(
     mut builder: RenderedBuilder,
     container: &str,
@@ -155,11 +156,11 @@ mod tests {
         let mut container = container.stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(container.stdout.take().unwrap()).lines();
         assert_eq!(lines.next().unwrap().unwrap(), "started");
-        let signalled = Instant::now();
+        let signaled = Instant::now();
         shell(&format!("kill {}", container.id())).status().unwrap();
         assert_eq!(lines.next().unwrap().unwrap(), "stopped");
         // Shells differ in the exit code that a trap passes on.
         container.wait().unwrap();
-        assert!(signalled.elapsed() >= Duration::from_secs(1));
+        assert!(signaled.elapsed() >= Duration::from_secs(1));
     }
 }

@@ -1,9 +1,9 @@
-//! The CA `fabric_ca`: a Fabric CA server for each organisation, which issues under the same root as the network's own
+//! The CA `fabric_ca`: one Fabric CA server per organization. It issues certificates under the same root as the network's own
 //! certificates.
 //!
-//! The password of its administrator is generated when the server is created, and reaches the pod only as a reference to a
-//! Secret. The server ignores `-b` when it has a configuration file, so the password must stand in that file: a script writes
-//! it there when the pod starts, in memory. So it is in no ConfigMap, no argument and no persistent volume.
+//! The administrator's password is generated when the server is created, and reaches the pod only through a Secret. The server ignores
+//! `-b` if it has a configuration file, so the password must be in that file. At startup, a script writes it into an in-memory copy.
+//! The password therefore never appears in a ConfigMap, an argument or a persistent volume.
 
 mod config;
 mod database;
@@ -24,29 +24,29 @@ use database::{DATABASE, DATASOURCE};
 
 /// The name of the container and of its image.
 const CONTAINER: &str = "ca";
-/// Where the server listens.
+/// The port that the server listens on.
 const PORT: u16 = 7054;
-/// The volume with the server's database, and where it is mounted: the server's home.
+/// The volume with the server's database, and its mount path, which is the server's home directory.
 const DATA: &str = "ca-data";
 const HOME: &str = "/var/hyperledger/fabric-ca";
-/// The volume in memory for secrets that must not be on a disk, and where it is mounted.
+/// The in-memory volume for secrets that must not be written to disk, and its mount path.
 const MEMORY_VOLUME: &str = "ca-memory";
 const MEMORY: &str = "/run/fabric-ca";
 /// Where certificates, keys and configuration are mounted.
 const MOUNTED_FILES: &str = "/etc/hyperledger/ca";
 /// The configuration, with a placeholder for the password.
 const CONFIG: &str = "fabric-ca-server-config.yaml";
-/// The file that starts the server.
+/// The script that starts the server.
 const SCRIPT: &str = "start.sh";
-/// The configuration of the second CA, and the file that starts a server that has one.
+/// The configuration of the TLS CA, and the start script of a server that has a TLS CA.
 const TLS_CONFIG: &str = "tlsca-config.yaml";
 const TLS_SCRIPT: &str = "start-tlsca.sh";
-/// Kept about servers that were born with a second CA, for TLS certificates. Older ones get it by the option `tlsCa`, since
-/// their pods would restart for it.
+/// The kept item that marks a server created with a second CA for TLS certificates. Older servers must opt in with `tlsCa`, because
+/// adding that CA restarts their pods.
 const TLS_CA: &str = "tlsca";
-/// The kept password of the administrator, a secret.
+/// The secret kept item that holds the administrator's password.
 const PASSWORD: &str = item::CA_PASSWORD;
-/// The kept name of the administrator. It is public, so later runs see by it that the password exists.
+/// The kept item that holds the administrator's name. Later runs can read it, so its presence shows that the password exists.
 const ADMIN: &str = item::CA_ADMIN;
 /// The pattern of a duration in hours.
 const HOURS: &str = r"^[1-9][0-9]*(\.[0-9]+)?h$";
@@ -97,7 +97,7 @@ struct Options {
     datasource: Option<String>,
 }
 
-/// The plugin.
+/// A session of the `fabric_ca` plugin.
 #[derive(Debug)]
 pub struct FabricCa {
     network: Network,
@@ -115,7 +115,7 @@ impl Plugin for FabricCa {
             kept: vec![
                 descriptor::kept(ADMIN, &[kind::CA], false),
                 KeptSpec {
-                    // The stack registers people as this administrator.
+                    // The stack registers users as this administrator.
                     share: vec![role::STACK.to_owned()],
                     ..descriptor::kept(PASSWORD, &[kind::CA], true)
                 },
@@ -160,7 +160,7 @@ impl Plugin for FabricCa {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let options: Options = at.options()?;
         let here = self.network.subject(&at.call.subject)?;
-        // An earlier run generated the password. Secrets are not readable again, but the administrator's name is.
+        // Secrets cannot be read back, so the administrator's name shows whether an earlier run generated the password.
         let is_new = at.kept(ADMIN).is_none();
         let mut keep = if is_new {
             let password: String = at
@@ -220,7 +220,7 @@ impl Plugin for FabricCa {
             certificate: mounted("ca-cert.pem"),
             key: mounted("ca-key.pem"),
             memory: MEMORY.to_owned(),
-            // The name for which the password was generated, even if the option has changed since.
+            // Use the name that the password was generated for, even if the option has changed since.
             admin: at.kept_text(ADMIN).unwrap_or(options.admin),
             tls: tls.clone(),
             expiry: options.expiry,
@@ -262,7 +262,7 @@ impl Plugin for FabricCa {
             ]);
         }
         if database.is_some() {
-            // The server takes its variables before its file.
+            // Environment variables override the server's configuration file.
             let variable = "FABRIC_CA_SERVER_DB_DATASOURCE";
             builder = builder.env(CONTAINER, variable, at.own(DATASOURCE));
         }
@@ -296,27 +296,31 @@ impl Plugin for FabricCa {
 }
 
 impl Options {
-    /// The name of the CA, as clients name it.
+    /// Returns the CA name that clients use.
     fn name(&self, here: &Subject) -> String {
         self.name.clone().unwrap_or_else(|| here.name.clone())
     }
 
-    /// Whether the server has a second CA: as the option says, else as it was born.
+    /// Returns whether the server has a TLS CA. The option takes precedence over how the server was created.
     fn has_tls_ca(&self, born_with_it: bool) -> bool {
         self.tls_ca.unwrap_or(born_with_it)
     }
 }
 
-/// The name of the second CA of a server: `tlsca.org1` beside `ca.org1`.
+/// Returns the name of a server's TLS CA, such as `tlsca.org1` for `ca.org1`.
 fn tls_ca_name(ca: &str) -> String {
     format!("tls{ca}")
 }
 
-/// The names by which clients reach a CA server: in its cluster, from outside, and through a forwarded port.
+/// Returns the host names that clients use for a CA server: in its cluster, from outside, and through a forwarded port.
 fn hosts(here: &Subject) -> Vec<String> {
     let mut all = Vec::new();
     let namespace = &here.namespace;
-    for endpoint in here.endpoints.iter().filter(|it| it.port == port::CA) {
+    for endpoint in here
+        .endpoints
+        .iter()
+        .filter(|endpoint| endpoint.port == port::CA)
+    {
         let service = &endpoint.service;
         all.extend([
             format!("{service}.{namespace}"),
@@ -325,7 +329,7 @@ fn hosts(here: &Subject) -> Vec<String> {
             format!("{service}.{namespace}.svc.cluster.local"),
         ]);
         let outside = endpoint.outside.as_deref();
-        let host = outside.and_then(|it| it.rsplit_once(':'));
+        let host = outside.and_then(|address| address.rsplit_once(':'));
         all.extend(host.map(|(host, _)| host.trim_matches(['[', ']']).to_owned()));
     }
     all.extend(["localhost".to_owned(), "127.0.0.1".to_owned()]);

@@ -1,4 +1,4 @@
-//! The environment of a peer.
+//! The environment variables of a peer.
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_identity::certificate::Certificate;
@@ -10,24 +10,24 @@ use crate::DATA;
 use crate::chaincode::ChaincodeRuntime;
 use crate::options::Options;
 
-/// The longest pause between two attempts of a peer to reach the orderers. Fabric's own is an hour, and pauses grow by a fifth
-/// each time: after an outage blocks would come later by nearly half of its length.
+/// The longest pause between a peer's attempts to reconnect to the orderers. Fabric's default is one hour, and each pause is a fifth
+/// longer than the last. After an outage, blocks would then be delayed by almost half the outage's length.
 const LONGEST_RECONNECT_PAUSE: &str = "5s";
 
-/// What the environment depends on.
+/// The inputs from which a peer's environment is built.
 #[derive(Debug)]
 pub struct Environment<'a> {
-    /// The network.
+    /// The network that the peer belongs to.
     pub network: &'a Network,
-    /// The peer.
+    /// The peer's subject.
     pub peer: &'a Subject,
-    /// Its organisation.
+    /// The peer's organization.
     pub org: &'a Subject,
-    /// MSP ID of the organisation.
+    /// The organization's MSP ID.
     pub msp_id: &'a str,
-    /// The peer's TLS certificate, PEM, where that is known.
+    /// The peer's TLS certificate in PEM format, if known.
     pub tls_certificate: Option<&'a str>,
-    /// The state database; `None` for the `LevelDB` within the peer.
+    /// The state database, or `None` for the embedded `LevelDB`.
     pub state: Option<&'a StateDatabase>,
     /// How chaincode runs.
     pub runtime: &'a ChaincodeRuntime,
@@ -59,7 +59,7 @@ pub fn owns_all_orderers(network: &Network) -> bool {
 }
 
 impl Environment<'_> {
-    /// All variables, in the order in which they are shown.
+    /// Returns all variables, in the order in which they are rendered.
     pub fn all(&self) -> Result<Vec<(String, String)>, Diagnostics> {
         let host = extra::of::<extra::Node>(self.peer)?.host;
         let address = format!("{host}:7051");
@@ -78,7 +78,7 @@ impl Environment<'_> {
             "CORE_PEER_GOSSIP_BOOTSTRAP",
             sibling.unwrap_or_else(|| address.clone()),
         );
-        // Peers of other organisations, and clients that use discovery, dial it there.
+        // Peers of other organizations, and clients that use discovery, connect to this address.
         let known = Network::outside(self.peer, port::PEER)
             .filter(|(host, _)| self.is_certified(host))
             .map_or(address, |(host, number)| format!("{host}:{number}"));
@@ -135,11 +135,11 @@ impl Environment<'_> {
         Ok(all)
     }
 
-    /// Whether the peer's certificate has a host. One that came into the file later has to wait for `cert-renew`: until then
-    /// everybody who dialled it there would hang up.
+    /// Returns whether the peer's certificate covers `host`. A host that was added to the spec later must wait for `cert-renew`,
+    /// because TLS connections to it would fail until then.
     fn is_certified(&self, host: &str) -> bool {
         let certificate = self.tls_certificate.map(Certificate::parse_pem);
-        certificate.is_none_or(|it| it.is_ok_and(|it| it.covers(host)))
+        certificate.is_none_or(|parsed| parsed.is_ok_and(|certificate| certificate.covers(host)))
     }
 
     /// The host and port of another peer of the organization, preferably in the same cluster.
@@ -147,10 +147,10 @@ impl Environment<'_> {
         let others = || {
             self.network
                 .children(&self.org.id, kind::PEER)
-                .filter(|it| it.id != self.peer.id)
+                .filter(|peer| peer.id != self.peer.id)
         };
-        let near = others().filter(|it| !it.foreign && it.cluster == self.peer.cluster);
+        let near = others().filter(|peer| !peer.foreign && peer.cluster == self.peer.cluster);
         near.chain(others())
-            .find_map(|it| self.network.address(it, port::PEER).ok())
+            .find_map(|peer| self.network.address(peer, port::PEER).ok())
     }
 }

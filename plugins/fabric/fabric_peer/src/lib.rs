@@ -1,8 +1,8 @@
-//! Peers: they endorse, commit, and run the chaincode of their organisation.
+//! Peers, which endorse and commit transactions and run their organization's chaincode.
 //!
-//! The role `chaincode` decides how chaincode runs. The health check of a peer includes a docker daemon as long as
-//! `core.yaml` names one, and no variable can remove that. So, without docker, the peer's container removes it from the image's
-//! `core.yaml` with `sed` just before the peer starts; an init container for that would slow down the start of each pod.
+//! The `chaincode` role decides how chaincode runs. A peer's health check includes the Docker daemon if `core.yaml` configures one, and
+//! no environment variable can disable that. Without Docker, the container therefore removes the setting with `sed` just before the
+//! peer starts. An init container would slow down every pod start.
 
 mod chaincode;
 mod databases;
@@ -31,7 +31,7 @@ use overrides::ChannelOverrides;
 
 /// The name of the container and of its image.
 const CONTAINER: &str = "peer";
-/// Where the images come from.
+/// The default image repository.
 const REPOSITORY: &str = "hyperledger/fabric-peer";
 /// The volume of the ledger.
 const LEDGER: &str = "ledger";
@@ -39,7 +39,7 @@ const LEDGER: &str = "ledger";
 const CONFIG: &str = "peer-config";
 /// The volume in which chaincode is built.
 const TMP: &str = "peer-tmp";
-/// The secret of the state database.
+/// The name of the state database's password item.
 const PASSWORD: &str = "password";
 /// Where the ledger is mounted.
 const DATA: &str = "/var/hyperledger/production";
@@ -50,10 +50,10 @@ const CONFIG_PATH: &str = "/etc/hyperledger/cfg";
 /// and gossip announces the peer that restarted before it.
 const STOP_DELAY_SECONDS: u32 = 5;
 
-/// Writes the image's `core.yaml` without the endpoint of a docker daemon. The indentation differs between releases.
+/// The command that copies the image's `core.yaml` without the Docker endpoint. The indentation differs between releases.
 const REMOVE_DOCKER_ENDPOINT: &str = r#"sed '/^vm:/,/^[a-z]/s#^\( *endpoint:\).*#\1#' "${FABRIC_CFG_PATH:-/etc/hyperledger/fabric}/core.yaml" > /etc/hyperledger/cfg/core.yaml"#;
 
-/// The plugin.
+/// A session of the peer plugin.
 #[derive(Debug)]
 pub struct Peer {
     network: Network,
@@ -140,7 +140,7 @@ impl Plugin for Peer {
             peer,
             org,
             msp_id: &identity.msp_id,
-            tls_certificate: node.as_ref().map(|it| it.tls_certificate.as_str()),
+            tls_certificate: node.as_ref().map(|node| node.tls_certificate.as_str()),
             state: state.as_ref(),
             runtime: &runtime,
             options: &options,
@@ -153,7 +153,7 @@ impl Plugin for Peer {
         let open: Vec<_> = Self::descriptor()
             .ports
             .into_iter()
-            .filter(|it| it.name != ports::PEER_CHAINCODE || runtime.dials_peer())
+            .filter(|port| port.name != ports::PEER_CHAINCODE || runtime.dials_peer())
             .collect();
         let (startup, readiness) = probes(&environment);
         let mut own = json!({
@@ -228,15 +228,15 @@ impl Plugin for Peer {
     }
 }
 
-/// The command of a peer that runs without docker. `FABRIC_CFG_PATH` is set after `sed`, which still needs the image's value.
+/// Returns the command of a peer that runs without Docker. `FABRIC_CFG_PATH` is set after `sed`, which still needs the image's value.
 fn start_command() -> String {
     format!(
         "{REMOVE_DOCKER_ENDPOINT} && export FABRIC_CFG_PATH={CONFIG_PATH} && exec peer node start"
     )
 }
 
-/// The startup and the readiness probe. `/healthz` covers the docker daemon, in 1.4 even where there is none: there the probes
-/// only check that the peer listens.
+/// Returns the startup and readiness probes. In Fabric 1.4, `/healthz` checks the Docker daemon even if the peer runs without Docker.
+/// In that case, the probes only check that the peer is listening.
 fn probes(peer: &Environment<'_>) -> (serde_json::Value, serde_json::Value) {
     let (release, runtime) = (peer.network.release, peer.runtime);
     let probe = |period: u32, failures: u32| {
