@@ -291,7 +291,7 @@ mod tests {
         }
     }
 
-    /// Measured with two validators of each kind: the chain either keeps its block rate or halts.
+    /// The expected results were measured on chains with two validators of each kind. Each chain either kept its block rate or halted.
     #[test]
     fn validators_understand_each_other_as_measured() {
         let node = |version: &str, flag| Encoding::of(version.parse().ok().as_ref(), flag);

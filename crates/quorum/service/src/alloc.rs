@@ -25,16 +25,16 @@ pub const PRIVATE_FIELDS: [&str; 9] = [
     "password",
 ];
 
-/// The most accounts.
+/// The maximum number of accounts in the option.
 const MAX_ACCOUNTS: usize = 1000;
 
-/// The most bytes of code and storage in all accounts. The genesis file has twice as many hex digits, and must fit in 1 MiB.
+/// The maximum total size of code and storage in bytes. The genesis file needs two hex digits per byte, and must fit in 1 MiB.
 const MAX_BYTES: usize = 192 * 1024;
 
 /// The size of a storage slot with its value.
 const SLOT_BYTES: usize = 64;
 
-/// The option.
+/// The `alloc` option of a client.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Options {
