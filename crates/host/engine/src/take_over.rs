@@ -6,6 +6,7 @@
 
 mod member;
 mod network;
+mod ownership;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,6 +21,7 @@ use chain_runtime::contract::Subject;
 
 use self::member::Member;
 use self::network::Network;
+use self::ownership::Ownership;
 use crate::backup::volumes::workload;
 use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
@@ -128,6 +130,9 @@ pub enum Obstacles {
     /// The pod, and its last error.
     #[error("pod {0} keeps crashing: {1}")]
     Crashing(String, String),
+    /// The node, and the error of `chown`.
+    #[error("cannot give the files of {0} to the user of its new pod: {1}")]
+    Owner(String, String),
 }
 
 impl Engine {
@@ -330,6 +335,9 @@ async fn prepare(
                 .into_iter()
                 .map(|(message, hint)| format!("{message}\nhint: {hint}")),
         );
+        if let Some(ownership) = Ownership::of(member, stored).await? {
+            ownership.check(stored).await?;
+        }
         successors.push((member, connection, successor));
     }
     if !reasons.is_empty() {

@@ -133,17 +133,12 @@ impl Endpoint {
     #[doc(hidden)]
     #[must_use]
     pub fn is_local(&self) -> bool {
-        match self
-            .host
-            .parse::<IpAddr>()
-            .map(|address| address.to_canonical())
-        {
-            Ok(address) => address.is_loopback() || address.is_unspecified(),
-            Err(_) => {
-                let name = self.host.trim_end_matches('.').to_ascii_lowercase();
-                name == "localhost.localdomain" || name.rsplit('.').next() == Some("localhost")
-            }
+        if let Ok(address) = self.host.parse::<IpAddr>() {
+            let address = address.to_canonical();
+            return address.is_loopback() || address.is_unspecified();
         }
+        let name = self.host.trim_end_matches('.').to_ascii_lowercase();
+        name == "localhost.localdomain" || name.rsplit('.').next() == Some("localhost")
     }
 
     fn checked(self) -> Result<Self, EnodeError> {

@@ -77,6 +77,24 @@ fn use_port_numbers(service: &mut Value, old: &Value, new: &Value) -> bool {
 }
 
 impl Predecessor {
+    /// Returns whether the workload's pod leaves the user to its image, or runs as root.
+    #[doc(hidden)]
+    pub async fn may_run_as_root(&self, connection: &Connection) -> Result<bool, ClusterError> {
+        let Some(workload) = self.get(connection).await? else {
+            return Ok(false);
+        };
+        let pod = pod_spec(&workload);
+        Ok(list(pod, &["containers"]).iter().any(|container| {
+            let setting = |key| {
+                [container, pod]
+                    .into_iter()
+                    .find_map(|part| get(part, &["securityContext", key]))
+            };
+            setting("runAsNonRoot") != Some(&Value::Bool(true))
+                && setting("runAsUser").is_none_or(|user| user == 0)
+        }))
+    }
+
     /// Returns the name of the Helm release that manages the workload.
     #[doc(hidden)]
     pub async fn helm_release(

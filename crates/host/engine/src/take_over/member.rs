@@ -12,6 +12,7 @@ use chain_runtime::contract::Subject;
 use serde_json::Value;
 use tokio::time::Instant;
 
+use super::ownership::Ownership;
 use super::{Obstacles, POLL_INTERVAL, TakeOverError};
 use crate::backup::volumes::workload_id;
 use crate::stop::changed;
@@ -78,6 +79,11 @@ impl Member {
             .await?;
         if !left.is_empty() {
             return Err(TakeOverError::PodsRemain(self.predecessor.clone(), timeout, left).into());
+        }
+        if self.places(stored).await?.1 == Running::No
+            && let Some(ownership) = Ownership::of(self, stored).await?
+        {
+            Box::pin(ownership.transfer(stored, timeout)).await?;
         }
         self.set_stopped(engine, stored, false, progress).await?;
         let expected = [self.workload.clone()];

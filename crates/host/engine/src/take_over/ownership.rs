@@ -1,0 +1,103 @@
+//! Gives the files on a node's PVC to the user of the new pod. The original pod may have run as root, and Kubernetes applies
+//! `fsGroup` neither to `hostPath` nor to NFS volumes.
+
+use std::time::Duration;
+
+use chain_cluster::exec::{ExecRequest, exec};
+use chain_cluster::volume_pod;
+use chain_model::object::{get, map_mut};
+use serde_json::{Value, json};
+
+use super::Obstacles;
+use super::member::Member;
+use crate::Result;
+use crate::backup::SavedVolume;
+use crate::backup::volumes::{NodeVolumes, workload};
+use crate::stored::ChainContext;
+
+const SCRIPT: &str = r#"find /volumes -mindepth 1 ! -user "$0" -exec chown -h "$0:$1" {} +"#;
+
+/// The change of the owner on one PVC.
+pub(super) struct Ownership {
+    /// The node, with root as the user of its workload.
+    node: NodeVolumes,
+    user: u64,
+    group: u64,
+}
+
+impl Ownership {
+    /// Returns `None` if the node has no PVC from `nodeClaims`, or if its original pod does not run as root.
+    pub async fn of(member: &Member, chain: &ChainContext) -> Result<Option<Self>> {
+        let Some(claim) = chain_render::node_claims::of(&chain.resolved.spec, &member.subject)
+        else {
+            return Ok(None);
+        };
+        let (connection, mut workload) = workload(chain, &member.subject).await?;
+        let id = |key| {
+            get(
+                &workload,
+                &["spec", "template", "spec", "securityContext", key],
+            )?
+            .as_u64()
+        };
+        let Some((user, group)) = id("runAsUser").zip(id("runAsGroup").or(id("runAsUser"))) else {
+            return Ok(None);
+        };
+        if !member.predecessor.may_run_as_root(&connection).await? {
+            return Ok(None);
+        }
+        if let Some(pod) = map_mut(&mut workload, &["spec", "template", "spec"]) {
+            pod.insert("securityContext".to_owned(), json!({"runAsUser": 0}));
+            let containers = pod.get_mut("initContainers").and_then(Value::as_array_mut);
+            for container in containers
+                .into_iter()
+                .flatten()
+                .filter_map(Value::as_object_mut)
+            {
+                container.remove("securityContext");
+            }
+        }
+        let node = NodeVolumes {
+            id: member.subject.id.clone(),
+            name: member.subject.name.clone(),
+            volumes: vec![SavedVolume::new(&member.subject.id, "", claim)],
+            connection,
+            workload,
+        };
+        Ok(Some(Self { node, user, group }))
+    }
+
+    /// Fails if the API server would refuse the temporary pod.
+    pub async fn check(&self, chain: &ChainContext) -> Result<()> {
+        let mounts = self.node.mounts();
+        let pod = self.node.pod(&chain.head.uid, &mounts, None);
+        Ok(volume_pod::check(&self.node.connection, pod, true).await?)
+    }
+
+    /// Changes the owner. No other pod may use the PVC.
+    pub async fn transfer(&self, chain: &ChainContext, timeout: Duration) -> Result<()> {
+        let (node, mounts) = (&self.node, self.node.mounts());
+        let change = async |pod: &ExecRequest| {
+            let command = ["sh", "-c", SCRIPT].map(str::to_owned).into_iter();
+            let request = ExecRequest {
+                command: command
+                    .chain([self.user, self.group].map(|id| id.to_string()))
+                    .collect(),
+                ..pod.clone()
+            };
+            let output = exec(&node.connection.client, &request).await?;
+            if output.code == 0 {
+                return Ok(());
+            }
+            let error = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+            Err(Obstacles::Owner(node.name.clone(), error).into())
+        };
+        node.with_pod(
+            chain,
+            node.pod(&chain.head.uid, &mounts, None),
+            timeout,
+            change,
+        )
+        .await
+    }
+}
